@@ -97,17 +97,29 @@ internal sealed class RollCallGrain : Grain, IRollCallGrain
 internal static class Founding
 {
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan RollCallAfter = TimeSpan.FromSeconds(10);
 
     /// <summary>Waits until the cluster can say who founded it.</summary>
     /// <exception cref="UsageException">It was founded, or is being founded, by others than the command line
     /// says.</exception>
     public static async Task CheckAsync(SiloCluster cluster, CommandLine options, CancellationToken cancellationToken)
     {
+        // Before the founding each node's question waits behind the others' for long; the roll call goes on.
+        var rollCallDue = Task.Delay(RollCallAfter, cancellationToken);
+        Task<string?>? question = null;
         while (true)
         {
-            var noted = await TryAskAsync(cluster, grains =>
+            question ??= TryAskAsync(cluster, grains =>
                 grains.GetGrain<IFoundingGrain>(0).Names(options.FounderNames, options.IsFounder)
             );
+            await Task.WhenAny(question, rollCallDue);
+            cancellationToken.ThrowIfCancellationRequested();
+            string? noted = null;
+            if (question.IsCompleted)
+            {
+                (noted, question) = (await question, null);
+            }
+
             if (noted is not null && noted != options.FounderNames)
             {
                 throw new UsageException(

@@ -91,7 +91,7 @@ internal sealed class PlainLog(TextWriter output, TimeProvider time) : ILoggerPr
             Func<TState, Exception?, string> formatter
         )
         {
-            // A lane to a silo that stopped is mended by itself.
+            // A channel to a silo that stopped is mended by itself.
             if (IsEnabled(logLevel) && eventId.Name != "LogLaneBroken")
             {
                 var cause = exception is null ? "" : $" ({exception.Message})";

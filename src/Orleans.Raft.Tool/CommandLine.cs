@@ -25,10 +25,10 @@ internal static class CommandLine
             case ["-h" or "--help" or "help"]:
                 return Print(output, Help);
             case ["help", "inspect"]:
-            case ["inspect", .. var rest] when AsksForHelp(rest):
+            case ["inspect", .. var rest] when IsHelpRequest(rest):
                 return Print(output, Inspection.Help);
             case ["help", "recover"]:
-            case ["recover", .. var rest] when AsksForHelp(rest):
+            case ["recover", .. var rest] when IsHelpRequest(rest):
                 return Print(output, Recovery.Help);
             case ["inspect", .. var rest]:
                 return Inspection.Run(rest, output, errors);
@@ -42,7 +42,7 @@ internal static class CommandLine
         }
     }
 
-    /// <summary>Says what is wrong with a command line and where the right one is described.</summary>
+    /// <summary>Reports what is wrong with a command line and where the options are described.</summary>
     public static int Misused(TextWriter errors, string command, string mistake)
     {
         var name = $"orleans-raft {command}".TrimEnd();
@@ -56,7 +56,7 @@ internal static class CommandLine
             .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
             .InformationalVersion.Split('+')[0];
 
-    private static bool AsksForHelp(IEnumerable<string> arguments) =>
+    private static bool IsHelpRequest(IEnumerable<string> arguments) =>
         arguments.Any(static argument => argument is "-h" or "--help");
 
     private static int Print(TextWriter output, string text)

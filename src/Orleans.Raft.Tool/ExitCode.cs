@@ -6,7 +6,7 @@ internal static class ExitCode
     /// <summary>It was done.</summary>
     public const int Done = 0;
 
-    /// <summary>It was not done; the error says why.</summary>
+    /// <summary>The command failed; the error has the reason.</summary>
     public const int Failed = 1;
 
     /// <summary>The command line is wrong, and nothing was looked at: EX_USAGE of sysexits.h.</summary>

@@ -25,7 +25,7 @@ internal static class Inspection
     public static int Run(IReadOnlyList<string> arguments, TextWriter output, TextWriter errors) =>
         TryRun(arguments, output, errors) ?? CommandLine.Misused(errors, "inspect", MistakeIn(arguments));
 
-    /// <summary>As <see cref="Run"/>, but says nothing of a wrong command line.</summary>
+    /// <summary>As <see cref="Run"/>, but without a message for a wrong command line.</summary>
     /// <returns>The exit code; null when the command line is wrong.</returns>
     public static int? TryRun(IReadOnlyList<string> arguments, TextWriter output, TextWriter errors) =>
         arguments switch
@@ -258,6 +258,6 @@ internal static class Inspection
             var other => throw new InvalidOperationException($"{other}"),
         };
 
-    /// <summary>Which opening made it, and its number in that life.</summary>
+    /// <summary>Which opening made it, and its number in that incarnation.</summary>
     private static string Generation(long generation) => $"{generation >> 32}.{generation & uint.MaxValue}";
 }

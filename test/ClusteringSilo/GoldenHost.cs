@@ -1,5 +1,3 @@
-using System.Net;
-using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -28,9 +26,14 @@ public static class GoldenHost
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
 
     /// <summary>A silo over its directory in this one.</summary>
-    public static IHost Build(string name, string directory, IReadOnlyDictionary<string, string> voters)
+    public static IHost Build(
+        string name,
+        string directory,
+        IReadOnlyDictionary<string, string> voters,
+        Action<ISiloBuilder>? also = null
+    )
     {
-        var ports = FreePorts(2);
+        var ports = LoopbackPorts.Take(2);
         var silo = new SiloArguments(name, ports[0], ports[1], Path.Combine(directory, name), voters);
         return SiloHost.Build(
             silo,
@@ -47,13 +50,16 @@ public static class GoldenHost
                 orleans.AddRaftGrainStorage(Providers[1], static options =>
                     (options.Groups, options.DeleteStateOnClear) = (2, true)
                 );
+                also?.Invoke(orleans);
             }
         );
     }
 
     /// <summary>Addresses for voters.</summary>
     public static IReadOnlyDictionary<string, string> FreeVoters() =>
-        Names.Zip(FreePorts(Names.Length)).ToDictionary(pair => pair.First, pair => $"127.0.0.1:{pair.Second}");
+        Names
+            .Zip(LoopbackPorts.Take(Names.Length))
+            .ToDictionary(pair => pair.First, pair => $"127.0.0.1:{pair.Second}");
 
     /// <summary>Waits until each group has three replicas that work and have all there is.</summary>
     public static Task WaitUntilWholeAsync(IHost host) =>
@@ -138,22 +144,5 @@ public static class GoldenHost
 
             await timer.WaitForNextTickAsync(limit.Token);
         }
-    }
-
-    private static int[] FreePorts(int count)
-    {
-        var listeners = Enumerable.Range(0, count).Select(static _ => new TcpListener(IPAddress.Loopback, 0)).ToArray();
-        foreach (var listener in listeners)
-        {
-            listener.Start();
-        }
-
-        var ports = listeners.Select(static listener => ((IPEndPoint)listener.LocalEndpoint).Port).ToArray();
-        foreach (var listener in listeners)
-        {
-            listener.Stop();
-        }
-
-        return ports;
     }
 }

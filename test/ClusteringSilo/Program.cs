@@ -13,33 +13,19 @@ internal static class Program
 {
     private static async Task Main(string[] arguments)
     {
-        if (arguments[0] == "voter")
+        var other = arguments[0] switch
         {
-            await VoterHost.RunAsync(arguments);
-            return;
-        }
-
-        if (arguments[0] == "provider")
+            "voter" => VoterHost.RunAsync(arguments),
+            "provider" => ProviderHost.RunAsync(arguments),
+            "loaded" => LoadedHost.RunAsync(arguments),
+            "activation" => ActivationHost.RunAsync(arguments),
+            "golden" => GoldenHost.RunAsync(arguments[1]),
+            "lone" => LoneHost.RunAsync(arguments),
+            _ => null,
+        };
+        if (other is not null)
         {
-            await ProviderHost.RunAsync(arguments);
-            return;
-        }
-
-        if (arguments[0] == "loaded")
-        {
-            await LoadedHost.RunAsync(arguments);
-            return;
-        }
-
-        if (arguments[0] == "golden")
-        {
-            await GoldenHost.RunAsync(arguments[1]);
-            return;
-        }
-
-        if (arguments[0] == "lone")
-        {
-            await LoneHost.RunAsync(arguments);
+            await other;
             return;
         }
 

@@ -3,6 +3,8 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Hosting;
 using Orleans.Raft;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Clustering;
 using Orleans.Storage;
 
 namespace ClusteringSilo;
@@ -11,8 +13,9 @@ namespace ClusteringSilo;
 /// A silo whose grain storage is driven from outside: <c>provider name siloPort gatewayPort data name=host:port,…</c>.
 /// A line of input is <c>ID read|write|clear KEY ETAG TEXT</c>, its answer <c>> ID OUTCOME ETAG TEXT</c> (see
 /// <see cref="ProviderAnswer"/>); a dash is nothing. What comes while something else runs runs beside it. Ends with its
-/// input. <c>ID whole - - -</c> is done when every group has three replicas that work and have all there is. Behind
-/// these may stand <c>initial=name,…</c>, where the groups' founders are not the voters, <c>groups=N</c>,
+/// input. <c>ID whole - - -</c> is done when every group has three replicas that work and have all there is,
+/// <c>ID votes - - -</c> when the silo's voter takes part, and <c>ID level - - -</c> tells the cluster's feature level.
+/// Behind these may stand <c>initial=name,…</c>, where the groups' founders are not the voters, <c>groups=N</c>,
 /// <c>budget=SECONDS</c> for a request, and <c>reminders=N</c> for reminders in N groups, see
 /// <see cref="ReminderCaller"/>.
 /// </summary>
@@ -69,7 +72,13 @@ internal static class ProviderHost
             _ = Task.Run(async () =>
             {
                 var answer = await (
-                    words[1] == "whole" ? AreWholeAsync(host.Services) : DoAsync(storage, reminders, words)
+                    words[1] switch
+                    {
+                        "whole" => AreWholeAsync(host.Services),
+                        "votes" => Task.FromResult(Votes(host.Services)),
+                        "level" => Task.FromResult($"done {Nothing} {Level(host.Services)}"),
+                        _ => DoAsync(storage, reminders, words),
+                    }
                 );
                 Print($"{words[0]} {answer}");
             });
@@ -94,15 +103,30 @@ internal static class ProviderHost
 
     private static async Task<string> AreWholeAsync(IServiceProvider services)
     {
-        var groups = await services
-            .GetRequiredService<IGrainFactory>()
-            .GetGrain<IRaftManagementGrain>(0)
-            .GetGroupsAsync();
-        var areWhole = groups.All(static group =>
-            group.IsWhole && group.Replicas.Length == 3 && group.Replicas.All(static replica => replica.Lag == 0)
-        );
-        return $"{(areWhole ? "done" : "failed")} {Nothing} {Nothing}";
+        try
+        {
+            var groups = await services
+                .GetRequiredService<IGrainFactory>()
+                .GetGrain<IRaftManagementGrain>(0)
+                .GetGroupsAsync();
+            var areWhole = groups.All(static group =>
+                group.IsWhole && group.Replicas.Length == 3 && group.Replicas.All(static replica => replica.Lag == 0)
+            );
+            return $"{(areWhole ? "done" : "failed")} {Nothing} {Nothing}";
+        }
+        catch (Exception exception)
+        {
+            // A grain call may fail while silos come and go. The test asks again, and shows the last answer.
+            return $"failed {Nothing} {exception.GetType().Name}";
+        }
     }
+
+    private static string Votes(IServiceProvider services) =>
+        $"{(services.GetRequiredService<ClusteringNode>().Voter is { HasLeader: true } ? "done" : "failed")} {Nothing} "
+        + Nothing;
+
+    private static int Level(IServiceProvider services) =>
+        ((IFamilyCatalog)services.GetRequiredService<IRaftGroupFactory>()).FeatureLevel;
 
     private static void Print(string line)
     {

@@ -16,7 +16,10 @@ public readonly record struct ProviderAnswer(string Outcome, string? ETag, strin
 /// <summary>Calls a grain storage as Orleans does for a grain.</summary>
 public static class StorageCaller
 {
-    /// <summary>Reads, writes or clears a state whose grain holds this ETag.</summary>
+    /// <summary>
+    /// Reads, writes or clears a state whose grain holds this ETag. A key is a grain's, with the state's name after a slash
+    /// where it is another than "s".
+    /// </summary>
     public static async Task<ProviderAnswer> DoAsync(
         IGrainStorage storage,
         string verb,
@@ -25,7 +28,8 @@ public static class StorageCaller
         string? text
     )
     {
-        var grain = GrainId.Create("note", key);
+        var parts = key.Split('/');
+        var (grain, name) = (GrainId.Create("note", parts[0]), parts.Length > 1 ? parts[1] : "s");
         var state = new GrainState<Note>
         {
             ETag = etag,
@@ -36,9 +40,9 @@ public static class StorageCaller
             await (
                 verb switch
                 {
-                    "read" => storage.ReadStateAsync("s", grain, state),
-                    "write" => storage.WriteStateAsync("s", grain, state),
-                    "clear" => storage.ClearStateAsync("s", grain, state),
+                    "read" => storage.ReadStateAsync(name, grain, state),
+                    "write" => storage.WriteStateAsync(name, grain, state),
+                    "clear" => storage.ClearStateAsync(name, grain, state),
                     _ => throw new ArgumentException($"There is no {verb}.", nameof(verb)),
                 }
             );

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
@@ -8,7 +9,7 @@ namespace ClusteringSilo;
 
 /// <summary>
 /// A voter without a silo around it, which starts in a fraction of the time: <c>voter name port data
-/// name=host:port,…</c>. Ends with its input.
+/// name=host:port,… [seconds]</c>, the last for a request. Ends with its input.
 /// </summary>
 internal static class VoterHost
 {
@@ -19,26 +20,35 @@ internal static class VoterHost
                 (console.SingleLine, console.TimestampFormat) = (true, "HH:mm:ss.fff ")
             )
         );
-        var silo = SiloArguments.Parse([arguments[1], arguments[2], "0", .. arguments[3..]]);
+        var silo = SiloArguments.Parse([arguments[1], arguments[2], "0", .. arguments[3..5]]);
         var settings = new ClusteringNodeSettings
         {
-            Voter = new VoterSettings
-            {
-                Name = silo.Name,
-                Cluster = SiloHost.ClusterId,
-                Voters = VoterSettings.Sorted(silo.Voters),
-                AlivePeriod = TimeSpan.FromMilliseconds(500),
-                SnapshotEntries = 200,
-                TailEntries = 50,
-            },
+            Name = silo.Name,
+            Cluster = SiloHost.ClusterId,
+            Voters = ClusteringNodeSettings.Sorted(silo.Voters),
+            Secret = "secret",
+        };
+        var voter = new VoterSettings
+        {
+            Process = settings,
             Listen = new IPEndPoint(IPAddress.Loopback, silo.SiloPort),
             Directory = silo.Data,
             ServiceId = SiloHost.ClusterId,
-            Secret = "secret",
+            SnapshotEntries = 200,
+            TailEntries = 50,
         };
+        if (arguments.Length > 5)
+        {
+            voter = voter with
+            {
+                RequestTimeout = TimeSpan.FromSeconds(int.Parse(arguments[5], CultureInfo.InvariantCulture)),
+            };
+        }
+
+        var engine = new StorageEngine(new RaftEngineOptions());
         await using var node = new ClusteringNode(
             settings,
-            new StorageEngine(new RaftEngineOptions()),
+            Voter.Opener(voter, engine, engine, loggers),
             TimeProvider.System,
             loggers
         );

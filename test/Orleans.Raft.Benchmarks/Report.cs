@@ -20,11 +20,12 @@ internal static class Report
     private static string Page => Path.Combine(RepositoryRoot, "docs", "benchmarks.md");
 
     /// <summary>The line under a section that says where its figures come from.</summary>
-    public static string Machine(string command) =>
+    public static string Machine() =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"{DateTime.UtcNow:yyyy-MM-dd}, {Environment.ProcessorCount} cores shared with other work, .NET "
-                + $"{Environment.Version}, `{command}`."
+            $"{DateTime.UtcNow:yyyy-MM-dd}, {Environment.ProcessorCount} cores, .NET "
+                + $"{Environment.Version}, "
+                + $"`-- {string.Join(' ', Environment.GetCommandLineArgs().Skip(1).Where(word => word != "--write"))}`."
         );
 
     /// <summary>Replaces the section, or appends it.</summary>

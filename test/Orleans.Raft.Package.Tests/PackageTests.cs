@@ -38,24 +38,33 @@ public sealed partial class PackageTests
     public async Task Packages_hold_readme_licence_notices_and_documentation_and_need_each_other_in_their_own_version()
     {
         using var workshop = new Workshop();
-        foreach (var name in new[] { "Orleans.Raft", "Orleans.Raft.Storage" })
-        {
-            await workshop.RunAsync(BuiltAlready + $"dotnet pack src/{name} -o ~/made", Workshop.Repository);
-        }
+        await workshop.RunAsync(BuiltAlready + "dotnet pack src/Orleans.Raft.Storage -o ~/made", Workshop.Repository);
 
         var (raft, raftNeeds) = Read(workshop, "Orleans.Raft.0.1.0.nupkg");
+        var (client, clientNeeds) = Read(workshop, "Orleans.Raft.Client.0.1.0.nupkg");
         var (storage, storageNeeds) = Read(workshop, "Orleans.Raft.Storage.0.1.0.nupkg");
         string[] papers = ["LICENSE", "README.md", "THIRD-PARTY-NOTICES.txt"];
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.xml").ToHashSet(), raft);
+        Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Client.xml").ToHashSet(), client);
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
         Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.1.0.snupkg")));
 
-        Assert.Equal(["Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Orleans.Server"], raftNeeds.Keys);
         Assert.Equal(
-            ["Microsoft.Orleans.Reminders", "Orleans.Raft", "RocksDB", "System.IO.Hashing"],
+            ["Google.Protobuf", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Orleans.Server"],
+            raftNeeds.Keys
+        );
+        Assert.Equal(["Orleans.Raft"], clientNeeds.Keys);
+        Assert.Equal(
+            ["Microsoft.Orleans.Reminders", "Orleans.Raft", "Orleans.Raft.Client", "RocksDB", "System.IO.Hashing"],
             storageNeeds.Keys
         );
-        Assert.Equal("[0.1.0]", storageNeeds["Orleans.Raft"]);
+        string[] ours =
+        [
+            storageNeeds["Orleans.Raft"],
+            storageNeeds["Orleans.Raft.Client"],
+            clientNeeds["Orleans.Raft"],
+        ];
+        Assert.All(ours, version => Assert.Equal("[0.1.0]", version));
     }
 
     [Fact]
@@ -87,7 +96,7 @@ public sealed partial class PackageTests
     }
 
     /// <summary>Packing takes what the tests' own build has made, where that was a release build.</summary>
-    private static string BuiltAlready =>
+    public static string BuiltAlready =>
 #if DEBUG
         "";
 #else
@@ -116,7 +125,7 @@ public sealed partial class PackageTests
         CodeBlock().Matches(page).First(block => block.Groups[1].Value == language).Groups[2].Value;
 
     // The program takes the port after it for clients and the one after that for clustering, each 100 further on.
-    private static int FreePort()
+    public static int FreePort()
     {
         for (var attempt = 0; attempt < 100; attempt++)
         {

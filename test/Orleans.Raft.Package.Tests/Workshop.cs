@@ -23,11 +23,10 @@ internal sealed class Workshop : IDisposable
         }
     }
 
-    public static string Repository { get; } =
-        typeof(Workshop)
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(attribute => attribute.Key == "RepositoryRoot")
-            .Value!;
+    public static string Repository { get; } = Metadata("RepositoryRoot");
+
+    /// <summary>The version of Orleans that the packages are built against.</summary>
+    public static string OrleansVersion { get; } = Metadata("OrleansVersion");
 
     public string Home { get; } = Directory.CreateTempSubdirectory("orleans-raft-package-").FullName;
 
@@ -57,9 +56,8 @@ internal sealed class Workshop : IDisposable
         start.Environment["DOTNET_CLI_HOME"] = Home;
         start.Environment["NUGET_PACKAGES"] = Path.Combine(Home, "packages");
         start.Environment["NUGET_FALLBACK_PACKAGES"] = Packages;
-        // Servers that outlive a command would hold its output open.
+        // Build nodes that outlive a command would hold its output open.
         start.Environment["MSBUILDDISABLENODEREUSE"] = "1";
-        start.Environment["UseSharedCompilation"] = "false";
         using var process = Process.Start(start)!;
         using var limit = new CancellationTokenSource(Limit);
         try
@@ -82,6 +80,22 @@ internal sealed class Workshop : IDisposable
         }
     }
 
+    /// <summary>Writes a file of a project.</summary>
+    /// <param name="path">Where, from the home folder.</param>
+    /// <param name="text">All of it.</param>
+    public void Write(string path, string text)
+    {
+        var full = Path.Combine(Home, path);
+        Directory.CreateDirectory(Path.GetDirectoryName(full)!);
+        File.WriteAllText(full, text);
+    }
+
     /// <inheritdoc/>
     public void Dispose() => Directory.Delete(Home, recursive: true);
+
+    private static string Metadata(string key) =>
+        typeof(Workshop)
+            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Single(attribute => attribute.Key == key)
+            .Value!;
 }

@@ -37,8 +37,8 @@ internal sealed record Arguments
                 case "--ignore-lives":
                     parsed = parsed with { Switches = parsed.Switches with { IgnoreLives = true } };
                     continue;
-                case "--full-lanes":
-                    parsed = parsed with { Switches = parsed.Switches with { FullLanes = true } };
+                case "--full-channels":
+                    parsed = parsed with { Switches = parsed.Switches with { FullChannels = true } };
                     continue;
                 case "--early-votes":
                     parsed = parsed with { Switches = parsed.Switches with { EarlyVotes = true } };
@@ -57,7 +57,7 @@ internal sealed record Arguments
     public string DescribeSwitches() =>
         (Switches.IgnoreLives ? " --ignore-lives" : "")
         + (Switches.EarlyVotes ? " --early-votes" : "")
-        + (Switches.FullLanes ? " --full-lanes" : "");
+        + (Switches.FullChannels ? " --full-channels" : "");
 
     private static bool TryTake(ref Arguments parsed, string name, string value)
     {

@@ -8,7 +8,7 @@ internal static class Program
 {
     private const string Usage =
         "usage: --seeds N [--first S] | --seed S [--quiet] | --minutes M [--first S]   and: [--ignore-lives] "
-        + "[--early-votes] [--full-lanes] [--keep-going]";
+        + "[--early-votes] [--full-channels] [--keep-going]";
 
     public static int Main(string[] args)
     {

@@ -134,6 +134,8 @@ internal sealed class SimSettings
     /// <summary>A third of the seeds, likewise.</summary>
     public bool GatherReads => Steps % 3 == 1;
 
+    public bool ReadRequestsConfirm => Steps % 5 < 2;
+
     /// <summary>A quarter of the seeds, likewise.</summary>
     public bool DeferCommitNews => Steps % 4 == 1;
 
@@ -146,6 +148,7 @@ internal sealed class SimSettings
         + $"{(PreVote ? ", pre-vote" : "")}{(CheckQuorum ? ", check-quorum" : "")}{(LeaseReads ? ", lease reads" : "")}"
         + $"{(StepDownOnRemoval ? ", step-down on removal" : "")}{(DisableProposalForwarding ? ", no forwarding" : "")}"
         + $"{(CoalesceAppends ? ", gathered appends" : "")}{(DeferCommitNews ? ", deferred news" : "")}"
+        + $"{(ReadRequestsConfirm ? ", read requests confirm" : "")}"
         + $"{(GatherReads ? ", gathered reads" : "")}; inflight {MaxInflightMessages}/{MaxInflightBytes} B, "
         + $"message {MaxSizePerMessage} B, ready {MaxCommittedSizePerReady} B, uncommitted {MaxUncommittedSize} B"
         + $"; drop {DropPermille}\u2030, duplicate {DuplicatePermille}\u2030, late {LatePermille}\u2030, delay "

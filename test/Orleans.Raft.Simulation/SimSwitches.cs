@@ -18,8 +18,8 @@ internal sealed record SimSwitches
     public bool EarlyVotes { get; init; }
 
     /// <summary>
-    /// Lanes are full at times and refuse appends (with asynchronous writes, as in hosting), and replicas are woken as
+    /// Channels are full at times and refuse appends (with asynchronous writes, as in hosting), and replicas are woken as
     /// after a sleep.
     /// </summary>
-    public bool FullLanes { get; init; }
+    public bool FullChannels { get; init; }
 }

@@ -213,8 +213,8 @@ internal sealed class Simulation
             case EventKind.ApplyDone:
                 replica.OnApplyDone();
                 break;
-            case EventKind.LaneReport:
-                replica.OnLaneReport((LaneReport)happening.Payload!);
+            case EventKind.ChannelReport:
+                replica.OnChannelReport((ChannelReport)happening.Payload!);
                 break;
             case EventKind.Client:
                 _client.Arrive(replica, (ClientRequest)happening.Payload!);

@@ -28,6 +28,7 @@ public sealed class ConfigurationPageTests
             new RaftEngineOptions(),
             new RaftClusteringOptions(),
             new RaftReminderOptions(),
+            new RaftSingleActivationOptions(),
         ];
 
     [Theory]

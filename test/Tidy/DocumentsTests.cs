@@ -62,7 +62,10 @@ public sealed partial class DocumentsTests
         var page = File.ReadAllText(Path.Combine(Repository.Current.Root, "docs/monitoring.md"));
         var instruments = (
             from source in Repository.Current.Source
-            where source.Path.Contains("/Hosting/", StringComparison.Ordinal) || source.Path.Contains("/Backing/")
+            where
+                source.Path.Contains("/Hosting/", StringComparison.Ordinal)
+                || source.Path.Contains("/Replication/")
+                || source.Path.Contains("/Backing/")
             from match in Instrument().Matches(source.Text)
             select match.Groups[1].Value
         )

@@ -12,6 +12,7 @@ public sealed class FenceTests
     [InlineData("Core.Fence", "Core", "CS0")]
     [InlineData("Core.Fence", "CoreBanned", "RS0030")]
     [InlineData("Engine.Fence", "Engine", "CS0")]
+    [InlineData("Replication.Fence", "Replication", "CS0")]
     public async Task A_wrong_arrow_does_not_build(string fence, string arrows, string error)
     {
         var wrong = Directory.GetFiles(Path.Combine(Repository.Current.Root, "test/Fences/Wrong", arrows), "*.cs");

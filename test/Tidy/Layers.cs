@@ -17,10 +17,22 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
         new("Abstractions", "src/Orleans.Raft/Abstractions/", "Orleans.Raft", ["Core"]),
         new("Wire", "src/Orleans.Raft/Wire/", "Orleans.Raft.Wire", ["Core", "Abstractions", "Google.Protobuf"]),
         new(
+            "Replication",
+            "src/Orleans.Raft/Replication/",
+            "Orleans.Raft.Replication",
+            ["Core", "Abstractions", "Wire", "Microsoft.Extensions"]
+        ),
+        new(
+            "Cluster",
+            "src/Orleans.Raft/Cluster/",
+            "Orleans.Raft.Cluster",
+            ["Core", "Abstractions", "Wire", "Replication", "Google.Protobuf", "Microsoft.Extensions"]
+        ),
+        new(
             "Hosting",
             "src/Orleans.Raft/Hosting/",
             "Orleans.Raft.Hosting",
-            ["Core", "Abstractions", "Wire", "Google.Protobuf", Hosts]
+            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Google.Protobuf", Hosts]
         ),
         new(
             "Engine",
@@ -32,19 +44,32 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
             "Provider",
             "src/Orleans.Raft.Storage/Provider/",
             "Orleans.Raft.Storage.Provider",
-            ["Core", "Abstractions", "Wire", "Hosting", "Google.Protobuf", Hosts]
+            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Hosting", "Google.Protobuf", Hosts]
         ),
         new(
             "Reminders",
             "src/Orleans.Raft.Storage/Reminders/",
             "Orleans.Raft.Storage.Reminders",
-            ["Core", "Abstractions", "Hosting", "Provider", Hosts]
+            ["Core", "Abstractions", "Replication", "Cluster", "Hosting", "Provider", Hosts]
         ),
         new(
             "Clustering",
             "src/Orleans.Raft.Storage/Clustering/",
             "Orleans.Raft.Storage.Clustering",
+            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Google.Protobuf", Hosts]
+        ),
+        // Shares its namespace with Clustering, which it cannot use: its project has no reference to it.
+        new(
+            "Client",
+            "src/Orleans.Raft.Client/",
+            "Orleans.Raft.Storage.Clustering",
             ["Core", "Abstractions", "Wire", "Google.Protobuf", Hosts]
+        ),
+        new(
+            "SingleActivation",
+            "src/Orleans.Raft.Storage/SingleActivation/",
+            "Orleans.Raft.Storage.SingleActivation",
+            ["Core", "Abstractions", "Replication", "Clustering", Hosts]
         ),
         new("Tool", "src/Orleans.Raft.Tool/", "Orleans.Raft.Tool", ["Abstractions", "Engine", "Orleans"]),
     ];
@@ -82,6 +107,7 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
         where
             target is not null
             && target != Name
+            && !(Name == "Client" && target == "Clustering")
             && !Permits(target, file)
             && !(Name == "Engine" && text == "Orleans.Configuration")
         select new Finding(
@@ -98,7 +124,10 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
         let name = declaration.Name.ToString()
         where
             name != Namespace
-            && !(Name is "Hosting" or "Provider" or "Reminders" or "Clustering" or "Engine" && Shared.Contains(name))
+            && !(
+                Name is not ("Core" or "Abstractions" or "Wire" or "Replication" or "Cluster" or "Tool")
+                && Shared.Contains(name)
+            )
         select new Finding(file.Path, file.LineOf(declaration), name, $"{Name} lives in {Namespace}");
 
     private bool Permits(string target, SourceFile file) =>

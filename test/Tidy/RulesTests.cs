@@ -96,12 +96,24 @@ public sealed class RulesTests
         Assert.Equal(count, Names.Banned([File(code)]).Count());
 
     [Theory]
+    [InlineData("// Nobody answers.\nclass C;", 1)]
+    [InlineData("/// <summary>\n/// Whoever asks.\n/// </summary>\nclass C;", 1)]
+    [InlineData("class C { string s = $\"waits for the birth of {1}\"; }", 1)]
+    [InlineData("class C { string s = \"AskBirth\"; void Greeting() { } }", 0)]
+    [InlineData("// The caller waits for the handshake.\nclass C;", 0)]
+    public void Private_words_are_found_in_comments_and_texts(string code, int count) =>
+        Assert.Equal(count, Wording.Private([File(code)]).Count());
+
+    [Theory]
     [InlineData("using System.IO; namespace Orleans.Raft.Hosting; class C;", "Hosting", 0)]
     [InlineData("using Orleans.Raft.Storage.Engine; class C;", "Hosting", 1)]
     [InlineData("class C { Orleans.Raft.Storage.Provider.D d; }", "Hosting", 1)]
     [InlineData("using Orleans.Runtime; class C;", "Hosting", 0)]
     [InlineData("using Orleans.Runtime; class C;", "Engine", 1)]
     [InlineData("using Orleans.Raft.Hosting; class C;", "Clustering", 1)]
+    [InlineData("using Orleans.Raft.Cluster; class C;", "Client", 1)]
+    [InlineData("using Orleans.Raft.Storage.Engine; class C;", "Client", 1)]
+    [InlineData("using Orleans.Raft.Storage.Clustering; class C;", "Client", 0)]
     [InlineData("using Orleans.Raft.Hosting; class C;", "Provider", 0)]
     [InlineData("using Orleans.Raft.Storage.Engine; class C;", "Provider", 1)]
     [InlineData("using Orleans.Raft.Wire; class C;", "Core", 1)]

@@ -114,6 +114,14 @@ public sealed class TidyTests(ITestOutputHelper output)
         Allowed.Check("name", "CONTRIBUTING.md has another word for this.", Names.Banned(Repository.Source));
 
     [Fact]
+    public void Comments_and_messages_use_the_words_of_the_field() =>
+        Allowed.Check(
+            "word",
+            "A reader who knows Raft and Orleans has to understand a comment or a message at the first reading.",
+            Wording.Private(Repository.Source)
+        );
+
+    [Fact]
     public void A_public_class_is_sealed() =>
         Allowed.Check(
             "sealed",
@@ -182,6 +190,7 @@ public sealed class TidyTests(ITestOutputHelper output)
             "empty-catch",
             "protocol-switch",
             "name",
+            "word",
             "sealed",
             "partial-field",
             "skip",

@@ -22,7 +22,7 @@ internal sealed class ClusteringHealthCheck(ClusteringNode node) : IHealthCheck
 
         var trouble =
             voter.Trouble.Length > 0 ? voter.Trouble
-            : voter.Latest is { HasLeader: true } ? ""
+            : voter.HasLeader ? ""
             : "it knows no leader. It has no vote yet, or no majority of the voters answers it, or another one took its "
                 + "place while it was away";
         return Task.FromResult(

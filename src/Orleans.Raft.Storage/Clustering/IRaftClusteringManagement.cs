@@ -18,7 +18,7 @@ public interface IRaftClusteringManagement
 
     /// <summary>
     /// Replaces a voter: one whose data directory is lost, by itself under the same name; or one that is to go, by
-    /// another silo. The newcomer must run, with an empty directory and named in its own <c>Voters</c>. It needs a
+    /// another silo. The newcomer must run and be named in its own <c>Voters</c>. It needs a
     /// majority of the present voters. Returns when the newcomer votes and the old replica doesn't any more; safe to
     /// repeat.
     /// </summary>

@@ -16,13 +16,6 @@ public static class RaftClusteringHealthChecksBuilderExtensions
     public static IHealthChecksBuilder AddRaftClustering(this IHealthChecksBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        return builder.Add(
-            new HealthCheckRegistration(
-                "raft-clustering",
-                static services => new ClusteringHealthCheck(services.GetRequiredService<ClusteringNode>()),
-                HealthStatus.Degraded,
-                ["raft", "ready"]
-            )
-        );
+        return builder.AddCheck<ClusteringHealthCheck>("raft-clustering", HealthStatus.Degraded, ["raft", "ready"]);
     }
 }

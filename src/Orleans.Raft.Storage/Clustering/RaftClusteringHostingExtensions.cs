@@ -1,16 +1,16 @@
+using System.ComponentModel;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.Messaging;
 using Orleans.Raft;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
-using Orleans.Runtime;
 
 namespace Orleans.Hosting;
 
-/// <summary>Registers clustering without a database.</summary>
+/// <summary>Registers clustering without a database in silos.</summary>
 public static class RaftClusteringHostingExtensions
 {
     /// <summary>
@@ -50,21 +50,11 @@ public static class RaftClusteringHostingExtensions
             services.TryAddSingleton(TimeProvider.System);
             services.AddRaftEngine();
             services.AddPortGuard();
-            services.AddSingleton(static services => new ClusteringNode(
-                ClusteringSettings.From(
-                    Options(services),
-                    services.GetRequiredService<IOptions<ClusterOptions>>().Value,
-                    NameOfSilo(services),
-                    isSilo: true,
-                    services.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString(),
-                    services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.IAmAliveTablePublishTimeout,
-                    services.GetRequiredService<IOptions<RaftOptions>>().Value.DataDirectory,
-                    services.GetRequiredService<IOptions<RaftOptions>>().Value.ReplacementDelay
-                ),
-                services.GetRequiredService<ILogStoreFactory>(),
-                services.GetRequiredService<TimeProvider>(),
-                services.GetRequiredService<ILoggerFactory>()
+            services.AddSingleton(static services => new ClusteringVoters(
+                [.. Options(services).Voters.Keys],
+                Options(services).SiloName
             ));
+            services.AddSingleton(NewNode);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ClusteringLifecycle>();
             services.AddSingleton<IRaftClusteringManagement, RaftClusteringManagement>();
             services.AddSingleton<IMembershipTable>(static services => new RaftMembershipTable(
@@ -77,57 +67,53 @@ public static class RaftClusteringHostingExtensions
     }
 
     /// <summary>
-    /// Finds gateways through the voters that <see cref="RaftClusteringOptions.Voters"/> names, and through those they
-    /// name.
+    /// For programs compiled before clients had a package of their own; calls
+    /// <see cref="RaftClusteringClientBuilderExtensions.UseRaftClustering(IClientBuilder, Action{RaftClusteringOptions})"/>.
     /// </summary>
     /// <param name="builder">The client.</param>
     /// <param name="configure">Sets the options.</param>
-    public static IClientBuilder UseRaftClustering(this IClientBuilder builder, Action<RaftClusteringOptions> configure)
-    {
-        ArgumentNullException.ThrowIfNull(builder);
-        ArgumentNullException.ThrowIfNull(configure);
-        return builder.UseRaftClustering(options => options.Configure(configure));
-    }
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public static IClientBuilder UseRaftClustering(IClientBuilder builder, Action<RaftClusteringOptions> configure) =>
+        RaftClusteringClientBuilderExtensions.UseRaftClustering(builder, configure);
 
     /// <summary>
-    /// Finds gateways through the voters that <see cref="RaftClusteringOptions.Voters"/> names, and through those they
-    /// name.
+    /// For programs compiled before clients had a package of their own; calls
+    /// <see cref="RaftClusteringClientBuilderExtensions.UseRaftClustering(IClientBuilder, Action{OptionsBuilder{RaftClusteringOptions}})"/>.
     /// </summary>
     /// <param name="builder">The client.</param>
     /// <param name="configure">Sets the options, for instance from services.</param>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static IClientBuilder UseRaftClustering(
-        this IClientBuilder builder,
+        IClientBuilder builder,
         Action<OptionsBuilder<RaftClusteringOptions>>? configure = null
-    )
+    ) => RaftClusteringClientBuilderExtensions.UseRaftClustering(builder, configure);
+
+    // One object of settings serves the process and its voter.
+    private static ClusteringNode NewNode(IServiceProvider services)
     {
-        ArgumentNullException.ThrowIfNull(builder);
-        return builder.ConfigureServices(services =>
-        {
-            configure?.Invoke(services.AddOptions<RaftClusteringOptions>());
-            services.ConfigureFormatter<RaftClusteringOptions>();
-            services.AddTransient<IConfigurationValidator>(static services => new RaftClusteringOptionsValidator(
+        var cluster = services.GetRequiredService<IOptions<ClusterOptions>>().Value;
+        var raft = services.GetRequiredService<IOptions<RaftOptions>>().Value;
+        var loggers = services.GetRequiredService<ILoggerFactory>();
+        var settings = ClusteringSettings.From(
+            Options(services),
+            cluster,
+            NameOfSilo(services),
+            isSilo: true,
+            services.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString()
+        );
+        var opener = Voter.Opener(
+            VoterSettings.From(
                 Options(services),
-                null,
-                isSilo: false
-            ));
-            services.TryAddSingleton(TimeProvider.System);
-            services.AddSingleton<IGatewayListProvider>(static services => new RaftGatewayListProvider(
-                new ClusteringNode(
-                    ClusteringSettings.From(
-                        Options(services),
-                        services.GetRequiredService<IOptions<ClusterOptions>>().Value,
-                        Options(services).SiloName ?? "client",
-                        isSilo: false,
-                        ownSilo: "",
-                        TimeSpan.Zero
-                    ),
-                    stores: null,
-                    services.GetRequiredService<TimeProvider>(),
-                    services.GetRequiredService<ILoggerFactory>()
-                ),
-                services.GetRequiredService<IOptions<GatewayOptions>>()
-            ));
-        });
+                settings,
+                cluster.ServiceId,
+                raft.DataDirectory,
+                raft.ReplacementDelay
+            ),
+            services.GetRequiredService<ILogStoreFactory>(),
+            services.GetRequiredService<IStateStoreFactory>(),
+            loggers
+        );
+        return new ClusteringNode(settings, opener, services.GetRequiredService<TimeProvider>(), loggers);
     }
 
     private static RaftClusteringOptions Options(IServiceProvider services) =>

@@ -53,7 +53,7 @@ public sealed class RaftEngineOptions
 
     /// <summary>
     /// After how much idleness the log notes that all before is durable. Within this time after the last write a
-    /// damaged last batch can't be told from one that a crash interrupted.
+    /// damaged last batch can't be distinguished from one that a crash interrupted.
     /// </summary>
     /// <value>Defaults to 50 ms.</value>
     public TimeSpan IdleMark { get; set; } = DefaultIdleMark;

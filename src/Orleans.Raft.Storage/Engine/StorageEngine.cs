@@ -24,12 +24,9 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
         cancellationToken.ThrowIfCancellationRequested();
 
         // Recovery reads files and may take a second; the caller's thread may be one that many wait for.
-        return new ValueTask<ILogStore>(
-            Task.Run<ILogStore>(
-                () => WalLogStore.Open(PhysicalFileSystem.Instance, settings, _options, _time),
-                cancellationToken
-            )
-        );
+        return new(Task.Run(Open, cancellationToken));
+
+        ILogStore Open() => WalLogStore.Open(PhysicalFileSystem.Instance, settings, _options, _time);
     }
 
     /// <summary>
@@ -45,16 +42,9 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
         ArgumentNullException.ThrowIfNull(settings);
         ArgumentNullException.ThrowIfNull(log);
         cancellationToken.ThrowIfCancellationRequested();
-        return new ValueTask<IStateStore>(
-            Task.Run<IStateStore>(
-                () =>
-                    RocksStateStore.Open(
-                        new WalPaths(settings.Directory).StateDirectory,
-                        log.Identity.StoreId,
-                        _options
-                    ),
-                cancellationToken
-            )
-        );
+        return new(Task.Run(Open, cancellationToken));
+
+        IStateStore Open() =>
+            RocksStateStore.Open(new WalPaths(settings.Directory).StateDirectory, log.Identity.StoreId, _options);
     }
 }

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -34,7 +33,7 @@ internal sealed class FamilyNotes(GroupRouter router)
     {
         var grain = GrainId.Create(Type, IdSpan.Create(Chosen));
         var location = await router.LocateAsync(grain, Chosen, cancellationToken);
-        if (await ReadAsync(location, location.Key, RaftReadOptions.Linearizable, cancellationToken) is { } chosen)
+        if (await ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken) is { } chosen)
         {
             return chosen;
         }
@@ -46,7 +45,7 @@ internal sealed class FamilyNotes(GroupRouter router)
             .Select(state => state.Operation.Serializer is { IsNone: false } mark ? mark : markOf(state.Payload))
             .ToArray();
         var choice = marks.Length == 0 || marks.Contains(preferred) ? preferred : marks[0];
-        return await DecideAsync(location, location.Key, choice, cancellationToken);
+        return await DecideAsync(location, choice, cancellationToken);
     }
 
     /// <summary>Which serializer wrote the unmarked states of a state's group; null if that was never noted.</summary>
@@ -54,85 +53,49 @@ internal sealed class FamilyNotes(GroupRouter router)
         StateLocation state,
         RaftReadOptions options,
         CancellationToken cancellationToken
-    ) => ReadAsync(state, UnmarkedKey, options, cancellationToken);
+    ) => ReadAsync(state with { Key = UnmarkedKey }, options, cancellationToken);
 
     /// <summary>Notes which serializer wrote the unmarked states of a state's group.</summary>
     public Task NoteUnmarkedAsync(StateLocation state, SerializerMark serializer) =>
-        DecideAsync(state, UnmarkedKey, serializer, CancellationToken.None);
+        DecideAsync(state with { Key = UnmarkedKey }, serializer, CancellationToken.None);
 
     private static byte[] UnmarkedKey { get; } =
         RecordKey.Create(GrainId.Create(Type, IdSpan.Create(Unmarked)), Unmarked);
 
-    private static async Task<SerializerMark?> ReadAsync(
+    private async Task<SerializerMark?> ReadAsync(
         StateLocation place,
-        byte[] key,
         RaftReadOptions options,
         CancellationToken cancellationToken
-    )
-    {
-        var group = place.Group;
-        var query = GrainQuery.Get(place.Slot, place.Groups, key).Encode();
-        var answer = GrainAnswer.Decode(group.Id, await group.ReadAsync(query, options, cancellationToken));
-        return answer is { Verdict: GrainVerdict.Read, Record: { Exists: true } record } ? MarkOf(group.Id, record)
-            : answer is { Verdict: GrainVerdict.Read } ? null
-            : throw new RaftException($"Group {group.Id} answered {answer.Verdict} to the question for a serializer.");
-    }
+    ) =>
+        await router.ReadAsync(place, options, cancellationToken) is { Exists: true } record
+            ? MarkOf(place.Group.Id, record)
+            : null;
 
-    private static async Task<SerializerMark> DecideAsync(
+    private async Task<SerializerMark> DecideAsync(
         StateLocation place,
-        byte[] key,
         SerializerMark mark,
         CancellationToken cancellationToken
     )
     {
         var payload = new byte[sizeof(uint)];
         BinaryPrimitives.WriteUInt32LittleEndian(payload, mark.Value);
-        var command = new GrainCommand(
-            GrainCommandKind.Write,
-            place.Slot,
-            place.Groups,
-            OperationIds.Next(),
-            Expectation.Absent,
-            key,
-            GrainCommand.ChecksumOf(payload),
-            payload
-        );
-        var answer = GrainAnswer.Decode(
-            place.Group.Id,
-            await place.Group.ProposeAsync(command.Encode(), cancellationToken)
-        );
+        var command = GrainCommand.FirstWrite(place, OperationIds.Next(), payload);
+        var answer = await router.ProposeAsync(place, command, cancellationToken);
         return answer.Verdict is GrainVerdict.Written
             ? mark
-            : await ReadAsync(place, key, RaftReadOptions.Linearizable, cancellationToken)
+            : await ReadAsync(place, RaftReadOptions.Linearizable, cancellationToken)
                 ?? throw new RaftException(
                     $"Group {place.Group.Id} answered {answer.Verdict} to the note of a serializer."
                 );
     }
 
     // The first state of a group that is no note; null where there is none.
-    private static async Task<GrainRecord?> FindStateAsync(IRaftGroup group, CancellationToken cancellationToken)
-    {
-        ReadOnlyMemory<byte> after = default;
-        while (true)
-        {
-            var query = GrainQuery.List(after, pageBytes: 1).Encode();
-            var page = GrainPage.Decode(
-                group.Id,
-                await group.ReadAsync(query, RaftReadOptions.Linearizable, cancellationToken)
-            );
-            foreach (var item in page.Records.Where(item => !IsNote(item.Key)))
-            {
-                return item.Record;
-            }
-
-            if (page.IsLast)
-            {
-                return null;
-            }
-
-            after = page.End;
-        }
-    }
+    private static async Task<GrainRecord?> FindStateAsync(IRaftGroup group, CancellationToken cancellationToken) =>
+        await GrainPage
+            .ListAsync(group, pageBytes: 1, RaftReadOptions.Linearizable, cancellationToken)
+            .Where(item => !IsNote(item.Key))
+            .Select(item => (GrainRecord?)item.Record)
+            .FirstOrDefaultAsync(cancellationToken);
 
     private static bool IsNote(ReadOnlyMemory<byte> key) =>
         RecordKey.TryParse(key.Span, out var grain, out _) && IsNote(grain);

@@ -5,20 +5,12 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>Numbers this process's storage operations.</summary>
 internal static class OperationIds
 {
-    private static readonly ulong Process = Draw();
+    // Zero means "no command yet" where a group draws its incarnation from this number.
+    private static readonly ulong Process = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
     private static long _last;
 
     /// <summary>An identity that no other operation has or will have.</summary>
     /// <param name="serializer">Which serializer wrote the operation's payload, if it has one.</param>
     public static OperationId Next(SerializerMark serializer = default) =>
         new(Process, (ulong)Interlocked.Increment(ref _last), serializer);
-
-    private static ulong Draw()
-    {
-        Span<byte> random = stackalloc byte[sizeof(ulong)];
-        RandomNumberGenerator.Fill(random);
-
-        // Zero means "no command yet" where a group draws its incarnation from this number.
-        return BitConverter.ToUInt64(random) | 1;
-    }
 }

@@ -60,7 +60,7 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
     {
         var location = await _router.LocateAsync(grainId, stateName, cancellationToken);
         var expectation = Expectation.Parse(grainState.ETag);
-        var found = await GetAsync(location, _options.ReadMode, stateName, grainId, cancellationToken);
+        var found = await _router.ReadAsync(location, _options.ReadMode, cancellationToken);
         if (expectation.Operations.IsEmpty && _doubtful.TryGetValue(grainState, out _))
         {
             found = await SettleAsync(found, location, stateName, grainId, cancellationToken);
@@ -145,25 +145,10 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
         grainState.RecordExists = false;
     }
 
-    private static async Task<GrainRecord?> GetAsync(
-        StateLocation location,
-        RaftReadOptions options,
-        string stateName,
-        GrainId grainId,
-        CancellationToken cancellationToken
-    )
-    {
-        var query = GrainQuery.Get(location.Slot, location.Groups, location.Key).Encode();
-        var bytes = await location.Group.ReadAsync(query, options, cancellationToken);
-        var answer = GrainAnswer.Decode(location.Group.Id, bytes);
-        RequireVerdict(answer.Verdict is GrainVerdict.Read, answer, location, stateName, grainId);
-        return answer.Record;
-    }
-
     /// <summary>
-    /// Who has put back the ETag from before a lost operation takes what is read now for its outcome, as Orleans'
-    /// transactions do: they tell others that it was not done. So what was found gets a new version, on top of which
-    /// the lost one can't be done any more.
+    /// A caller that has restored the ETag from before a lost operation takes what is read now for its outcome, as
+    /// Orleans' transactions do: they report to others that it was not done. So what was found gets a new version, on
+    /// top of which the lost one can't be done any more.
     /// </summary>
     private async Task<GrainRecord?> SettleAsync(
         GrainRecord? found,
@@ -185,15 +170,14 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
                 found?.Checksum ?? 0,
                 found?.Payload ?? default
             );
-            var bytes = await location.Group.ProposeAsync(command.Encode(), cancellationToken);
-            var answer = GrainAnswer.Decode(location.Group.Id, bytes);
+            var answer = await _router.ProposeAsync(location, command, cancellationToken);
             if (answer is { Verdict: GrainVerdict.Written or GrainVerdict.Cleared, Record: { } settled })
             {
                 return settled with { Checksum = command.Checksum, Payload = command.Payload };
             }
 
             RequireVerdict(answer.Verdict is GrainVerdict.Conflict, answer, location, stateName, grainId);
-            found = await GetAsync(location, RaftReadOptions.Linearizable, stateName, grainId, cancellationToken);
+            found = await _router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
         }
     }
 
@@ -207,7 +191,8 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
         string stateName,
         GrainId grainId,
         IGrainState<T> grainState,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        int moves = 0
     )
     {
         // From here on a cancellation leaves the outcome open.
@@ -224,7 +209,7 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
         {
             // Anything but a definite refusal, a cancelled wait and an answer that can't be read included, leaves open
             // whether the command was applied. The state's next write must be accepted on top of either predecessor, or
-            // it would be told of a conflict with itself (docs/safety.md#unknown-outcome).
+            // it would get a conflict with itself (docs/safety.md#unknown-outcome).
             _doubtful.AddOrUpdate(grainState, grainState);
             grainState.ETag = command
                 .Expectation.OrWrittenBy(command.Operation, command.Kind is GrainCommandKind.Delete)
@@ -248,6 +233,12 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
             }
 
             throw;
+        }
+
+        if (answer.Verdict is GrainVerdict.NotOwned)
+        {
+            var owner = await _router.FollowAsync(location, answer.Verdict, moves, cancellationToken);
+            return await DecideAsync(command, owner, stateName, grainId, grainState, cancellationToken, moves + 1);
         }
 
         _doubtful.Remove(grainState);

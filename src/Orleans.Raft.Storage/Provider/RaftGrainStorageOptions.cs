@@ -17,7 +17,7 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
 
     /// <summary>
     /// Number of Raft groups over which the states are spread, 1 to 4,096. Counts when the provider's groups are
-    /// created, once; a silo that is configured differently later says so in a warning, and nothing moves.
+    /// created, once; a silo that is configured differently later logs a warning, and nothing moves.
     /// </summary>
     /// <value>16 by default.</value>
     public int Groups { get; set; } = DefaultGroups;
@@ -31,7 +31,7 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
 
     /// <summary>
     /// True: clearing a state removes its record, and the state's ETag is null afterwards. False: a small record
-    /// remembers the clear under a new ETag, so that a writer with an older ETag is told of a conflict.
+    /// keeps the clear under a new ETag, so that a writer with an older ETag gets a conflict.
     /// </summary>
     /// <value>False by default.</value>
     public bool DeleteStateOnClear { get; set; }
@@ -41,7 +41,7 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
     public int MaxStateSize { get; set; } = DefaultMaxStateSize;
 
     /// <summary>
-    /// How long a read or write may take, elections included, before its caller is told that it did not end. Keep it
+    /// How long a read or write may take, elections included, before it fails with a timeout. Keep it
     /// below the caller's own response timeout.
     /// </summary>
     /// <value>Null by default, which means <see cref="RaftOptions.RequestTimeout"/>; 1 s to 5 min.</value>

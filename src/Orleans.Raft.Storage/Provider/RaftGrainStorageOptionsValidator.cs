@@ -1,6 +1,7 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -8,13 +9,19 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed partial class RaftGrainStorageOptionsValidator(
     RaftGrainStorageOptions options,
     string name,
-    StorageSurroundings around
+    IServiceProvider services
 ) : IConfigurationValidator
 {
     private const int MaxNameLength = 100;
 
     /// <summary>Bytes that a command may need beside the state: its key, and what the layers put around it.</summary>
     private const int EnvelopeBytes = 256 * 1024;
+
+    private readonly RaftOptions _raft = services.GetRequiredService<IOptions<RaftOptions>>().Value;
+    private readonly SiloMessagingOptions _messaging = services
+        .GetRequiredService<IOptions<SiloMessagingOptions>>()
+        .Value;
+    private readonly ILogger _logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
 
     /// <inheritdoc/>
     public void ValidateConfiguration()
@@ -28,9 +35,9 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         Check(nameof(options.ReplicationFactor), options.ReplicationFactor, 1, 9);
         Check(nameof(options.MaxStateSize), options.MaxStateSize, 1, 64 * 1024 * 1024);
         Check(nameof(options.MaxBackedStateSize), options.MaxBackedStateSize ?? 0, 0, int.MaxValue);
-        Fits(around.LaneWindowBytes, $"{nameof(RaftOptions)}.{nameof(RaftOptions.LaneWindowBytes)}");
+        Fits(_raft.LaneWindowBytes, $"{nameof(RaftOptions)}.{nameof(RaftOptions.LaneWindowBytes)}");
         Fits(
-            around.MaxMessageBodySize,
+            _messaging.MaxMessageBodySize,
             $"{nameof(SiloMessagingOptions)}.{nameof(SiloMessagingOptions.MaxMessageBodySize)}"
         );
         ValidateTime();
@@ -57,10 +64,10 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
             );
         }
 
-        var effective = options.RequestTimeout ?? around.DefaultRequestTimeout;
-        if (effective >= around.ResponseTimeout)
+        var effective = options.RequestTimeout ?? _raft.RequestTimeout;
+        if (effective >= _messaging.ResponseTimeout)
         {
-            LogLongBudget(around.Logger, name, effective, around.ResponseTimeout);
+            LogLongBudget(name, effective, _messaging.ResponseTimeout);
         }
     }
 
@@ -71,18 +78,18 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
             return;
         }
 
-        if (BackingRegistration.WhyNot(around.Services, name, backing) is { } reason)
+        if (BackingRegistration.WhyNot(services, name, backing) is { } reason)
         {
             Refuse($"{nameof(options.BackingStorageName)} is '{backing}': {reason}");
         }
 
-        if (BackingRegistration.IsInMemory(around.Services, backing))
+        if (BackingRegistration.IsInMemory(services, backing))
         {
-            LogMemoryBacking(around.Logger, name, backing);
+            LogMemoryBacking(name, backing);
         }
     }
 
-    // An empty lane admits a message of any size, but one that never fits beside others would wait for ever on a busy
+    // An empty channel admits a message of any size, but one that never fits beside others would wait for ever on a busy
     // one (docs/safety.md#channels).
     private void Fits(long limit, string limitName)
     {
@@ -114,20 +121,15 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         Level = LogLevel.Warning,
         Message = "Raft grain storage '{Name}': RequestTimeout is {RequestTimeout}, and grain calls are given up "
             + "after SiloMessagingOptions.ResponseTimeout = "
-            + "{ResponseTimeout}: callers will not hear how their writes ended"
+            + "{ResponseTimeout}: callers will not get the outcome of their writes"
     )]
-    private static partial void LogLongBudget(
-        ILogger logger,
-        string name,
-        TimeSpan requestTimeout,
-        TimeSpan responseTimeout
-    );
+    private partial void LogLongBudget(string name, TimeSpan requestTimeout, TimeSpan responseTimeout);
 
     [LoggerMessage(
         EventId = 3,
         Level = LogLevel.Warning,
         Message = "Raft grain storage '{Name}': BackingStorageName is '{Backing}', Orleans' memory provider. Its rows "
-            + "die with any silo; it is for tests only"
+            + "are lost with any silo; it is for tests only"
     )]
-    private static partial void LogMemoryBacking(ILogger logger, string name, string backing);
+    private partial void LogMemoryBacking(string name, string backing);
 }

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// Fills in the serializer: the keyed one of the provider's name, else Orleans' binary one, beside which the silo's is
-/// kept where one was chosen. The JSON serializer that every silo has without being asked is no choice: it needs
+/// kept where one was chosen. The JSON serializer that every silo has by default is no choice: it needs
 /// parameterless constructors and settable members, and a state that can cross between grains should be storable as it
 /// is.
 /// </summary>

@@ -18,10 +18,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
     public static IServiceCollection AddRaftGrainStorageAsDefault(
         this IServiceCollection services,
         Action<RaftGrainStorageOptions> configureOptions
-    ) =>
-        services.AddRaftGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, options =>
-            options.Configure(configureOptions)
-        );
+    ) => services.AddRaftGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configureOptions);
 
     /// <summary>Adds Raft grain storage under a name.</summary>
     public static IServiceCollection AddRaftGrainStorage(
@@ -49,7 +46,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddTransient<IConfigurationValidator>(provider => new RaftGrainStorageOptionsValidator(
             provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name),
             name,
-            StorageSurroundings.Of(provider)
+            provider
         ));
         services.TryAddEnumerable(
             ServiceDescriptor.Transient<
@@ -92,7 +89,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
                     ReplicationFactor = options.ReplicationFactor,
                     RequestTimeout = options.RequestTimeout,
                 },
-                (silo, birth) => BackingFactory.CreateMachine(silo, name, options, birth)
+                (silo, origin) => BackingFactory.CreateMachine(silo, name, options, origin)
             );
         });
     }

@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Which group owns a slot: the groups own equal ranges of slots, in order. The number of groups was fixed when the
-/// family of groups was created and comes from the meta group, never from options (docs/safety.md#bootstrap: a rolling
-/// change of an option would let two silos keep one state in two groups).
+/// Which group owns a slot when a family is created: the groups own equal ranges of slots, in order. The number of
+/// groups is the catalog's, never an option's: while silos are restarted with another option, two of them would keep
+/// one state in two groups (docs/safety.md#bootstrap).
 /// </summary>
 internal static class SlotMap
 {

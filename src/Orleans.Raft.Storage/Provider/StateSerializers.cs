@@ -32,7 +32,7 @@ internal sealed partial class StateSerializers
     private readonly StateSerializer? _silo;
     private readonly Lazy<StateSerializer[]> _registered;
 
-    // By group: which serializer wrote what has no mark. Asked once.
+    // By group: which serializer wrote payloads without a mark. Read once.
     private readonly ConcurrentDictionary<RaftGroupId, StateSerializer> _unmarked = new();
     private readonly ConcurrentDictionary<RaftGroupId, bool> _noting = new();
     private volatile StateSerializer? _writer;
@@ -53,11 +53,14 @@ internal sealed partial class StateSerializers
         _registered = new Lazy<StateSerializer[]>(FindRegistered);
     }
 
-    /// <summary>The serializer that writes; null until <see cref="ChooseAsync"/> has asked the provider's groups.</summary>
+    /// <summary>
+    /// The serializer that writes; null until <see cref="ChooseAsync"/> has read the provider's groups.
+    /// </summary>
     public StateSerializer? Writer => _writer;
 
     /// <summary>The serializer that writes.</summary>
-    /// <exception cref="RaftException">The groups could not be asked, or they name one that is not registered.</exception>
+    /// <exception cref="RaftException">The groups could not be read, or they name one that is not
+    /// registered.</exception>
     public ValueTask<StateSerializer> ChooseAsync(CancellationToken cancellationToken) =>
         _writer is { } writer
             ? ValueTask.FromResult(writer)
@@ -97,7 +100,7 @@ internal sealed partial class StateSerializers
         }
         catch (Exception)
         {
-            // Whatever the reader stumbles over, Orleans has not written it.
+            // Orleans has not written what its reader fails on.
             return writer.Mark;
         }
     }
@@ -157,7 +160,7 @@ internal sealed partial class StateSerializers
         catch (Exception exception)
         {
             // Without a majority, or while the silo stops. The next state that is read notes it.
-            LogNotNoted(_logger, exception, location.Group.Id);
+            LogNotNoted(exception, location.Group.Id);
             _noting.TryRemove(location.Group.Id, out _);
         }
     }
@@ -167,12 +170,7 @@ internal sealed partial class StateSerializers
         var writer = Of(await _notes.ChooseAsync(_silo!.Mark, payload => MarkOf(_silo, payload), cancellationToken));
         if (Interlocked.Exchange(ref _writer, writer) is null && writer != _silo)
         {
-            LogStays(
-                _logger,
-                _provider,
-                SerializerMark.NameOf(writer.Serializer),
-                SerializerMark.NameOf(_silo.Serializer)
-            );
+            LogStays(_provider, SerializerMark.NameOf(writer.Serializer), SerializerMark.NameOf(_silo.Serializer));
         }
 
         return writer;
@@ -228,7 +226,7 @@ internal sealed partial class StateSerializers
             + "with {Writer}. To write with another one, set RaftGrainStorageOptions.GrainStorageSerializer; what is stored "
             + "stays readable"
     )]
-    private static partial void LogStays(ILogger logger, string name, string writer, string silo);
+    private partial void LogStays(string name, string writer, string silo);
 
     [LoggerMessage(
         EventId = 5,
@@ -236,5 +234,5 @@ internal sealed partial class StateSerializers
         Message = "{Group}: which serializer wrote its unmarked states could not be noted; tried again with the next one "
             + "that is read"
     )]
-    private static partial void LogNotNoted(ILogger logger, Exception exception, RaftGroupId group);
+    private partial void LogNotNoted(Exception exception, RaftGroupId group);
 }

@@ -1,3 +1,4 @@
+using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Reminders;
@@ -10,6 +11,25 @@ internal readonly record struct KeyRange(ReadOnlyMemory<byte> From, ReadOnlyMemo
     /// <summary>The key alone, where the range has one; else nothing.</summary>
     public ReadOnlyMemory<byte> Only =>
         To.Length == From.Length + 1 && To.Span[^1] == 0 && To.Span.StartsWith(From.Span) ? From : default;
+
+    /// <summary>The slots of the hashes that the range has keys of; null where it has none.</summary>
+    public SlotRange? Slots
+    {
+        get
+        {
+            // A key that is longer than its hash is one of this very hash.
+            var (first, next) = (
+                ReminderKey.HashesBefore(From.Span),
+                ReminderKey.HashesBefore(To.Span) + (To.Length > ReminderKey.HashEnd ? 1ul : 0)
+            );
+            return first < next
+                ? new SlotRange(
+                    (ushort)(first >> ReminderRing.SlotShift),
+                    (ushort)((next - 1) >> ReminderRing.SlotShift)
+                )
+                : null;
+        }
+    }
 
     /// <summary>One key.</summary>
     public static KeyRange[] Of(byte[] key) => [new KeyRange(key, (byte[])[.. key, 0])];
@@ -26,6 +46,10 @@ internal readonly record struct KeyRange(ReadOnlyMemory<byte> From, ReadOnlyMemo
         to[last]++;
         return [new KeyRange(from, to)];
     }
+
+    /// <summary>Keys of all hashes between two, both included.</summary>
+    public static KeyRange OfHashes(uint first, uint last) =>
+        new(first == 0 ? ReminderKey.First : ReminderKey.AfterHash(first - 1), ReminderKey.AfterHash(last));
 
     /// <summary>
     /// Keys of the hashes from <paramref name="begin"/>, which is left out, to <paramref name="end"/>, which is not,

@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 
@@ -49,16 +49,7 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
         ArgumentNullException.ThrowIfNull(destination);
         var groups = await table.GroupsAsync(cancellationToken);
         var backup = new BackupWriter(destination, RaftReminderTable.Family, groups.Length, time);
-        var done = await backup.BeginAsync(cancellationToken);
-        await foreach (var page in ReadPagesAsync(done, cancellationToken))
-        {
-            await backup.AddAsync(page, cancellationToken);
-            done = page.Progress;
-            progress?.Report(done);
-        }
-
-        await backup.EndAsync(cancellationToken);
-        return done;
+        return await backup.RunAsync(ReadPagesAsync, progress, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -70,11 +61,14 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
     )
     {
         ArgumentNullException.ThrowIfNull(source);
+        ImportRun.RequireDefined(mode);
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
-        return await new ReminderImport(table, mode, progress).RunAsync(
-            backup.ReadAsync(areReminders: true, cancellationToken),
-            static record => (record.GrainId, record.StateName, record.Payload),
+        var reminders = backup.ReadAsync(areReminders: true, cancellationToken);
+        return await ImportRun.RunAsync(
+            reminders,
+            (record, stopping) => WriteAsync(record.GrainId, record.StateName, record.Payload, mode, stopping),
+            progress,
             cancellationToken
         );
     }
@@ -88,12 +82,15 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
     )
     {
         ArgumentNullException.ThrowIfNull(reminders);
-        return await new ReminderImport(table, mode, progress).RunAsync(
+        ImportRun.RequireDefined(mode);
+        return await ImportRun.RunAsync(
             reminders,
-            static entry =>
-                (entry.GrainId, entry.ReminderName, new ReminderRow(Guid.Empty, entry.StartAt, entry.Period).Encode()),
+            (entry, stopping) => WriteAsync(entry.GrainId, entry.ReminderName, RowOf(entry), mode, stopping),
+            progress,
             cancellationToken
         );
+
+        static byte[] RowOf(ReminderEntry entry) => new ReminderRow(Guid.Empty, entry.StartAt, entry.Period).Encode();
     }
 
     /// <inheritdoc/>
@@ -125,6 +122,34 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
             progress,
             cancellationToken
         );
+    }
+
+    // The same command each time, so that an attempt without an answer is known by its ETag.
+    private async Task<ImportOutcome> WriteAsync(
+        GrainId grain,
+        string name,
+        ReadOnlyMemory<byte> row,
+        RaftImportMode mode,
+        CancellationToken cancellationToken
+    )
+    {
+        var command = new ReminderCommand(
+            mode is RaftImportMode.Replace ? ReminderCommandKind.Upsert : ReminderCommandKind.Add,
+            ReminderKey.Create(grain, name),
+            ReminderRow.WithETag(row, Guid.NewGuid())
+        );
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                var verdict = await table.DecideAsync(grain, command, cancellationToken);
+                return verdict is ReminderVerdict.Done ? ImportOutcome.Written : ImportOutcome.Kept;
+            }
+            catch (OutcomeUnknownException) when (attempt < ImportRun.MaxAttempts)
+            {
+                // Written or not: the next attempt finds out.
+            }
+        }
     }
 
     private async IAsyncEnumerable<ReminderEntry> ReadAsync(

@@ -69,7 +69,7 @@ public static class RaftReminderHostingExtensions
                     ReplicationFactor = options.ReplicationFactor,
                     RequestTimeout = options.RequestTimeout,
                 },
-                static (_, _) => new ReminderStateMachine()
+                static (_, origin) => new ReminderStateMachine(origin)
             );
         });
     }

@@ -6,7 +6,7 @@ namespace Orleans.Configuration;
 public sealed class RaftReminderOptions
 {
     /// <summary>Default of <see cref="Groups"/>.</summary>
-    public const int DefaultGroups = 16;
+    public const int DefaultGroups = 4;
 
     /// <summary>Default of <see cref="ReplicationFactor"/>.</summary>
     public const int DefaultReplicationFactor = 3;
@@ -15,7 +15,7 @@ public sealed class RaftReminderOptions
     /// Number of Raft groups over which the reminders are spread, 1 to 4,096. Counts when the groups are created, once;
     /// a silo that is configured differently later says so in a warning, and nothing moves.
     /// </summary>
-    /// <value>16 by default.</value>
+    /// <value>4 by default: reminders change seldom, and those that change together share few log writes then.</value>
     public int Groups { get; set; } = DefaultGroups;
 
     /// <summary>

@@ -1,5 +1,5 @@
 using Orleans.Configuration;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 
@@ -17,13 +17,14 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(200);
 
-    private volatile IRaftGroup[]? _groups;
+    private volatile ReminderRing? _ring;
 
     /// <summary>
     /// Does nothing: all silos start their tables in the same stage, so one that waited here for a majority would wait
     /// for silos that wait for it.
     /// </summary>
-    public Task StartAsync(CancellationToken cancellationToken = default) => Task.CompletedTask;
+    public Task StartAsync(CancellationToken cancellationToken = default) =>
+        cancellationToken.IsCancellationRequested ? Task.FromCanceled(cancellationToken) : Task.CompletedTask;
 
     /// <inheritdoc/>
     public Task StopAsync(CancellationToken cancellationToken = default) => Task.CompletedTask;
@@ -42,20 +43,21 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
-        var groups = await RetryAsync(began, token => GroupsAsync(token).AsTask(), cancellationToken);
-        var ranges = KeyRange.Of(begin, end);
-        var parts = await Task.WhenAll(
-            ReminderRing
-                .GroupsOf(begin, end, groups.Length)
-                .Select(group =>
-                    RetryAsync(
-                        began,
-                        token => RangeReading.ReadAsync((IReplicaReads)groups[group], ranges, token),
-                        cancellationToken
-                    )
-                )
-        );
+        var parts = await RetryAsync(began, token => FollowAsync(ReadAsync, token), cancellationToken);
         return new ReminderTableData(parts.SelectMany(part => part));
+
+        // Each group has its own tries: what the others have answered is not read again.
+        Task<List<ReminderEntry>[]> ReadAsync(ReminderRing ring, CancellationToken stopping) =>
+            Task.WhenAll(
+                ring.PartsOf(begin, end)
+                    .Select(part =>
+                        RetryAsync(
+                            began,
+                            token => RangeReading.ReadAsync((IReplicaReads)part.Group, part.Ranges, token),
+                            stopping
+                        )
+                    )
+            );
     }
 
     /// <inheritdoc/>
@@ -122,26 +124,36 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
         }
     }
 
-    private async Task<List<ReminderEntry>> ReadAsync(
+    private Task<List<ReminderEntry>> ReadAsync(
         GrainId grain,
         KeyRange[] ranges,
         CancellationToken cancellationToken
     ) =>
-        await RangeReading.ReadAsync(
-            (IReplicaReads)await GroupOfAsync(grain, cancellationToken),
-            ranges,
+        FollowAsync(
+            (ring, token) =>
+                RangeReading.ReadAsync((IReplicaReads)ring.GroupOf(grain.GetUniformHashCode()), ranges, token),
             cancellationToken
         );
 
     /// <summary>Lets a grain's group decide a command.</summary>
     /// <exception cref="RaftException">Nothing was changed.</exception>
-    public async Task<ReminderVerdict> DecideAsync(
+    public Task<ReminderVerdict> DecideAsync(
+        GrainId grain,
+        ReminderCommand command,
+        CancellationToken cancellationToken
+    ) =>
+        FollowAsync(
+            (ring, token) => DecideAsync(ring.GroupOf(grain.GetUniformHashCode()), grain, command, token),
+            cancellationToken
+        );
+
+    private static async Task<ReminderVerdict> DecideAsync(
+        IRaftGroup group,
         GrainId grain,
         ReminderCommand command,
         CancellationToken cancellationToken
     )
     {
-        var group = await GroupOfAsync(grain, cancellationToken);
         var bytes = await group.ProposeAsync(command.Encode(), cancellationToken);
         if (!ReminderAnswer.TryDecode(bytes, out var answer))
         {
@@ -151,31 +163,40 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
             );
         }
 
-        return answer.Verdict is ReminderVerdict.Done or ReminderVerdict.NoMatch
-            ? answer.Verdict
+        return answer.Verdict is ReminderVerdict.Done or ReminderVerdict.NoMatch ? answer.Verdict
+            : answer.Verdict is ReminderVerdict.NotOwned ? throw new SlotElsewhereException(group.Id)
             : throw new RaftException(
                 $"{command.Kind} of a reminder of grain {grain}: group {group.Id} answered {answer.Verdict}; nothing was "
                     + "changed. Do all silos run the same release?"
             );
     }
 
-    private async ValueTask<IRaftGroup> GroupOfAsync(GrainId grain, CancellationToken cancellationToken)
+    // A group that does not own a slot any more refuses; then all are asked which slots they own.
+    private async Task<T> FollowAsync<T>(
+        Func<ReminderRing, CancellationToken, Task<T>> call,
+        CancellationToken cancellationToken
+    )
     {
-        var groups = await GroupsAsync(cancellationToken);
-        return groups[ReminderRing.GroupOf(grain.GetUniformHashCode(), groups.Length)];
+        var ring = await RingAsync(cancellationToken);
+        for (var moves = 0; ; moves++)
+        {
+            try
+            {
+                return await call(ring, cancellationToken);
+            }
+            catch (SlotElsewhereException) when (moves < GroupRouter.MaxMoves)
+            {
+                await ring.FindOwnersAsync(cancellationToken);
+            }
+        }
     }
 
     /// <summary>All groups, in the order of the ring.</summary>
-    public async ValueTask<IRaftGroup[]> GroupsAsync(CancellationToken cancellationToken)
-    {
-        if (_groups is { } known)
-        {
-            return known;
-        }
+    public async ValueTask<IRaftGroup[]> GroupsAsync(CancellationToken cancellationToken) =>
+        (await RingAsync(cancellationToken)).Groups;
 
-        var count = await factory.CountGroupsAsync(Family, cancellationToken);
-        return _groups = [.. Enumerable.Range(0, count).Select(index => factory.GetGroup(Family, index))];
-    }
+    private async ValueTask<ReminderRing> RingAsync(CancellationToken cancellationToken) =>
+        _ring ??= new ReminderRing(await GroupFamily.FindAsync(factory, Family, cancellationToken));
 
     // Orleans reads a silo's reminders again only after half a minute, and gives up after some such reads. A leader that
     // comes meanwhile must not have to wait for that.

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Core;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Reminders;
@@ -15,6 +16,7 @@ internal static class RangeReading
     internal const int PageBytes = 256 * 1024;
 
     /// <summary>All reminders of the ranges.</summary>
+    /// <exception cref="SlotElsewhereException">Another group owns some of them.</exception>
     /// <exception cref="RaftException">The group could not answer, or the replica that gave the first page has stopped.
     /// Begin anew.</exception>
     public static async Task<List<ReminderEntry>> ReadAsync(
@@ -54,16 +56,10 @@ internal static class RangeReading
         while (!isLast)
         {
             var answer = await AskAsync(group, query, replica, cancellationToken);
-            if (
-                !ReminderAnswer.TryDecode(answer.Answer, out var page)
-                || page.Verdict is not ReminderVerdict.Done
-                || (!page.IsLast && page.Rows.Count == 0)
-            )
+            var page = Decode(group.Id, answer.Answer);
+            if (!page.IsLast && page.Rows.Count == 0)
             {
-                throw new RaftException(
-                    $"Group {group.Id} answered {answer.Answer.Length} bytes to a read of reminders, which this release "
-                        + "can't read. Do all silos run the same release?"
-                );
+                throw Unreadable(group.Id, answer.Answer);
             }
 
             yield return page;
@@ -73,6 +69,17 @@ internal static class RangeReading
                 (query, replica) = (query with { View = page.View, After = page.Rows[^1].Key }, answer.By);
             }
         }
+    }
+
+    /// <summary>What a group knows of itself, its slots among it.</summary>
+    /// <exception cref="RaftException">It did not answer.</exception>
+    public static async Task<GroupFacts> ReadFactsAsync(IRaftGroup group, CancellationToken cancellationToken)
+    {
+        var query = new ReminderQuery([], PageBytes, AreFactsWanted: true).Encode();
+        var bytes = await group.ReadAsync(query, RaftReadOptions.Linearizable, cancellationToken);
+        return Decode(group.Id, bytes).Rows is [{ Value: var facts }]
+            ? GroupFacts.Decode(facts.ToArray())
+            : throw Unreadable(group.Id, bytes);
     }
 
     /// <summary>A row as Orleans gets it.</summary>
@@ -92,6 +99,18 @@ internal static class RangeReading
                     + $"{(bytes.IsEmpty ? 0 : bytes.Span[0])}; this release reads format {ReminderRow.Format}. Upgrade "
                     + "this silo."
             );
+
+    private static ReminderAnswer Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes) =>
+        !ReminderAnswer.TryDecode(bytes, out var answer) ? throw Unreadable(group, bytes)
+        : answer.Verdict is ReminderVerdict.NotOwned ? throw new SlotElsewhereException(group)
+        : answer.Verdict is ReminderVerdict.Done ? answer
+        : throw Unreadable(group, bytes);
+
+    private static RaftException Unreadable(RaftGroupId group, ReadOnlyMemory<byte> answer) =>
+        new(
+            $"Group {group} answered {answer.Length} bytes to a read of reminders, which this release can't read. Do all "
+                + "silos run the same release?"
+        );
 
     private static async Task<ReplicaAnswer> AskAsync(
         IReplicaReads group,

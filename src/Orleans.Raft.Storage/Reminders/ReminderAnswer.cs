@@ -13,6 +13,9 @@ internal enum ReminderVerdict : byte
 
     /// <summary>It can't be read; nothing was changed.</summary>
     Malformed = 3,
+
+    /// <summary>The group does not own the slot; nothing was changed.</summary>
+    NotOwned = 4,
 }
 
 /// <summary>

@@ -12,7 +12,9 @@ namespace Orleans.Raft.Storage.Reminders;
 internal static class ReminderKey
 {
     private const byte Prefix = 1;
-    private const int HashEnd = 1 + sizeof(uint);
+
+    /// <summary>Length of a key up to the end of its hash.</summary>
+    public const int HashEnd = 1 + sizeof(uint);
 
     // Halves of surrogate pairs have no UTF-8; replaced by one and the same character they would make two names one.
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
@@ -88,6 +90,28 @@ internal static class ReminderKey
         var bytes = new byte[HashEnd];
         WriteHash(bytes, hash + 1);
         return bytes;
+    }
+
+    /// <summary>How many hashes lie wholly before a key, or before what it is the beginning of.</summary>
+    public static ulong HashesBefore(ReadOnlySpan<byte> key)
+    {
+        if (key.IsEmpty || key[0] != Prefix)
+        {
+            return key.IsEmpty || key[0] < Prefix ? 0 : 1ul << 32;
+        }
+
+        Span<byte> hash = stackalloc byte[sizeof(uint)];
+        hash.Clear();
+        key[1..Math.Min(key.Length, HashEnd)].CopyTo(hash);
+        return BinaryPrimitives.ReadUInt32BigEndian(hash);
+    }
+
+    /// <summary>The slot of a reminder's key; false where the key is none.</summary>
+    public static bool TryGetSlot(ReadOnlySpan<byte> key, out ushort slot)
+    {
+        var isKey = key.Length > HashEnd && key[0] == Prefix;
+        slot = isKey ? (ushort)(HashesBefore(key) >> ReminderRing.SlotShift) : (ushort)0;
+        return isKey;
     }
 
     /// <summary>The first key of all.</summary>

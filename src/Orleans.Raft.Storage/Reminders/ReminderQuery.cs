@@ -3,18 +3,21 @@ using Orleans.Raft.Storage.Provider;
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
-/// Asks for the rows of some ranges of keys. Format 1, little-endian: format byte, flags byte (bit 0 export), view (16),
-/// bytes of a page (4), the key after which the page begins (4 + n), then of each range its two keys (4 + n each).
+/// Asks for the rows of some ranges of keys. Format 1, little-endian: format byte, flags byte (bit 0 export, bit 1
+/// facts), view (16), bytes of a page (4), the key after which the page begins (4 + n), then of each range its two keys
+/// (4 + n each).
 /// </summary>
 /// <param name="Ranges">In ascending order.</param>
 /// <param name="PageBytes">Bytes after which a page ends; it has one row at least.</param>
 /// <param name="IsExport">Whether all pages come from a view, so that the answers say as of which index they are.</param>
+/// <param name="AreFactsWanted">Whether the answer has the group's facts as its only row, and no reminders.</param>
 /// <param name="After">The last key of the page before; empty for the first page.</param>
 /// <param name="View">The view from which the page before was read; none for the first page.</param>
 internal readonly record struct ReminderQuery(
     KeyRange[] Ranges,
     int PageBytes,
     bool IsExport = false,
+    bool AreFactsWanted = false,
     ReadOnlyMemory<byte> After = default,
     Guid View = default
 )
@@ -23,6 +26,7 @@ internal readonly record struct ReminderQuery(
     public const byte Format = 1;
 
     private const byte ExportFlag = 1;
+    private const byte FactsFlag = 2;
 
     /// <summary>Encodes the query.</summary>
     public byte[] Encode()
@@ -31,7 +35,7 @@ internal readonly record struct ReminderQuery(
         var bytes = new byte[2 + 16 + (2 * sizeof(int)) + After.Length + size];
         var writer = new ByteWriter(bytes);
         writer.Byte(Format);
-        writer.Byte(IsExport ? ExportFlag : (byte)0);
+        writer.Byte((byte)((IsExport ? ExportFlag : 0) | (AreFactsWanted ? FactsFlag : 0)));
         writer.Guid(View);
         writer.Int32(PageBytes);
         writer.Bytes(After.Span);
@@ -56,7 +60,14 @@ internal readonly record struct ReminderQuery(
             ranges.Add(new KeyRange(reader.Bytes(), reader.Bytes()));
         }
 
-        query = new ReminderQuery([.. ranges], pageBytes, (flags & ExportFlag) != 0, after, view);
+        query = new ReminderQuery(
+            [.. ranges],
+            pageBytes,
+            (flags & ExportFlag) != 0,
+            (flags & FactsFlag) != 0,
+            after,
+            view
+        );
         return reader.IsAtEnd && format == Format;
     }
 }

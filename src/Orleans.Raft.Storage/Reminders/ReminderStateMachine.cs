@@ -1,13 +1,18 @@
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Provider;
 
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
 /// The reminders of one group, as rows. Whether a removal finds its reminder is decided here, when it is applied, so
-/// that every replica comes to the same verdict.
+/// that every replica comes to the same verdict. In families that place reminders by slots the group refuses those of
+/// slots that it does not own (docs/safety.md#finding-groups).
 /// </summary>
-internal sealed class ReminderStateMachine : IStoredStateMachine
+internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMachine
 {
+    // Null in older families: their verdicts must stay what they were, since logs are applied again.
+    private readonly StoredFacts? _facts = origin.SlotRule is SlotRule.State ? null : new StoredFacts(origin);
+
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
     {
@@ -28,12 +33,61 @@ internal sealed class ReminderStateMachine : IStoredStateMachine
     public ReadOnlyMemory<byte> Query(IStateReader rows, ReadOnlyMemory<byte> query) =>
         (
             ReminderQuery.TryDecode(query, out var decoded)
-                ? Read(rows, decoded)
+                ? Answer(rows, decoded)
                 : ReminderAnswer.Of(ReminderVerdict.Malformed)
         ).Encode();
 
-    private static ReminderVerdict Decide(IStateRows rows, in ReminderCommand command)
+    private ReminderAnswer Answer(IStateReader rows, in ReminderQuery query)
     {
+        if (query.AreFactsWanted)
+        {
+            return _facts is null
+                ? ReminderAnswer.Of(ReminderVerdict.Malformed)
+                : new ReminderAnswer(ReminderVerdict.Done, [new(RecordRow.FactsKey, _facts.Of(rows).Encode())]);
+        }
+
+        // An export takes what the group has, and a view shows the slots that it had when the first page was read.
+        return query.IsExport || query.View != Guid.Empty || _facts is null || OwnsAll(_facts.Of(rows), query.Ranges)
+            ? Read(rows, query)
+            : ReminderAnswer.Of(ReminderVerdict.NotOwned);
+    }
+
+    private static bool OwnsAll(GroupFacts facts, KeyRange[] ranges)
+    {
+        foreach (var range in ranges)
+        {
+            if (range.Slots is not { } slots)
+            {
+                continue;
+            }
+
+            for (var slot = slots.First; slot <= slots.Last; slot++)
+            {
+                if (!facts.Owns(slot))
+                {
+                    return false;
+                }
+            }
+        }
+
+        return true;
+    }
+
+    private ReminderVerdict Decide(IStateRows rows, in ReminderCommand command)
+    {
+        if (_facts is not null)
+        {
+            if (!ReminderKey.TryGetSlot(command.Key.Span, out var slot))
+            {
+                return ReminderVerdict.Malformed;
+            }
+
+            if (!_facts.Of(rows).Owns(slot))
+            {
+                return ReminderVerdict.NotOwned;
+            }
+        }
+
         switch (command.Kind)
         {
             case ReminderCommandKind.Upsert when ReminderRow.TryDecode(command.Content, out _):

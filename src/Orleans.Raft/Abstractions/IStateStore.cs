@@ -2,8 +2,8 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// Applied state of all groups of one silo: rows in key order, kept by generation
-/// (<see cref="ILogStore.NewGeneration"/>), never by the group's name, so that what an earlier life of a group left
-/// behind is never met again (docs/safety.md#applied-index).
+/// (<see cref="ILogStore.NewGeneration"/>), never by the group's name, so that what an earlier incarnation of a group
+/// left behind is never met again (docs/safety.md#applied-index).
 /// </summary>
 /// <remarks>
 /// The log is this store's log: a written batch is visible at once and durable only after a flush. A crash loses a
@@ -18,8 +18,8 @@ public interface IStateStore : IAsyncDisposable
     event Action<LogStoreException>? Failed;
 
     /// <summary>
-    /// Generations that hold anything. Rows alone are what is left of a snapshot that was cut short: its applied record
-    /// comes last.
+    /// Generations that hold anything. Rows without an applied record are the rest of a snapshot that was cut short:
+    /// the record comes last.
     /// </summary>
     IReadOnlyCollection<long> Generations { get; }
 

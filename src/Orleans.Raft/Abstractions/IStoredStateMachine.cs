@@ -8,7 +8,7 @@ namespace Orleans.Raft;
 public interface IStoredStateMachine
 {
     /// <summary>
-    /// Applies a committed command to the rows and returns the answer for whoever proposed it. Refuse a command by such
+    /// Applies a committed command to the rows and returns the answer for its caller. Refuse a command by such
     /// an answer and never by an exception: that stops the group on all replicas, until the command is passed over with
     /// <see cref="IRaftManagementGrain.SkipCommandAsync"/>.
     /// </summary>

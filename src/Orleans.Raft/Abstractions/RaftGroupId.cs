@@ -13,6 +13,15 @@ public readonly record struct RaftGroupId(string Name, int Index)
     /// <summary>True for a default value, which names no group.</summary>
     public bool IsDefault => Name is null;
 
+    /// <summary>By name, ordinally, then by number: the order of groups in the stored catalog and in reports.</summary>
+    internal static Comparer<RaftGroupId> Order { get; } =
+        Comparer<RaftGroupId>.Create(
+            static (left, right) =>
+                left.Name == right.Name
+                    ? left.Index.CompareTo(right.Index)
+                    : string.CompareOrdinal(left.Name, right.Name)
+        );
+
     /// <inheritdoc/>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Name}/{Index}");
 

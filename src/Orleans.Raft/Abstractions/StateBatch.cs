@@ -26,11 +26,14 @@ public sealed class StateBatch
     /// <summary>Changed rows, each key once; null is a deletion.</summary>
     public IReadOnlyDictionary<byte[], byte[]?> Rows => _rows;
 
+    /// <summary><see cref="Rows"/>, to go through without an allocation.</summary>
+    internal Dictionary<byte[], byte[]?> Changes => _rows;
+
     /// <summary>Applied record to store with the rows, or null to leave it as it is.</summary>
     public AppliedState? Applied { get; set; }
 
     /// <summary>
-    /// First byte of the keys that are stored once in a generation's life and then deleted, so that a store may leave out
+    /// First byte of the keys that are stored once in a generation and then deleted, so that a store may leave out
     /// a row that has come and gone before it was written.
     /// </summary>
     internal byte? WrittenOnce { get; init; }
@@ -44,6 +47,12 @@ public sealed class StateBatch
     /// </summary>
     public byte[]? Get(ReadOnlySpan<byte> key) =>
         _lookup.TryGetValue(key, out var value) ? value?.AsSpan().ToArray() : _store.Get(Generation, key);
+
+    /// <summary>As <see cref="Get"/>, without a copy: for a caller that does not change the value.</summary>
+    internal byte[]? Peek(ReadOnlySpan<byte> key) =>
+        _lookup.TryGetValue(key, out var value) ? value
+        : _store is ISharedRows shared ? shared.Peek(Generation, key)
+        : _store.Get(Generation, key);
 
     /// <summary>Stores a row. The value is kept, not copied.</summary>
     public void Put(ReadOnlySpan<byte> key, byte[] value)
@@ -64,4 +73,11 @@ public sealed class StateBatch
         _rows.Clear();
         Applied = null;
     }
+}
+
+/// <summary>A state store that has rows in memory, and can show them without a copy.</summary>
+internal interface ISharedRows
+{
+    /// <summary>The row's value, which the caller must not change; null where there is none.</summary>
+    byte[]? Peek(long generation, ReadOnlySpan<byte> key);
 }

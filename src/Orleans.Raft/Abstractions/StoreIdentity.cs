@@ -3,15 +3,15 @@ using System.Globalization;
 namespace Orleans.Raft;
 
 /// <summary>
-/// One life of a store: which directory, and its how-manieth opening. Messages name it, so that nothing meant for an
-/// earlier life, or for another directory under the same name, is ever believed (docs/safety.md#openings,
+/// One incarnation of a store: which directory, and the number of its opening. Messages name it, so that none for an
+/// earlier incarnation, or for another directory under the same name, is ever accepted (docs/safety.md#openings,
 /// #incarnations).
 /// </summary>
 /// <param name="StoreId">Random, made once when the directory was made.</param>
 /// <param name="OpenCounter">Raised and synced at every opening; from 1.</param>
 public readonly record struct StoreIdentity(Guid StoreId, long OpenCounter)
 {
-    /// <summary>True for a default value, which names no life.</summary>
+    /// <summary>True for a default value, which names no incarnation.</summary>
     public bool IsDefault => OpenCounter == 0;
 
     /// <inheritdoc/>

@@ -19,8 +19,8 @@ public enum ReadOnlyOption
 }
 
 /// <summary>
-/// Settings of a <see cref="RaftNode"/>. Defaults are those under which the conformance traces were recorded; hosting
-/// sets the safe ones.
+/// Settings of a <see cref="RaftNode"/>. Where etcd's library can lose a decision or be stuck for ever, the default is the
+/// safe behaviour; the others are etcd's.
 /// </summary>
 [Experimental("ORLEANSRAFT001")]
 public sealed record RaftConfig
@@ -43,7 +43,7 @@ public sealed record RaftConfig
     public ulong ElectionSeed { get; init; }
 
     /// <summary>
-    /// Last index that the state machine holds durably. Null: it holds what the log's start says, and starts there.
+    /// Last index that the state machine holds durably. Null: it holds the state at the log's start.
     /// </summary>
     public long? Applied { get; init; }
 
@@ -81,8 +81,8 @@ public sealed record RaftConfig
     public bool PreVote { get; init; }
 
     /// <summary>
-    /// A leader that hears no quorum for an election timeout steps down; followers that hear a leader ignore candidates
-    /// (thesis §6.2, §4.2.3).
+    /// A leader without answers of a quorum for an election timeout steps down; followers with a leader ignore
+    /// candidates (thesis §6.2, §4.2.3).
     /// </summary>
     public bool CheckQuorum { get; init; }
 
@@ -108,30 +108,30 @@ public sealed record RaftConfig
     public bool AsyncStorageWrites { get; init; }
 
     /// <summary>
-    /// Vote requests leave only when the candidate's own term and vote are durable. Danger when false together with
-    /// <see cref="AsyncStorageWrites"/>: a candidate that loses power may campaign, and win, a second time in one term,
-    /// with another log (docs/safety.md#durable-votes); pre-vote does not prevent it. False only because the
-    /// conformance traces were recorded so. Without asynchronous writes it makes no difference.
+    /// Vote requests leave only when the candidate's own term and vote are durable. Default true; etcd's behaviour is
+    /// false. Danger when false together with <see cref="AsyncStorageWrites"/>: a candidate that loses power may campaign,
+    /// and win, a second time in one term, with another log (docs/safety.md#durable-votes); pre-vote does not prevent it.
+    /// Without asynchronous writes it makes no difference.
     /// </summary>
-    public bool VoteRequestsWaitForDisk { get; init; }
+    public bool VoteRequestsWaitForDisk { get; init; } = true;
 
     /// <summary>
-    /// No request is refused in silence for its old term, and candidates, who refuses them, and followers that know
+    /// Requests of an old term are answered, and candidates, replicas that refuse them, and followers that know
     /// more than their leader name their commit positions: the other side commits up to it where its log agrees.
     /// Without it a group can be stuck for ever. A leader that was removed or demoted may hold a longer log than the
     /// members that remain, which don't know yet that its removal is committed and need its vote; a replica with the
     /// longest log may not know yet that it has become a voter; a member with an old configuration may run ahead of the
-    /// others' terms without asking them, or win and count on who is gone; and a voter that campaigned and was demoted
-    /// meanwhile ignores its leader. False only because the conformance traces were recorded so.
+    /// others' terms without their votes, or win and count on members that are gone; and a voter that campaigned and
+    /// was demoted meanwhile ignores its leader. Default true; etcd's behaviour is false.
     /// </summary>
-    public bool ExplainRefusals { get; init; }
+    public bool ExplainRefusals { get; init; } = true;
 
     /// <summary>
     /// A joint configuration that could not be left by itself while leadership was being handed over is left when the
-    /// transfer is given up. When false it waits for the next applied entry: a group that nobody writes to stays joint,
-    /// and its members can't change. False only because the conformance traces were recorded so.
+    /// transfer is given up. When false it waits for the next applied entry: a group without writes stays joint, and its
+    /// members can't change. Default true; etcd's behaviour is false.
     /// </summary>
-    public bool LeaveJointAfterTransfer { get; init; }
+    public bool LeaveJointAfterTransfer { get; init; } = true;
 
     /// <summary>
     /// A leader's appends and commit news leave once per Ready and peer instead of once per proposal and
@@ -141,7 +141,7 @@ public sealed record RaftConfig
     public bool CoalesceAppends { get; init; }
 
     /// <summary>
-    /// News of a commit alone is no message of its own: it goes with the next append or heartbeat, or at once to a peer
+    /// A new commit index causes no message of its own: it goes with the next append or heartbeat, or at once to a peer
     /// whose read waits for it. Saves a leader half of its messages where writes are few; other replicas apply up to
     /// <see cref="HeartbeatTicks"/> later. Needs <see cref="CoalesceAppends"/>. Default false, as the traces want.
     /// </summary>
@@ -152,6 +152,13 @@ public sealed record RaftConfig
     /// Ready. Saves a busy leader messages; a read waits for two rounds at most. Default false, as the traces want.
     /// </summary>
     public bool GatherReads { get; init; }
+
+    /// <summary>
+    /// A follower's request for a read index names its term, and so confirms the leader as its answer to a heartbeat
+    /// would. Where the two are a quorum, as among three voters, the read takes two messages instead of six. Default
+    /// false, as the traces want.
+    /// </summary>
+    public bool ReadRequestsConfirm { get; init; }
 
     /// <summary>A leader that is removed or demoted steps down when it applies the change.</summary>
     public bool StepDownOnRemoval { get; init; }

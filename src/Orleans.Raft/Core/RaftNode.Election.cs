@@ -7,22 +7,24 @@ public sealed partial class RaftNode
 {
     private enum CampaignKind
     {
-        /// <summary>Asks whether a vote would be granted; changes nobody's term.</summary>
+        /// <summary>Asks whether a vote would be granted; changes no replica's term.</summary>
         PreElection,
 
         /// <summary>Asks for votes in the next term.</summary>
         Election,
 
-        /// <summary>The same, told to by the leader: no pre-vote and no stickiness, which would both stop it.</summary>
+        /// <summary>
+        /// The same, requested by the leader: no pre-vote and no stickiness, which would both stop it.
+        /// </summary>
         Transfer,
     }
 
-    // Not a learner, nor somebody who is in no configuration: nobody would count its leadership. And not before a
+    // Neither a learner nor a replica outside the configuration: its leadership would not count. And not before a
     // pending snapshot is stored: its log does not reach what it would have to send.
     private bool IsPromotable() => _tracker.Find(Id) is { IsLearner: false } && !_log.HasPendingSnapshot;
 
     /// <summary>
-    /// The checks that every campaign passes, whoever asked for it: the timer, the host, or a leader that hands over.
+    /// The checks that every campaign passes, be it started by the timer, the host, or a leader that hands over.
     /// </summary>
     private StepResult StartElection(CampaignKind kind)
     {
@@ -39,7 +41,7 @@ public sealed partial class RaftNode
         if (kind is not CampaignKind.Transfer && HasPromised)
         {
             // A leader counts on this replica for its lease (docs/safety.md#leases). One that hands over has given its
-            // lease up before it said so.
+            // lease up before it sent the request.
             return Ignore(RefusalReason.LeaderAlive);
         }
 
@@ -54,7 +56,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Asks everybody who votes, in both halves of a joint configuration (Raft §5.2, §6). With pre-vote this runs
+    /// Requests votes from all voters, in both halves of a joint configuration (Raft §5.2, §6). With pre-vote this runs
     /// twice: a round of questions that change nothing, and, if a quorum would say yes, the election itself (thesis
     /// §9.6).
     /// </summary>
@@ -75,7 +77,8 @@ public sealed partial class RaftNode
             $"a candidate asks for votes in a term without giving its own: {this}"
         );
 
-        // A pre-vote names the term that would come. It is nobody's yet, so that whoever loses has disturbed nobody.
+        // A pre-vote names the term that would come. No replica is in it yet, so that a candidate that loses has
+        // disturbed none.
         var term = isPreElection ? Term + 1 : Term;
         var last = _log.LastId;
         foreach (var peer in _tracker.Peers)
@@ -95,7 +98,7 @@ public sealed partial class RaftNode
 
             var request = NewMessage(isPreElection ? MessageType.MsgPreVote : MessageType.MsgVote, peer.Id);
             (request.Term, request.LogTerm, request.Index) = (term, last.Term, last.Index);
-            // The voters are to let go of a leader that they hear: it has asked for this itself (thesis §4.2.3, §3.10).
+            // The voters are to leave a working leader: it has requested this itself (thesis §4.2.3, §3.10).
             request.IsCampaignTransfer = kind is CampaignKind.Transfer;
             NameCommit(request);
             Send(request);
@@ -114,16 +117,16 @@ public sealed partial class RaftNode
         // Once a leader of this term is known the vote is given, unless it is a repeat of the one that was given.
         var canVote = _vote == message.From || (_vote.IsNone && Leader.IsNone) || (isPreVote && message.Term > Term);
 
-        // Learners vote too when they are asked: they may have been promoted without knowing yet. So membership is
+        // Learners answer vote requests, too: they may have been promoted without knowing yet. So membership is
         // nothing that a vote depends on; whether it counts is up to the candidate, whose log is the longer one.
         var isGranted = canVote && _log.IsUpToDate(new EntryId(message.LogTerm, message.Index));
         var answer = NewMessage(isPreVote ? MessageType.MsgPreVoteResp : MessageType.MsgVoteResp, message.From);
 
-        // A grant speaks of the term that was asked for, so that a pre-candidate takes it for its own; a refusal of
-        // this replica's.
+        // A grant carries the requested term, so that a pre-candidate takes it for its own; a refusal carries
+        // this replica's term.
         answer.Term = isGranted ? message.Term : Term;
         answer.Reject = !isGranted;
-        TellCommit(answer);
+        SendCommit(answer);
         Send(answer);
         Trace(
             isGranted ? TraceKind.VoteGranted : TraceKind.VoteRefused,
@@ -139,10 +142,10 @@ public sealed partial class RaftNode
             Invariant.Holds(message.Term == Term, $"a vote in term {message.Term}, given in another: {this}");
             Invariant.Holds(
                 Role is RaftRole.Follower or RaftRole.PreCandidate,
-                $"who has asked for votes in a term gives none to others in it: {this}"
+                $"a replica that has requested votes in a term gives none to others in it: {this}"
             );
 
-            // Whoever gave its vote waits for the winner. Not in a pre-vote: a replica that can't win would keep the
+            // A replica that has voted waits for the winner. Not in a pre-vote: a replica that can't win would keep the
             // others from campaigning.
             _electionElapsed = 0;
             _vote = message.From;
@@ -155,7 +158,7 @@ public sealed partial class RaftNode
     private bool HasUnappliedConfChange() =>
         _log.Applied < _log.Committed && _log.HasConfChange(_log.Applied + 1, _log.Committed);
 
-    // In what is no answer to a vote: there the position has the place of the entry that a refusal speaks of.
+    // Not in the answer to a vote: there the position has the place of the refused entry.
     private void NameCommit(Message message)
     {
         if (_config.ExplainRefusals && _log.TryGetTerm(_log.Committed, out var term))
@@ -164,14 +167,14 @@ public sealed partial class RaftNode
         }
     }
 
-    // {1} becomes {1,2}: 1 alone commits that, and loses a tail that 2 got from it before it was durable. 1 needs the
-    // vote of 2, which has the longer log and refuses; 2 may not campaign, for it does not know that it has become a
-    // voter. Told what is committed, it does (simulator, seed 20031932).
+    // {1} becomes {1,2}: 1 commits that by itself, and loses a tail that 2 got from it before it was durable. 1 needs
+    // the vote of 2, which has the longer log and refuses; 2 may not campaign, for it does not know that it has become
+    // a voter. Once it gets the commit index, it campaigns (simulator, seed 20031932).
     private void LearnNamedCommit(Message message) => LearnCommit(new EntryId(message.RejectHint, message.Commit));
 
-    // To whom is refused: it may lack nothing but the news that an entry is committed, and with it a configuration in
+    // The refused candidate may lack nothing but the commit index of an entry, and with it a configuration in
     // which it needs no vote of this replica.
-    private void TellCommit(Message answer)
+    private void SendCommit(Message answer)
     {
         if (answer.Reject && _config.ExplainRefusals && _log.TryGetTerm(_log.Committed, out var term))
         {
@@ -180,14 +183,14 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What somebody knows to be committed is committed, in whatever term it is told; up to an equal entry the logs are
-    /// equal (Raft §5.3).
+    /// What any replica knows to be committed is committed, whatever the message's term; up to an equal entry the logs
+    /// are equal (Raft §5.3).
     /// </summary>
-    private void LearnCommit(EntryId told)
+    private void LearnCommit(EntryId known)
     {
-        if (_config.ExplainRefusals && told.Index > _log.Committed && _log.Matches(told))
+        if (_config.ExplainRefusals && known.Index > _log.Committed && _log.Matches(known))
         {
-            _log.CommitTo(told.Index);
+            _log.CommitTo(known.Index);
             if (Role is RaftRole.Candidate or RaftRole.PreCandidate && HasUnappliedConfChange())
             {
                 // The configuration in which votes are being counted is over, and this replica may not be in the next
@@ -206,7 +209,7 @@ public sealed partial class RaftNode
     // Of a grant nothing is learned: it names no position.
     private void LearnCommitOfAnswer(Message answer) => LearnCommit(new EntryId(answer.LogTerm, answer.Index));
 
-    // An answer that comes when the election is over still tells what is committed.
+    // An answer that comes when the election is over still carries a commit index.
     private StepResult OnLateVoteAnswer(Message message)
     {
         LearnCommitOfAnswer(message);
@@ -226,7 +229,7 @@ public sealed partial class RaftNode
         LearnCommitOfAnswer(message);
         if (Role is RaftRole.Follower)
         {
-            // What it has just learned ended its election: votes for it were asked of a configuration that is over.
+            // What it has just learned ended its election: its votes were requested from a configuration that is over.
             return Accept();
         }
 
@@ -239,12 +242,12 @@ public sealed partial class RaftNode
                 break;
             case VoteResult.Won:
                 // Its first entry leaves at once. It establishes its authority and prevents new elections (Raft §5.2),
-                // and tells it what is committed (§8).
+                // and brings its commit index up to date (§8).
                 BecomeLeader();
                 BroadcastAppend();
                 break;
             case VoteResult.Lost:
-                // Not the message's term: a pre-vote's answer may carry a term that nobody is in.
+                // Not the message's term: a pre-vote's answer may carry a term that no replica is in.
                 BecomeFollower(Term);
                 break;
             case VoteResult.Pending:
@@ -254,7 +257,7 @@ public sealed partial class RaftNode
         return Accept();
     }
 
-    // The leader has told this replica to take over. It may be wrong by now: then the checks of every campaign apply,
-    // but for stickiness.
+    // The leader has requested that this replica takes over. It may be wrong by now: then the checks of every campaign
+    // apply, but for stickiness.
     private StepResult OnTimeoutNow() => StartElection(CampaignKind.Transfer);
 }

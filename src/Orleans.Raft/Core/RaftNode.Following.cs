@@ -5,7 +5,7 @@ namespace Orleans.Raft.Core;
 /// <content>The follower's side of the log (Raft §5.3, §7), and what the local threads report.</content>
 public sealed partial class RaftNode
 {
-    // A candidate that hears from a leader of its term has lost, whoever it was (Raft §5.2).
+    // A candidate that gets a message from a leader of its term has lost (Raft §5.2).
     private StepResult FollowNewLeader(Message message)
     {
         Invariant.Holds(
@@ -17,14 +17,14 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A message that only the leader of this term sends: whatever it says, the leader lives, and the election timer
-    /// starts anew.
+    /// A message that only the leader of this term sends: whatever its content, the leader is alive, and the election
+    /// timer starts anew.
     /// </summary>
     private StepResult FollowLeader(Message message)
     {
         if (message.Type is not MessageType.MsgSnap)
         {
-            // A snapshot proves nothing: whoever has one may send it.
+            // A snapshot proves nothing: any replica that has one may send it.
             Invariant.Holds(
                 _provenLeader.IsNone || _provenLeader == message.From,
                 $"two leaders in one term, {_provenLeader} and {message}"
@@ -32,8 +32,8 @@ public sealed partial class RaftNode
             _provenLeader = message.From;
         }
 
-        // An old message says so too: its term is the present one. And one that is refused below: who leads has nothing
-        // to do with how far the logs agree.
+        // An old message proves it too: its term is the present one. And so does one that is refused below: leadership
+        // has nothing to do with how far the logs agree.
         Invariant.Holds(Role is RaftRole.Follower && message.From != Id, $"{message} is followed by {this}");
         _electionElapsed = 0;
         Leader = message.From;
@@ -47,7 +47,7 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// AppendEntries, receiver (Raft figure 2). Rules 1 and 2 are the gate and the log's match, 3 and 4 are
-    /// <see cref="RaftLog.TryAppend"/>, 5 is its commit. A leader that heard nothing would have to guess, so all get an
+    /// <see cref="RaftLog.TryAppend"/>, 5 is its commit. A leader without answers would have to guess, so all get an
     /// answer but one that is a leader no more.
     /// </summary>
     private StepResult OnAppend(Message message)
@@ -62,8 +62,8 @@ public sealed partial class RaftNode
         if (slice.Previous.Index < _log.Committed)
         {
             // Old or repeated. What is committed agrees with every leader to come, but not with every one from before:
-            // others may have told this replica of it. Such a leader can't commit anything more, and would answer any
-            // word about this log by sending the same again at once.
+            // this replica may have its commit index from others. Such a leader can't commit anything more, and would
+            // answer any answer about this log by sending the same again at once.
             if (_log.HasCommittedOther(slice))
             {
                 return Ignore(RefusalReason.OldTerm);
@@ -87,8 +87,8 @@ public sealed partial class RaftNode
             // Entries of later terms than the leader's there can't agree: the leader skips them all at once, instead of
             // one probe each.
             var hint = _log.FindConflictByTerm(Math.Min(slice.Previous.Index, _log.LastIndex), slice.Previous.Term);
-            // The index that was refused goes back too: by it the leader tells this answer from that to an earlier
-            // probe.
+            // The index that was refused goes back too: by it the leader distinguishes this answer from that to an
+            // earlier probe.
             Invariant.Holds(
                 hint.Index >= 0 && hint.Index <= slice.Previous.Index,
                 $"the hint {hint} is beyond what was refused: {slice}"
@@ -127,8 +127,8 @@ public sealed partial class RaftNode
         );
         _promisedUntil = until;
 
-        // Waits for no disk, unlike all other answers: it says that this replica lives, follows and will not vote, and
-        // nothing of its log.
+        // Waits for no disk, unlike all other answers: it confirms that this replica is alive, follows and will not
+        // vote, and nothing of its log.
         var answer = NewMessage(MessageType.MsgHeartbeatResp, message.From);
         (answer.Context, answer.Promise) = (message.Context, _config.VotePromise);
         if (_log.Committed > message.Commit)
@@ -149,8 +149,8 @@ public sealed partial class RaftNode
     private StepResult OnSnapshot(Message message)
     {
         // No leader holds an entry of a later term than its own, and no log is so long that there is no index behind
-        // it. An empty snapshot is only of no use: whoever sends it has installed one and applied nothing since. Who is
-        // in no term yet may have been born from one of term 1.
+        // it. An empty snapshot is only of no use: its sender has installed one and applied nothing since. A replica
+        // in no term yet may start from one of term 1.
         if (
             message.Snapshot is not { } snapshot
             || snapshot.Id.Index is < 0 or long.MaxValue
@@ -173,7 +173,7 @@ public sealed partial class RaftNode
             Trace(TraceKind.SnapshotRestored, message.From, snapshot.Id);
         }
 
-        // Refused or not, the leader hears where this replica stands. Silence would leave it waiting in state Snapshot.
+        // Refused or not, the leader gets this replica's position. Without an answer it would stay in state Snapshot.
         Post(MessageType.MsgAppResp, message.From, 0, isRestored ? _log.LastIndex : _log.Committed);
         return Accept();
     }
@@ -185,13 +185,13 @@ public sealed partial class RaftNode
     private bool TryRestore(Snapshot snapshot)
     {
         // Nothing that is committed is given up for a snapshot, and a replica that the snapshot does not name is being
-        // sent somebody else's.
+        // sent another replica's.
         if (snapshot.Id.Index <= _log.Committed || !Names(snapshot.ConfState, Id))
         {
             return false;
         }
 
-        // Log matching: who has the last entry of the snapshot has all of them, and whatever it has behind that it may
+        // Log matching: a log with the last entry of the snapshot has all of them, and what it has behind that it may
         // have acknowledged (Raft §7: "retains log entries following it and replies"). To drop them could un-commit
         // them.
         if (_log.Matches(snapshot.Id))
@@ -258,7 +258,7 @@ public sealed partial class RaftNode
     /// <summary>
     /// The apply thread has applied what the message holds, in order. The report comes after
     /// <see cref="ApplyConfChange"/> of the same entries and may come long after: "applied" here means that the host
-    /// never has to be given those entries again in this life.
+    /// never has to be given those entries again in this incarnation.
     /// </summary>
     private StepResult OnEntriesApplied(Message message)
     {

@@ -18,12 +18,12 @@ public sealed partial class RaftNode
         return text.Append('\n').Append(_tracker.Describe()).ToString();
     }
 
-    /// <summary>Start of every verb that is told the time.</summary>
+    /// <summary>Start of every verb that gets the time.</summary>
     private bool Enter(in Input input, TimeSpan now)
     {
         if (!_hasStarted)
         {
-            // An earlier life may have promised not to vote just before it ended.
+            // An earlier incarnation may have promised not to vote just before it ended.
             (_hasStarted, _now) = (true, now);
             _promisedUntil = now + _config.VotePromise;
         }
@@ -64,7 +64,7 @@ public sealed partial class RaftNode
     /// </summary>
     private StepResult Fail(Exception exception)
     {
-        // Whatever it is, the node's state may be half changed: nothing it would say from now on can be trusted.
+        // Whatever it is, the node's state may be half changed: no output from now on is reliable.
         var message = exception is InvariantViolationException ? exception.Message : exception.ToString();
         string state;
         try
@@ -96,7 +96,7 @@ public sealed partial class RaftNode
     /// <summary>
     /// Everything that is true between two verbs, each with its reason. Debug builds look after every verb, the
     /// simulator after every step in any build. What costs nothing is checked where it is decided as well, always
-    /// (<see cref="Invariant"/>): this sweep finds what nobody thought to check there.
+    /// (<see cref="Invariant"/>): this sweep finds what is not checked there.
     /// </summary>
     private void Sweep()
     {
@@ -123,7 +123,7 @@ public sealed partial class RaftNode
         Invariant.Holds(Term >= 0, $"terms start at 0: {Term}");
         Invariant.Holds(
             Term > 0 || (_vote.IsNone && Role is RaftRole.Follower or RaftRole.PreCandidate),
-            $"nobody votes or leads in term 0: vote={_vote} {Role}"
+            $"no votes and no leader in term 0: vote={_vote} {Role}"
         );
         Invariant.Holds(
             !_vote.IsLocalThread && !Leader.IsLocalThread,
@@ -138,14 +138,14 @@ public sealed partial class RaftNode
             $"a shorter timeout would break the promise that voters stick to: {_electionTimeout}"
         );
 
-        // Raft §5.4.2: whoever wrote an entry led in its term, and told its term with it. (A replica that starts from a
-        // snapshot alone has heard of no term yet.)
+        // Raft §5.4.2: the writer of an entry led in its term, and sent its term with it. (A replica that starts from
+        // nothing but a snapshot has seen no term yet.)
         Invariant.Holds(
             Term == 0 || !_log.TryGetTerm(_log.LastIndex, out var last) || last <= Term,
             $"the log holds an entry of a term to come: {_log} in {Term}"
         );
 
-        // Else the host has been told of a state that was taken back, and has stored it.
+        // Else the host has stored a state that was taken back.
         Invariant.Holds(_readyHardState.Term <= Term, $"handed out {_readyHardState}, now in term {Term}");
         Invariant.Holds(
             _readyHardState.Commit <= _log.Committed,
@@ -156,8 +156,8 @@ public sealed partial class RaftNode
             $"handed out {_readyHardState}, now vote={_vote}: a second vote in one term (Raft §5.2)"
         );
 
-        // Nobody promises more than it says in its answers to heartbeats, so that a group without a leader waits no
-        // longer than that.
+        // No replica promises more than it sends in its answers to heartbeats, so that a group without a leader waits
+        // no longer than that.
         Invariant.Holds(
             !_hasStarted || _promisedUntil <= _now + _config.VotePromise,
             $"promised until {_promisedUntil}, now {_now}"
@@ -172,7 +172,7 @@ public sealed partial class RaftNode
     {
         Invariant.Holds(
             _stepsOnAdvance.Count == 0 || _isAdvancePending,
-            $"{_stepsOnAdvance.Count} answers wait for an Advance that nobody owes"
+            $"{_stepsOnAdvance.Count} answers wait for an Advance that is not pending"
         );
         Invariant.Holds(
             !_isAdvancePending || !_config.AsyncStorageWrites,
@@ -193,12 +193,12 @@ public sealed partial class RaftNode
         {
             Invariant.Holds(
                 !message.To.IsNone && message.To != Id,
-                $"a message to nobody, or to itself without waiting for the disk: {message}"
+                $"a message without a receiver, or to itself without waiting for the disk: {message}"
             );
             Invariant.Holds(!message.IsInPool, $"a message was given back before it was handed out: {message}");
             Invariant.Holds(
                 !message.To.IsLocalThread && message.Responses.Count == 0,
-                $"work for a local thread is made with the Ready that tells it: {message}"
+                $"work for a local thread is made with the Ready that carries it: {message}"
             );
             Invariant.Holds(
                 !message.Type.WaitsForDisk(),
@@ -206,7 +206,7 @@ public sealed partial class RaftNode
             );
             Invariant.Holds(
                 message.Type is MessageType.MsgPreVote or MessageType.MsgPreVoteResp || message.Term <= Term,
-                $"nobody speaks in a term to come: {message}"
+                $"a message of a term to come: {message}"
             );
 
             // A kind that carries what it should not has got it from its former life in the pool.
@@ -228,7 +228,7 @@ public sealed partial class RaftNode
     {
         foreach (var message in _afterAppend)
         {
-            Invariant.Holds(!message.To.IsNone, $"an answer to nobody: {message}");
+            Invariant.Holds(!message.To.IsNone, $"an answer without a receiver: {message}");
             Invariant.Holds(!message.IsInPool, $"an answer was given back before it was handed out: {message}");
             Invariant.Holds(
                 message.Type.WaitsForDisk() || message.Type is MessageType.MsgVote,
@@ -247,7 +247,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What is handed out together fits together. The host does it without looking: nobody after this node would
+    /// What is handed out together fits together. The host does it without checks: nothing after this node would
     /// notice.
     /// </summary>
     [Conditional("DEBUG")]
@@ -278,7 +278,7 @@ public sealed partial class RaftNode
         foreach (var message in ready.MessageList)
         {
             writes += message.To == ReplicaId.AppendThread ? 1 : 0;
-            Invariant.Holds(message.To != Id, $"what a replica tells itself waits for its disk: {message}");
+            Invariant.Holds(message.To != Id, $"a replica's message to itself waits for its disk: {message}");
             Invariant.Holds(
                 !message.To.IsLocalThread || _config.AsyncStorageWrites,
                 $"there are no local threads: {message}"
@@ -289,7 +289,7 @@ public sealed partial class RaftNode
             );
         }
 
-        // Two would be done one after the other, and the answers of the first would tell what only the second makes
+        // Two would be done one after the other, and the answers of the first would confirm what only the second makes
         // true.
         Invariant.Holds(writes <= 1, $"one Ready has {writes} writes");
         Invariant.Holds(
@@ -299,13 +299,13 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What only a leader is. Broken here, it leads a term that is not its own, or believes more of others than they
-    /// have said.
+    /// What only a leader is. Broken here, it leads a term that is not its own, or credits others with more than they
+    /// have acknowledged.
     /// </summary>
     private void SweepLeader()
     {
         Invariant.Holds(Leader == Id, $"a leader knows no other leader (election safety): {Leader}");
-        Invariant.Holds(_provenLeader == Id, $"a leader has spoken in its term, and nobody else has: {_provenLeader}");
+        Invariant.Holds(_provenLeader == Id, $"a leader is the only one that has led its term: {_provenLeader}");
         Invariant.Holds(_vote == Id, $"a leader voted for itself in its term: {_vote}");
         Invariant.Holds(
             _heartbeatElapsed < _config.HeartbeatTicks,
@@ -322,10 +322,13 @@ public sealed partial class RaftNode
         );
         Invariant.Holds(_transferee != Id, $"a leader hands leadership to itself: {_transferee}");
 
-        Invariant.Holds(!_log.HasPendingSnapshot, $"who installs a snapshot has no log to lead with: {_log}");
+        Invariant.Holds(
+            !_log.HasPendingSnapshot,
+            $"a replica that installs a snapshot has no log to lead with: {_log}"
+        );
         Invariant.Holds(
             _transferee.IsNone || !_tracker.Config.Voters.Contains(Id) || _tracker.Config.Voters.Contains(_transferee),
-            $"leadership is handed to {_transferee}, who does not vote: {_tracker.Config}"
+            $"leadership is handed to {_transferee}, which does not vote: {_tracker.Config}"
         );
 
         // Leader append-only: what follows its first entry is its own, and no later leader can have written before it
@@ -365,7 +368,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What everybody else is not: nothing of a former leadership may be left over, or it would come back with the next
+    /// On all other replicas nothing of a former leadership may be left over, or it would come back with the next
     /// one.
     /// </summary>
     private void SweepOthers()
@@ -376,7 +379,7 @@ public sealed partial class RaftNode
         Invariant.Holds(_uncommittedSize == 0, $"only a leader counts what is uncommitted: {_uncommittedSize}");
         Invariant.Holds(_pendingConfIndex == 0, $"only a leader guards configuration changes: {_pendingConfIndex}");
         Invariant.Holds(!_isBroadcastDue && !_isOwnAckDue, $"only a leader gathers appends: {this}");
-        Invariant.Holds(Role is RaftRole.Follower || Leader.IsNone, $"who asks for votes knows no leader: {this}");
+        Invariant.Holds(Role is RaftRole.Follower || Leader.IsNone, $"a candidate knows no leader: {this}");
         Invariant.Holds(Role is not RaftRole.Candidate || _vote == Id, $"a candidate votes for itself: {_vote}");
         Invariant.Holds(Role is not RaftRole.Candidate || Term > 0, $"a candidate has left the first term: {Term}");
         Invariant.Holds(

@@ -23,7 +23,7 @@ public sealed partial class RaftNode
         Invariant.Holds(Role is RaftRole.Leader, $"only the leader knows what is pending: {this}");
         if (!ConfChangeCodec.TryDecode(entry, out var change))
         {
-            // It would be skipped when it is applied, on every replica. Refused here its proposer learns of it.
+            // It would be skipped when it is applied, on every replica. Refused here its proposer gets an error.
             return RefusalReason.ConfChangeMalformed;
         }
 
@@ -50,11 +50,11 @@ public sealed partial class RaftNode
     /// </summary>
     private void OnConfChangeApplied(ConfChangeV2 change)
     {
-        // Whether a change is possible follows from the log alone, so that every replica skips the same ones.
+        // Whether a change is possible follows from the log only, so that every replica skips the same ones.
         var isPossible = ConfChanger.TryApply(_tracker, _log.LastIndex, change) is null;
         Invariant.Holds(
             !isPossible || !_tracker.Config.Voters.Incoming.IsEmpty,
-            $"nobody is left to decide anything, not even a way back: {_tracker.Config}"
+            $"no voter is left to decide anything, not even a way back: {_tracker.Config}"
         );
         Trace(
             isPossible ? TraceKind.ConfigurationChanged : TraceKind.ConfigurationKept,
@@ -77,7 +77,7 @@ public sealed partial class RaftNode
 
         if (_tracker.Find(Id) is not { IsLearner: false })
         {
-            // Without the switch it leads on, as etcd's does, and drops proposals: somebody must replicate the entry
+            // Without the switch it leads on, as etcd's does, and drops proposals: a leader must replicate the entry
             // that removes it.
             if (_config.StepDownOnRemoval)
             {
@@ -88,7 +88,7 @@ public sealed partial class RaftNode
         }
 
         // The quorum may have shrunk, so that reads are confirmed and more is committed than before. A leader that is
-        // the only voter now hears from nobody who counts, so nothing later would answer the reads it has (simulator,
+        // the only voter now gets no answers that count, so nothing later would answer the reads it has (simulator,
         // seed 330).
         AnswerConfirmedReads();
         if (TryCommit())
@@ -97,7 +97,7 @@ public sealed partial class RaftNode
         }
         else
         {
-            ProbeEverybody();
+            ProbeAllPeers();
         }
 
         if (!_transferee.IsNone && !_tracker.Config.Voters.Contains(_transferee))
@@ -107,9 +107,9 @@ public sealed partial class RaftNode
         }
     }
 
-    private void ProbeEverybody()
+    private void ProbeAllPeers()
     {
-        // Newcomers need not wait for a heartbeat or a proposal. What they answer tells where their logs stand, mostly
+        // New members need not wait for a heartbeat or a proposal. Their answers show where their logs stand, mostly
         // nowhere: then a snapshot follows.
         for (var i = 0; i < _tracker.Count; i++)
         {
@@ -121,15 +121,15 @@ public sealed partial class RaftNode
         }
     }
 
-    // The host's own wish; a candidate has no leader to ask.
-    private StepResult OnTransferWish(ReplicaId to) =>
+    // The host's request; a candidate has no leader to forward it to.
+    private StepResult OnHostTransfer(ReplicaId to) =>
         Role is RaftRole.Candidate or RaftRole.PreCandidate
             ? Refuse(RefusalReason.ElectionInProgress)
             : OnTransferRequest(to);
 
     /// <summary>
-    /// Thesis §3.10: bring the target's log up to date while no new entries come, then tell it to campaign. The leader
-    /// stays leader until the target's term reaches it, so a target that dies or loses costs an election timeout in
+    /// Thesis §3.10: bring the target's log up to date while no new entries come, then make it campaign. The leader
+    /// stays leader until the target's term reaches it, so a target that crashes or loses costs an election timeout in
     /// which nothing is written, and no more.
     /// </summary>
     private StepResult OnTransferRequest(ReplicaId to)
@@ -191,7 +191,7 @@ public sealed partial class RaftNode
 
         Invariant.Holds(Leader != Id, $"a follower would ask itself to hand over: {this}");
 
-        // The wish names its beneficiary as sender, so that it reads the same whoever passes it on.
+        // The request names the target as sender, so that it stays the same when it is forwarded.
         var message = NewMessage(MessageType.MsgTransferLeader, Leader);
         message.From = to;
         Send(message);
@@ -200,13 +200,13 @@ public sealed partial class RaftNode
 
     private void SendTimeoutNow(ReplicaId to)
     {
-        Invariant.Holds(Role is RaftRole.Leader && to != Id, $"{to} is told to campaign by {this}");
+        Invariant.Holds(Role is RaftRole.Leader && to != Id, $"TimeoutNow to {to} from {this}");
         Invariant.Holds(
             _tracker.Find(to)?.Match == _log.LastIndex,
-            $"{to} is told to campaign before it has all that {this} has"
+            $"TimeoutNow to {to} before it has all that {this} has"
         );
 
-        // The message may arrive late, and what it starts does not ask whether this leader is alive: no lease from here
+        // The message may arrive late, and the campaign that it starts ignores a working leader: no lease from here
         // on.
         _hasSentTimeoutNow = true;
         Post(MessageType.MsgTimeoutNow, to, 0);
@@ -227,8 +227,8 @@ public sealed partial class RaftNode
             return Refuse(RefusalReason.LeaseBasedReads);
         }
 
-        // With leases refused above: whoever forgets its leader would vote for another while the lease still rests on
-        // it. Neither term nor vote: if the leader lives, its next message brings it back.
+        // With leases refused above: a replica that drops its leader would vote for another while the lease still rests
+        // on it. Neither term nor vote: if the leader is alive, its next message brings it back.
         Leader = ReplicaId.None;
         return Accept();
     }

@@ -17,9 +17,9 @@ public sealed partial class RaftNode
         return result.Status is ProposeStatus.Refused ? Refuse(result.Reason) : Accept();
     }
 
-    // Raft §8: clients may ask anybody. A candidate has nobody to pass a proposal on to; it says so at once, so that
-    // the caller looks for the next leader instead of waiting. Etcd returns ErrProposalDropped for all reasons alike;
-    // here the reason is told.
+    // Raft §8: clients may send to any replica. A candidate can't forward a proposal; it refuses at once, so that the
+    // caller looks for the next leader instead of waiting. Etcd returns ErrProposalDropped for all reasons alike; here
+    // the reason is returned.
     private ProposeResult ProposeEntries(IReadOnlyList<Entry> entries, ReplicaId from) =>
         Role switch
         {
@@ -33,8 +33,8 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// Passes proposals on to the leader. Nothing comes back: the message may be lost, or the leader may refuse it.
-    /// Whoever needs to know turns forwarding off and asks the leader itself, as hosting does, which must tell what has
-    /// failed from what may have been done.
+    /// A host that needs the outcome turns forwarding off and sends to the leader itself, as Replication does, which
+    /// must tell what has failed from what may have been done.
     /// </summary>
     private ProposeResult ForwardProposals(IReadOnlyList<Entry> entries, ReplicaId from)
     {
@@ -49,8 +49,8 @@ public sealed partial class RaftNode
         }
 
         Invariant.Holds(Leader != Id, $"a follower would send itself what was proposed: {this}");
-        // The first sender stays on it, and there is no term: a proposal is meant for whoever leads when it arrives, in
-        // whatever term.
+        // The first sender stays on it, and there is no term: a proposal is meant for the replica that leads when it
+        // arrives, in whatever term.
         var message = NewMessage(MessageType.MsgProp, Leader);
         message.From = from;
         message.OwnEntries().AddRange(entries);
@@ -60,7 +60,7 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// The leader's append: all entries or none, at consecutive indexes of its own term, sent and written at the same
-    /// time (thesis §10.2.1). That they are appended says nothing yet: they count once a quorum has them on its disks.
+    /// time (thesis §10.2.1). Appended entries are not safe yet: they count once a quorum has them on its disks.
     /// </summary>
     private ProposeResult AppendProposals(IReadOnlyList<Entry> entries)
     {
@@ -73,7 +73,7 @@ public sealed partial class RaftNode
         if (!_transferee.IsNone)
         {
             // The target has, or is about to have, everything (thesis §3.10). One entry more, and it would lose to
-            // whoever has that entry.
+            // a replica that has that entry.
             return ProposeResult.Refused(RefusalReason.TransferInProgress, Leader);
         }
 
@@ -158,7 +158,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The leader acknowledges its own entries when they are durable, like everybody: a message to itself that waits
+    /// The leader acknowledges its own entries when they are durable, as followers do: a message to itself that waits
     /// for the disk, not an assignment. Counted at once they could be committed by a quorum of which one has lost them
     /// in a power cut (thesis §10.2.1: it need not wait, if enough others have them).
     /// </summary>
@@ -172,7 +172,7 @@ public sealed partial class RaftNode
     }
 
     // Bounds what a leader that reaches no quorum piles up in memory (etcd: MaxUncommittedEntriesSize). Bytes of
-    // payload, because that is what grows; released as entries are applied, since only then nobody needs them in memory
+    // payload, because that is what grows; released as entries are applied, since only then they need not be in memory
     // any more.
     private bool TryReserveUncommitted(IReadOnlyList<Entry> entries)
     {

@@ -5,17 +5,17 @@ namespace Orleans.Raft.Core;
 /// <content>Heartbeats, and the linearizable reads that they confirm (thesis §6.4).</content>
 public sealed partial class RaftNode
 {
-    // Not "the committed entry has this term": a snapshot that a group is born with may carry the first leader's term.
+    // Not "the committed entry has this term": a group's initial snapshot may carry the first leader's term.
     private bool HasCommittedInTerm => _log.Committed >= _ownFirstIndex;
 
     /// <summary>
     /// Thesis §6.4. A leader takes the read; a follower sends it to the leader and reads its own state once it has
-    /// applied that far, which keeps the leader out of the data's way. A refusal is told at once: etcd drops such a
-    /// read in silence, and its caller runs into a timeout.
+    /// applied that far, which keeps the leader out of the data's way. A refusal is returned at once: etcd drops such a
+    /// read without an answer, and its caller runs into a timeout.
     /// </summary>
     private ReadIndexResult OnReadRequest(long context)
     {
-        // A leader's word alone is not enough: it may have been deposed without knowing (Raft §8). Whatever it answers,
+        // A leader's own answer is not enough: it may have been deposed without knowing (Raft §8). Whatever it answers,
         // a quorum has confirmed.
         if (Role is RaftRole.Leader)
         {
@@ -34,7 +34,7 @@ public sealed partial class RaftNode
             return RefuseRead(RefusalReason.NoLeader);
         }
 
-        // The leader answers with the same context. If either message is lost nobody will say so: the caller asks
+        // The leader answers with the same context. If either message is lost there is no answer: the caller reads
         // again, under another context.
         PostReadRequest(Id, context);
         return new ReadIndexResult(true, true, RefusalReason.None, Leader);
@@ -42,6 +42,12 @@ public sealed partial class RaftNode
 
     private StepResult OnForwardedRead(Message message)
     {
+        if (Role is RaftRole.Leader && HasCommittedInTerm && IsConfirmedBy(message))
+        {
+            AnswerRead(new PendingRead(message.From, message.Context, _log.Committed, 0));
+            return Accept();
+        }
+
         if (Role is RaftRole.Leader)
         {
             return TryTakeRead(message.From, message.Context, out var reason)
@@ -56,16 +62,24 @@ public sealed partial class RaftNode
             return RefuseForwardedRead(message, RefusalReason.NoLeader);
         }
 
-        // Passed on as it came: the leader answers whoever asked first, and nobody in between needs to remember it.
+        // Forwarded unchanged: the leader answers the first sender, and no replica in between keeps state for it.
         PostReadRequest(message.From, message.Context);
         return Accept();
     }
+
+    // Reader and leader were both in this term after the read began. If they are a quorum, no later term had a leader
+    // by then (docs/safety.md#read-quorum).
+    private bool IsConfirmedBy(Message request) => request.LogTerm == Term && _tracker.IsQuorum(Id, request.From);
 
     private void PostReadRequest(ReplicaId from, long context)
     {
         Invariant.Holds(Leader != Id, $"a follower would ask itself for a read index: {this}");
         var message = NewMessage(MessageType.MsgReadIndex, Leader);
         (message.From, message.Context) = (from, context);
+
+        // Not in the message's own term, by which a request of an earlier term would be dropped instead of confirmed by
+        // heartbeats. A replica that passes a request on can't speak for the reader.
+        message.LogTerm = _config.ReadRequestsConfirm && from == Id ? Term : 0;
         Send(message);
     }
 
@@ -94,7 +108,7 @@ public sealed partial class RaftNode
 
     private void StartRead(ReplicaId from, long context)
     {
-        // The index is fixed now: what commits while the quorum is being asked began after the read did, and need not
+        // The index is fixed now: what commits while the quorum confirms began after the read did, and need not
         // be seen by it.
         Invariant.Holds(Role is RaftRole.Leader, $"only a leader knows what a read must see: {this}");
         Invariant.Holds(HasCommittedInTerm, $"a read is taken before the first commit of term {Term}: {_log}");
@@ -121,8 +135,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// True while a quorum has promised not to vote for anybody else, reckoned from when the heartbeats were sent that
-    /// it answered.
+    /// True while a quorum has promised not to vote for another replica, reckoned from when the heartbeats were sent
+    /// that it answered.
     /// </summary>
     private bool HasLeaseAt(TimeSpan now) =>
         _config.ReadOnlyOption is ReadOnlyOption.LeaseBased && !_hasSentTimeoutNow && _tracker.LeaseEnd(Id) > now;
@@ -141,7 +155,7 @@ public sealed partial class RaftNode
     {
         Invariant.Holds(Role is RaftRole.Leader, $"only a leader knows what a read must see: {this}");
         Invariant.Holds(read.Index <= _log.Committed, $"{read} must see what is not committed: {_log}");
-        Invariant.Holds(!read.From.IsNone, $"nobody asked for {read}");
+        Invariant.Holds(!read.From.IsNone, $"{read} has no sender");
         if (read.From == Id)
         {
             _readStates.Add(new ReadState(read.Index, read.Context));
@@ -152,9 +166,10 @@ public sealed partial class RaftNode
         // for ever.
         if (_config.DeferCommitNews && _tracker.Find(read.From) is { } peer)
         {
-            // It answers when it has applied that far. Mostly the heartbeat that confirmed the read has told it.
+            // It answers when it has applied that far. Mostly the heartbeat that confirmed the read has brought the
+            // commit index.
             peer.AwaitCommit(read.Index);
-            if (MustTellCommit(peer))
+            if (MustSendCommit(peer))
             {
                 TrySendAppend(peer, mayBeEmpty: true);
             }
@@ -165,7 +180,7 @@ public sealed partial class RaftNode
         Send(answer);
     }
 
-    // At once, instead of leaving whoever asked to its timeout. A read is never lost by this: nothing has happened.
+    // At once, instead of leaving the caller to its timeout. A read is never lost by this: nothing has happened.
     private void RefuseAllReads()
     {
         while (_reads.TryTakeAny(out var read))
@@ -213,8 +228,8 @@ public sealed partial class RaftNode
 
     private ReadIndexResult RefuseRead(RefusalReason reason) => new(false, false, reason, Leader);
 
-    // Every broadcast is a round of its own, so that an answer tells which one its sender has heard. Etcd sends the
-    // read's context instead, which whoever asks chooses: one that was used before is confirmed by answers to the
+    // Every broadcast is a round of its own, so that an answer shows which one its sender has received. Etcd sends the
+    // read's context instead, which the caller chooses: one that was used before is confirmed by answers to the
     // earlier heartbeats (its issue 392).
     private void BroadcastHeartbeat()
     {
@@ -278,12 +293,12 @@ public sealed partial class RaftNode
             return Accept();
         }
 
-        // A round too old to know its time gives no lease and still confirms: reads ask what was heard, leases ask
-        // when.
+        // A round too old to know its time gives no lease and still confirms: reads need to know which round was
+        // answered, leases also when.
         peer.AnsweredHeartbeat(round);
         if (message.Promise > TimeSpan.Zero && _reads.TryGetSentAt(round, out var sentAt))
         {
-            // Nobody keeps still for a day; a number that says so is damaged, and less is always safe.
+            // No replica promises a day; such a number is damaged, and less is always safe.
             var promise = message.Promise < LongestPromise ? message.Promise : LongestPromise;
             peer.Promised(sentAt + (promise * ((100 - _config.ClockDriftPercent) / 100.0)));
         }
@@ -294,8 +309,8 @@ public sealed partial class RaftNode
 
     private void AnswerConfirmedReads()
     {
-        // A quorum, of both halves while the configuration is joint: else the other half could have elected somebody
-        // who has written meanwhile.
+        // A quorum, of both halves while the configuration is joint: else the other half could have elected a leader
+        // that has written meanwhile.
         while (true)
         {
             var confirmed = _tracker.AnsweredRound(Id);
@@ -309,7 +324,7 @@ public sealed partial class RaftNode
                 return;
             }
 
-            // The only voter confirms it with the next pass: nobody else would answer.
+            // The only voter confirms it with the next pass: no other replica would answer.
             BroadcastHeartbeat();
             if (!_tracker.Config.Voters.IsSoleVoter(Id))
             {

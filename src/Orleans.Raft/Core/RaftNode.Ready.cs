@@ -87,8 +87,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Gives a message back for reuse, when nobody looks at it any more. Optional: what is not given back is garbage.
-    /// The message's responses are messages of their own; they are given back by whoever delivers them, after the
+    /// Gives a message back for reuse, when it is not in use any more. Optional: what is not given back is garbage.
+    /// The message's responses are messages of their own; the code that delivers them gives them back, after the
     /// message that carried them.
     /// </summary>
     public void Recycle(Message message)
@@ -112,12 +112,12 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Where every message passes: it gets its term here, and waits for the disk here if what it says must be durable
+    /// Where every message passes: it gets its term here, and waits for the disk here if its content must be durable
     /// first.
     /// </summary>
     private void Send(Message message)
     {
-        // All that leaves passes here: what may not be said before the disk has it can't slip out by another way.
+        // All that leaves passes here: what may not be sent before it is durable can't leave by another way.
         var ownTerm = message.Type.CarriesOwnTerm();
         Invariant.Holds(ownTerm == (message.Term != 0) || message.Reject, $"only votes choose their term: {message}");
         if (!ownTerm && message.Type is not (MessageType.MsgProp or MessageType.MsgReadIndex))
@@ -127,7 +127,7 @@ public sealed partial class RaftNode
 
         if (message.Type.WaitsForDisk() || (message.Type is MessageType.MsgVote && _config.VoteRequestsWaitForDisk))
         {
-            // Rejections too. They tell a term, which must not be forgotten once others have acted on it (Raft §5.1;
+            // Rejections too. They carry a term, which must not be lost once others have acted on it (Raft §5.1;
             // etcd's msgsAfterAppend).
             _afterAppend.Add(message);
             return;
@@ -136,15 +136,15 @@ public sealed partial class RaftNode
         Invariant.Holds(message.To != Id, $"a message to itself must wait for the disk: {message}");
         Invariant.Holds(
             Role is RaftRole.Leader || !message.Type.IsFromLeader(),
-            $"only a leader speaks as one: {message} while {this}"
+            $"only a leader sends this: {message} while {this}"
         );
         _messages.Add(message);
     }
 
     /// <summary>
-    /// Takes over all that has come up. What is told here is remembered as told, so it must be done: the order of the
-    /// lines is that of the dependencies between them, messages first, then what is to be written, then what is to be
-    /// applied.
+    /// Takes over all that has come up. What is handed out here counts as handed out, so it must be done: the order of
+    /// the lines is that of the dependencies between them, messages first, then what is to be written, then what is to
+    /// be applied.
     /// </summary>
     private void FillReady(Ready ready)
     {
@@ -163,8 +163,8 @@ public sealed partial class RaftNode
             ready.HardState = _readyHardState = hardState;
         }
 
-        // A commit index alone needs no fsync: after a power loss it is found again, at the latest by the next leader's
-        // first commit.
+        // A change of only the commit index needs no fsync: after a power loss it is found again, at the latest by the
+        // next leader's first commit.
         ready.Snapshot = _log.Unstable.HasNextSnapshot ? _log.Unstable.Snapshot : null;
         // Answers to reads were confirmed before this Ready, so they are right whatever else is in it, and wait for no
         // disk.
@@ -234,7 +234,7 @@ public sealed partial class RaftNode
             $"{_stepsOnAdvance.Count} answers of an earlier Ready were never stepped: {this}"
         );
         // The host sends after it has stored, so answers to others may go with the rest; the replica's own are stepped
-        // when it says that it has.
+        // when it reports that.
         foreach (var message in _afterAppend)
         {
             if (message.To == Id)
@@ -262,12 +262,12 @@ public sealed partial class RaftNode
         }
     }
 
-    // Work is told in messages to two local threads. Each does its messages in order, and delivers a message's
+    // Work is sent in messages to two local threads. Each does its messages in order, and delivers a message's
     // responses when it and all before it are done.
     private void FillAsynchronously(Ready ready)
     {
-        // A leader that stepped down since it took proposals acknowledges them to nobody, and they are in its log all
-        // the same.
+        // A leader that stepped down since it took proposals acknowledges them to no replica, and they are in its log
+        // all the same.
         Invariant.Holds(
             ready.Snapshot is null || ready.HardState is not null,
             $"a snapshot holds more than is committed here: {_log}"
@@ -298,7 +298,7 @@ public sealed partial class RaftNode
             ready.MessageList.Add(append);
         }
 
-        // Its own message, because applying may take long and nobody but later reads waits for it; the disk does not.
+        // Its own message, because applying may take long and only later reads wait for it; the disk does not.
         if (_log.HasNextCommitted(AppliesUnstable))
         {
             Invariant.Holds(

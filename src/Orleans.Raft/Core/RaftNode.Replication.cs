@@ -8,7 +8,7 @@ namespace Orleans.Raft.Core;
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// New entries, or news of what is committed, for everybody. At once as a rule, since a round trip is what a write
+    /// Sends new entries, or a new commit index, to all members. At once as a rule, since a round trip is what a write
     /// waits for; with gathered appends once per Ready, which costs no time where a burst of proposals is worked off
     /// before the Ready is taken anyway.
     /// </summary>
@@ -20,7 +20,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        // By position, not by enumerator, and to everybody in the same order each time: nothing is allocated, and a
+        // By position, not by enumerator, and to all members in the same order each time: nothing is allocated, and a
         // replay sends the same.
         for (var i = 0; i < _tracker.Count; i++)
         {
@@ -42,7 +42,7 @@ public sealed partial class RaftNode
         );
         if (_isOwnAckDue)
         {
-            // One for all entries of the burst: an acknowledgement of the last one speaks for all before it.
+            // One for all entries of the burst: an acknowledgement of the last one covers all before it.
             _isOwnAckDue = false;
             Post(MessageType.MsgAppResp, Id, 0, _log.LastIndex);
         }
@@ -59,7 +59,7 @@ public sealed partial class RaftNode
             if (peer.Id != Id)
             {
                 // The first message carries the news of what is committed, with entries or without.
-                var isFirst = MustTellCommit(peer);
+                var isFirst = MustSendCommit(peer);
                 while (TrySendAppend(peer, mayBeEmpty: isFirst))
                 {
                     isFirst = false;
@@ -69,7 +69,7 @@ public sealed partial class RaftNode
     }
 
     // Without entries to go with.
-    private bool MustTellCommit(PeerProgress peer) =>
+    private bool MustSendCommit(PeerProgress peer) =>
         peer.CanBumpCommit(_log.Committed) && (!_config.DeferCommitNews || peer.LacksAwaitedCommit);
 
     /// <summary>
@@ -90,8 +90,8 @@ public sealed partial class RaftNode
             return false;
         }
 
-        // The entry before: by it the follower tells whether its log fits (Raft §5.3). Where it is compacted away there
-        // is nothing to compare with, and only the state itself helps (Raft §7).
+        // The entry before: by it the follower checks whether its log fits (Raft §5.3). Where it is compacted away
+        // there is nothing to compare with, and only the state itself helps (Raft §7).
         var previous = peer.Next - 1;
         if (!_log.TryGetTerm(previous, out var previousTerm))
         {
@@ -140,7 +140,7 @@ public sealed partial class RaftNode
     // Raft §7. By reference in effect: hosting sends the state beside the message, and reports how that ended.
     private bool TrySendSnapshot(PeerProgress peer)
     {
-        // To somebody who may be dead a snapshot is wasted work; the next answer to a heartbeat tries again.
+        // A snapshot to a member that may be down is wasted work; the next answer to a heartbeat tries again.
         if (!peer.IsRecentlyActive || !_log.TryGetSnapshot(out var snapshot))
         {
             return false;
@@ -150,7 +150,7 @@ public sealed partial class RaftNode
         if (snapshot.Id.Index <= peer.Match)
         {
             // Older than what the peer has: the store is between a snapshot and the next one, and has cut its log
-            // already. Asked again later.
+            // already. Tried again later.
             return false;
         }
 
@@ -165,8 +165,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A follower's, or the own disk's, word about the log. Everything of earlier terms was filtered before, so what is
-    /// acknowledged is acknowledged to this leadership: it may be counted (Raft §5.3, §5.4.2).
+    /// A follower's, or the own disk's, answer about the log. Everything of earlier terms was filtered before, so what
+    /// is acknowledged is acknowledged to this leadership: it may be counted (Raft §5.3, §5.4.2).
     /// </summary>
     private StepResult OnAppendAnswer(Message message)
     {
@@ -204,8 +204,8 @@ public sealed partial class RaftNode
     {
         // The follower has named the last position that may agree by its terms; skip what cannot agree by this log's
         // terms. So at most one probe per term of either log is needed (the paper sketches it at the end of §5.3, with
-        // the hint on one side; etcd has it on both). Term 0 says that the follower does not know the hint's term any
-        // more, as after a compaction: then its index alone is tried.
+        // the hint on one side; etcd has it on both). Term 0 means that the follower does not know the hint's term any
+        // more, as after a compaction: then only its index is tried.
         Invariant.Holds(peer.Id != Id, $"a leader's own disk refuses its entries: {message}");
         var hint = Math.Min(message.RejectHint, _log.LastIndex);
         hint = message.LogTerm > 0 ? _log.FindConflictByTerm(hint, message.LogTerm).Index : hint;
@@ -225,7 +225,7 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// A log has come closer. In this order: its own state, as what it may be sent depends on it; then what is
-    /// committed by it, as that is news for everybody; then more entries for it; and at last the hand-over that waited
+    /// committed by it, as all members need that; then more entries for it; and at last the hand-over that waited
     /// for it.
     /// </summary>
     private void OnMatchAdvanced(PeerProgress peer)
@@ -250,7 +250,7 @@ public sealed partial class RaftNode
         {
             BroadcastAppend();
         }
-        else if (peer.Id != Id && !_isBroadcastDue && MustTellCommit(peer))
+        else if (peer.Id != Id && !_isBroadcastDue && MustSendCommit(peer))
         {
             // It lacks what was committed while its log was behind, and need not wait for a heartbeat to learn of it.
             TrySendAppend(peer, mayBeEmpty: true);
@@ -291,7 +291,7 @@ public sealed partial class RaftNode
             && (before < _ownFirstIndex || (before < _pendingConfIndex && _log.Committed >= _pendingConfIndex))
         )
         {
-            // A new leader's first commit brings what its predecessor had not told any more, and a change of members
+            // A new leader's first commit brings what its predecessor had not sent any more, and a change of members
             // takes effect where it is applied.
             foreach (var peer in _tracker.Peers)
             {
@@ -325,7 +325,7 @@ public sealed partial class RaftNode
         }
     }
 
-    // The host's word about a transfer; the peer's own word, an acknowledgement, may come before it, after it or never.
+    // The host's report about a transfer; the peer's acknowledgement may come before it, after it or never.
     // Without either the peer would stay in state Snapshot, where nothing is sent to it.
     private void OnSnapshotReported(ReplicaId id, bool succeeded)
     {
@@ -343,7 +343,7 @@ public sealed partial class RaftNode
             peer.AbortSnapshot();
         }
 
-        // Wait for the peer's own word, or for the next answer to a heartbeat.
+        // Wait for the peer's acknowledgement, or for the next answer to a heartbeat.
         peer.IsFlowPaused = true;
         TracePeer(peer);
     }

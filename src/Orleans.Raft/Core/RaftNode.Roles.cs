@@ -6,9 +6,9 @@ namespace Orleans.Raft.Core;
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// A replica comes back as follower of nobody (Raft §5.2), with what figure 2 calls persistent state. Whatever
-    /// contradicts itself here was lost or mixed up by the disk or its operator: it must not vote, so it is faulted,
-    /// and has to come back as a new member.
+    /// A replica restarts as a follower without a leader (Raft §5.2), with what figure 2 calls persistent state.
+    /// Whatever contradicts itself here was lost or mixed up by the disk or its operator: it must not vote, so it is
+    /// faulted, and has to come back as a new member.
     /// </summary>
     private void Recover(ILogReader log)
     {
@@ -23,8 +23,8 @@ public sealed partial class RaftNode
             $"applied={applied} is beyond last={_log.LastIndex}: its log is lost, it must be added anew"
         );
 
-        // A commit index alone is not synced, so after a power loss the state machine may be ahead of it; what is
-        // applied was committed.
+        // A change of only the commit index is not synced, so after a power loss the state machine may be ahead of it;
+        // what is applied was committed.
         _log.CommitTo(Math.Max(hardState.Commit, applied));
         _log.AppliedTo(applied, 0);
         var problem = ConfChanger.Restore(_tracker, _log.LastIndex, confState);
@@ -44,8 +44,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A tick of whoever does not lead: silence for an election timeout makes it campaign (Raft §5.2), a candidate
-    /// anew.
+    /// A tick of a replica that does not lead: an election timeout without a leader makes it campaign (Raft §5.2), a
+    /// candidate anew.
     /// </summary>
     private void TickElection()
     {
@@ -95,17 +95,18 @@ public sealed partial class RaftNode
         }
     }
 
-    // Thesis §6.2: a leader that reaches no quorum serves nobody, and whoever waits for it would wait for ever.
+    // Thesis §6.2: a leader that reaches no quorum can serve no request, and its clients would wait for ever.
     private void CheckQuorum()
     {
-        Invariant.Holds(Role is RaftRole.Leader, $"only a leader is to be heard by a quorum: {this}");
+        Invariant.Holds(Role is RaftRole.Leader, $"only a leader needs answers of a quorum: {this}");
         if (!_tracker.IsQuorumActive())
         {
-            // In the same term, which proves nothing against anybody: whoever hears a quorum may win the next one.
+            // In the same term: that a leader steps down proves nothing about the term, and any replica with a quorum
+            // may win the next one.
             BecomeFollower(Term);
         }
 
-        // Cleared after the check, not before: who is heard between two checks counts in the second. So silence is
+        // Cleared after the check, not before: an answer between two checks counts in the second. So a lost quorum is
         // noticed after two timeouts at the latest.
         foreach (var peer in _tracker.Peers)
         {
@@ -116,13 +117,13 @@ public sealed partial class RaftNode
         }
     }
 
-    // Ticks are what patience is counted in; a group that slept has not been waiting.
+    // Timeouts are counted in ticks; a group that hibernated has not been waiting.
     private void OnWake(bool isLeaderLost)
     {
         _electionElapsed = 0;
         if (Role is RaftRole.Leader)
         {
-            // Nobody was asked while the group slept, so nobody's silence means anything.
+            // No heartbeats were sent while the group hibernated, so a missing answer means nothing.
             foreach (var peer in _tracker.Peers)
             {
                 peer.IsRecentlyActive = true;
@@ -138,13 +139,13 @@ public sealed partial class RaftNode
         }
     }
 
-    // Of nobody yet: whoever leads the term says so with every message (see FollowLeader).
+    // Without a leader yet: the term's leader shows with its first message (see FollowLeader).
     private void BecomeFollower(long term)
     {
         Reset(term);
         Role = RaftRole.Follower;
 
-        // Whatever it was waiting for as leader it will never hear now.
+        // Answers that it was waiting for as leader no longer count.
         RefuseAllReads();
         Trace(TraceKind.RoleEntered);
     }
@@ -153,7 +154,7 @@ public sealed partial class RaftNode
     {
         Invariant.Holds(Role is not RaftRole.Leader, $"a leader does not ask for votes: {this}");
 
-        // Neither term nor vote nor timeout change: a pre-candidate has promised nothing to anybody.
+        // Neither term nor vote nor timeout change: a pre-candidate has promised nothing.
         _tracker.ResetVotes();
         Role = RaftRole.PreCandidate;
         Leader = ReplicaId.None;
@@ -203,7 +204,7 @@ public sealed partial class RaftNode
         Invariant.Holds(_log.LastIndex == _ownFirstIndex, $"the term's first entry is to be {_ownFirstIndex}: {_log}");
         Invariant.Holds(
             !HasCommittedInTerm,
-            $"a leader that has just been elected believes that it has committed: first={_ownFirstIndex} {_log}"
+            $"a leader that has just been elected has committed an entry already: first={_ownFirstIndex} {_log}"
         );
     }
 
@@ -247,7 +248,7 @@ public sealed partial class RaftNode
         );
     }
 
-    // Proposals are taken again. TimeoutNow may be on its way all the same: whoever gets it campaigns, and that is
+    // Proposals are taken again. TimeoutNow may be on its way all the same: its receiver campaigns, and that is
     // harmless.
     private void AbortTransfer()
     {

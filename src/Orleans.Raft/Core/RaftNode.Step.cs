@@ -15,7 +15,7 @@ public sealed partial class RaftNode
         {
             if (message.Type is not (MessageType.MsgStorageAppendResp or MessageType.MsgStorageApplyResp))
             {
-                // The threads say what is done and nothing else: a vote of theirs would be nobody's.
+                // The threads report what is done and nothing else: they have no vote.
                 return Refuse(RefusalReason.MalformedMessage);
             }
         }
@@ -23,7 +23,7 @@ public sealed partial class RaftNode
         {
             if (message.Type.IsLocal())
             {
-                // From the wire it could make this replica believe that its disk has what it has not.
+                // From the wire it could acknowledge entries that this replica's disk does not have.
                 return Refuse(RefusalReason.LocalMessage);
             }
 
@@ -73,11 +73,11 @@ public sealed partial class RaftNode
             MessageType.MsgAppResp => message.Term == 0 || (message.From == Id && message.Reject),
             MessageType.MsgHeartbeatResp => message.Term == 0 || message.From == Id,
 
-            // A replica that has never heard of a term may be asked in advance, or for a read, and say no.
+            // A replica that has seen no term yet may refuse a pre-vote or a read.
             MessageType.MsgPreVoteResp or MessageType.MsgReadIndexResp => message.Term == 0 && !message.Reject,
 
-            // What is passed on carries no term and keeps its first sender: a read without one could be answered to
-            // nobody.
+            // What is passed on carries no term and keeps its first sender: a read without one could not be
+            // answered.
             MessageType.MsgReadIndex => message.From.IsNone,
             MessageType.MsgProp or MessageType.MsgTransferLeader => false,
             MessageType.MsgHup
@@ -101,10 +101,10 @@ public sealed partial class RaftNode
     {
         if (message.Term > Term)
         {
-            if (IsVoteRequest(message) && !message.IsCampaignTransfer && HearsLeader())
+            if (IsVoteRequest(message) && !message.IsCampaignTransfer && HasLeaderContact())
             {
                 // Stickiness (thesis §4.2.3): a replica that was cut off or removed does not depose a working leader.
-                // Silent, so that it learns no term.
+                // Without an answer, so that this replica's term does not change.
                 return Ignore(RefusalReason.LeaderAlive);
             }
 
@@ -116,8 +116,8 @@ public sealed partial class RaftNode
         }
         else if (message.Type is MessageType.MsgVote && !message.IsCampaignTransfer && HasPromised)
         {
-            // The term may have come to this replica by an answer of somebody else, after it promised: 3 campaigns and
-            // is ignored, then answers an old append of 2 in its new term, and asks 2 again. The leader of the term
+            // The term may have come to this replica by an answer of another replica, after it promised: 3 campaigns
+            // and is ignored, then answers an old append of 2 in its new term, and asks 2 again. The leader of the term
             // before still counts on 2 for its lease.
             return Ignore(RefusalReason.LeaderAlive);
         }
@@ -139,26 +139,26 @@ public sealed partial class RaftNode
 
     // By ticks where the quorum check vouches for leaders, as etcd does; by the clock where something was promised,
     // whatever the ticks say.
-    private bool HearsLeader() =>
+    private bool HasLeaderContact() =>
         (_config.CheckQuorum && !Leader.IsNone && _electionElapsed < _config.ElectionTicks) || HasPromised;
 
     private void AdoptTerm(Message message)
     {
         if (message.Type is MessageType.MsgPreVote || (message.Type is MessageType.MsgPreVoteResp && !message.Reject))
         {
-            // The term of a pre-vote is the one that would come; nobody is in it yet.
+            // The term of a pre-vote is the one that would come; no replica is in it yet.
             return;
         }
 
-        // The message proves that the term exists. If it proves too who leads it, that is seen where a leader's
+        // The message proves that the term exists. If it proves the leader, too, that is handled where a leader's
         // messages are worked off.
         BecomeFollower(message.Term);
     }
 
     /// <summary>
     /// A message of a term that is over. It must change nothing that belongs to the present one; some of them are
-    /// answered all the same, because silence would leave their sender, or this replica, stuck (etcd answers two of
-    /// these kinds, docs/raft.md tells of the others).
+    /// answered all the same, because without an answer their sender, or this replica, would be stuck (etcd answers two
+    /// of these kinds, docs/raft.md describes the others).
     /// </summary>
     private StepResult OnOldTerm(Message message)
     {
@@ -176,7 +176,7 @@ public sealed partial class RaftNode
             || (message.Type is MessageType.MsgVote && _config.ExplainRefusals)
         )
         {
-            // Not silent: with mixed settings, or where this replica's configuration doesn't hold the candidate, it
+            // With an answer: with mixed settings, or where this replica's configuration doesn't hold the candidate, it
             // would wait for ever.
             LearnNamedCommit(message);
             var answer = NewMessage(
@@ -184,7 +184,7 @@ public sealed partial class RaftNode
                 message.From
             );
             (answer.Term, answer.Reject) = (Term, true);
-            TellCommit(answer);
+            SendCommit(answer);
             Send(answer);
         }
         else if (message.Type is MessageType.MsgStorageAppendResp && message.Snapshot is { } snapshot)
@@ -195,22 +195,22 @@ public sealed partial class RaftNode
         }
         else if (message.Type is MessageType.MsgVoteResp or MessageType.MsgPreVoteResp)
         {
-            // Whoever refuses a pre-vote stays in its own term. It may be the only one to say that the configuration in
-            // which it is being asked is over (simulator, seed 2048632: {3} is left of {1,2,3,4} and has a higher term
-            // and a shorter log than those who know that).
+            // A replica that refuses a pre-vote stays in its own term. It may be the only one to know that the
+            // configuration in which the votes are requested is over (simulator, seed 2048632: {3} is left of {1,2,3,4}
+            // and has a higher term and a shorter log than the replicas that know that).
             LearnCommitOfAnswer(message);
         }
         else if (message.Type is MessageType.MsgReadIndexResp)
         {
-            // An index that was confirmed after the read was asked for stays good enough, whoever leads now.
+            // An index that was confirmed after the read began stays valid under any later leader.
             return OnReadAnswer(message);
         }
 
         return Ignore(RefusalReason.OldTerm);
     }
 
-    // Three tables, one a role. Every kind of message stands in each of them: a new kind does not build until somebody
-    // has decided what each role does with it.
+    // Three tables, one a role. Every kind of message stands in each of them: a new kind does not build until it
+    // is decided what each role does with it.
     private StepResult StepLeader(Message message) =>
         message.Type switch
         {
@@ -289,12 +289,12 @@ public sealed partial class RaftNode
         };
 
     /// <summary>
-    /// Two leaders in one term cannot be (Raft §5.2); if it happens somebody voted twice, and nothing here can be
-    /// trusted.
+    /// Two leaders in one term are impossible (Raft §5.2); if it happens a replica voted twice, and no state here is
+    /// reliable.
     /// </summary>
     private StepResult RejectSecondLeader(Message message)
     {
-        // A snapshot may be sent by whoever has one, so it proves nothing.
+        // A snapshot may be sent by any replica that has one, so it proves nothing.
         Invariant.Holds(
             message.From == Id || message.Type is MessageType.MsgSnap,
             $"second leader: {message} while {this}"

@@ -1,10 +1,10 @@
 namespace Orleans.Raft.Core;
 
-/// <content>What the node tells of its decisions.</content>
+/// <content>The trace of the node's decisions.</content>
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// Takes the oldest decision that nobody has taken yet. There is none unless <see cref="RaftConfig.IsTraced"/>. Of
+    /// Takes the oldest decision that was not taken yet. There is none unless <see cref="RaftConfig.IsTraced"/>. Of
     /// decisions that are not taken only the latest are kept.
     /// </summary>
     public bool TryTakeTrace(out TraceEvent traced)
@@ -14,7 +14,7 @@ public sealed partial class RaftNode
     }
 
     // Arguments are values at hand, never looked up or formatted: this is called where every instruction counts, and
-    // mostly nobody listens.
+    // mostly there is no listener.
     private void Trace(
         TraceKind kind,
         ReplicaId peer = default,

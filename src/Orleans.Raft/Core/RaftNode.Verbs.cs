@@ -13,8 +13,8 @@ public sealed partial class RaftNode
     /// </summary>
     /// <remarks>
     /// Etcd: <c>RawNode.Step</c>. Messages may be lost, doubled, late and out of order. They must be from the group's
-    /// other replicas, and meant for this life of this replica: the host drops what was sent to an earlier one
-    /// (docs/safety.md#incarnations), which no number in a Raft message tells.
+    /// other replicas, and meant for this incarnation of this replica: the host drops what was sent to an earlier one
+    /// (docs/safety.md#incarnations), which no number in a Raft message shows.
     /// </remarks>
     /// <param name="message">The message.</param>
     /// <param name="now">Caller's monotonic time, read after the message had arrived: promises not to vote count from
@@ -39,7 +39,7 @@ public sealed partial class RaftNode
 
     /// <summary>A tick has passed.</summary>
     /// <remarks>
-    /// Patience is counted in ticks, promises in time: ticks that come late or in bursts, as after a pause, cost an
+    /// Timeouts are counted in ticks, promises in time: ticks that come late or in bursts, as after a pause, cost an
     /// election at worst and never a stale read.
     /// </remarks>
     /// <param name="now">Caller's monotonic time.</param>
@@ -99,7 +99,7 @@ public sealed partial class RaftNode
 
         try
         {
-            // A refused proposal is an answer, not a problem of the node: the frame is told that all is well.
+            // A refused proposal is an answer, not a problem of the node: the frame gets an accepted result.
             var result = ProposeEntries(entries, Id);
             Leave(Accept());
             return result;
@@ -158,10 +158,10 @@ public sealed partial class RaftNode
     /// <remarks>
     /// Thesis §6.4. An answer may come with the next Ready, after a round of heartbeats, or never, if a message is
     /// lost: ask again, under another context. The index of an answer is not behind anything that was committed, and
-    /// acknowledged anywhere, before the read was asked for.
+    /// acknowledged anywhere, before the read began.
     /// </remarks>
-    /// <param name="context">The caller's number for it: never used before, not by an earlier life either; start from a
-    /// random number (docs/safety.md#incarnations).</param>
+    /// <param name="context">The caller's number for it: never used before, not by an earlier incarnation either; start
+    /// from a random number (docs/safety.md#incarnations).</param>
     /// <param name="now">Caller's monotonic time, read after the read had begun: a lease is checked against it.</param>
     public ReadIndexResult ReadIndex(long context, TimeSpan now)
     {
@@ -199,7 +199,7 @@ public sealed partial class RaftNode
 
         try
         {
-            var result = OnTransferWish(to);
+            var result = OnHostTransfer(to);
             Leave(result);
             return new TransferResult(
                 result.IsAccepted,
@@ -217,7 +217,7 @@ public sealed partial class RaftNode
 
     /// <summary>Starts an election now.</summary>
     /// <remarks>
-    /// As if the election timer had run out (etcd: MsgHup). It neither skips pre-vote nor moves voters that hear a
+    /// As if the election timer had run out (etcd: MsgHup). It neither skips pre-vote nor moves voters that have a
     /// leader, and it is refused while this replica has promised not to.
     /// </remarks>
     public StepResult Campaign(TimeSpan now)
@@ -238,7 +238,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A follower forgets its leader without changing term: it may vote again, while the leader can still reach it.
+    /// A follower drops its leader without changing term: it may vote again, while the leader can still reach it.
     /// Refused with lease reads.
     /// </summary>
     public StepResult ForgetLeader()
@@ -258,7 +258,7 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>The last message to a peer was probably lost: send with care until it is heard from.</summary>
+    /// <summary>The last message to a peer was probably lost: send with care until it answers.</summary>
     public void ReportUnreachable(ReplicaId peer)
     {
         if (!EnterUntimed(Input.Of(nameof(ReportUnreachable), peer.Value)))
@@ -278,7 +278,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Appends to a peer never left, the first of them with entries from an index on: its lane is full. What left
+    /// Appends to a peer never left, the first of them with entries from an index on: its channel is full. What left
     /// before them counts as being on its way; they are sent again when something of it, or a heartbeat, is answered.
     /// </summary>
     internal void ReportUnsent(ReplicaId peer, long firstIndex)
@@ -347,7 +347,7 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// The replica will have no input for a while: room that work needed is given back. It decides nothing by it, and
-    /// forgets nothing but what it keeps as evidence. Uses up the last <see cref="Ready"/>.
+    /// drops nothing but the inputs that it keeps for failure reports. Uses up the last <see cref="Ready"/>.
     /// </summary>
     internal void Shrink()
     {

@@ -32,7 +32,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     // Carries a single proposal; null until there is one.
     private Entry[]? _oneEntry;
 
-    // Null unless somebody wants to know; then decisions not yet taken, and what was told last of what is told by its
+    // Null unless tracing is on; then decisions not yet taken, and the last traced values of what is traced by its
     // changes.
     private readonly Queue<TraceEvent>? _trace;
     private ReplicaId _tracedLeader;
@@ -45,8 +45,8 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     private readonly List<ReadState> _readStates = [];
     private List<Message> _messages = [];
 
-    // One Ready for all: it is a view; null while nobody has asked since the node went to rest. What it said last is
-    // what changes are told against.
+    // One Ready for all: it is a view; null while none was taken since the node became idle. Its last values are
+    // what changes are compared with.
     private Ready? _ready;
     private SoftState _readySoftState;
     private HardState _readyHardState;
@@ -58,19 +58,19 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     private ElectionJitter _jitter;
     private RaftFault? _fault;
 
-    // Latest monotonic time the host has told; moves forward only.
+    // Latest monotonic time from the host; moves forward only.
     private TimeSpan _now;
     private bool _hasStarted;
 
-    // No vote and no campaign of its own before this time (docs/safety.md#leases): it was told to a leader, or the
-    // replica may have told so before it restarted.
+    // No vote and no campaign of its own before this time (docs/safety.md#leases): it was promised to a leader, or the
+    // replica may have promised it before it restarted.
     private TimeSpan _promisedUntil;
 
-    // Who has this replica's vote in the term. Durable before anybody hears of it, and never another one in the same
-    // term (Raft §5.2).
+    // The replica that has this replica's vote in the term. Durable before it is sent, and never another one in the
+    // same term (Raft §5.2).
     private ReplicaId _vote;
 
-    // Who has spoken as leader in this term. There is one at most (Raft §5.2), also after it was forgotten.
+    // The replica that has proved to lead this term. There is one at most (Raft §5.2), also after it was dropped.
     private ReplicaId _provenLeader;
 
     // Ticks. On a leader the first counts to the next quorum check and to the end of a transfer, elsewhere to a
@@ -79,8 +79,8 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     private int _heartbeatElapsed;
     private int _electionTimeout;
 
-    // Leader only. Who leadership is being handed to; whether anybody was told to campaign in this term, which ends
-    // leases for good.
+    // Leader only. The replica that leadership is being handed to; whether a TimeoutNow was sent in this term, which
+    // ends leases for good.
     private ReplicaId _transferee;
     private bool _hasSentTimeoutNow;
 
@@ -88,7 +88,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     private long _pendingConfIndex;
 
     // Leader only. Index of its first entry; once that is committed it knows what is committed. The term of the
-    // committed entry would not tell: a first snapshot may carry the first leader's term.
+    // committed entry would not show it: a first snapshot may carry the first leader's term.
     private long _ownFirstIndex;
 
     // Leader only, with CoalesceAppends: something is to be sent, and its own entries are to be acknowledged, when the
@@ -151,6 +151,21 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
 
     /// <summary>Last index of the log.</summary>
     public long LastIndex => _log?.LastIndex ?? 0;
+
+    /// <summary>Highest index that is applied and, as things stand, need not be sent to any peer.</summary>
+    internal long Consumed
+    {
+        get
+        {
+            var index = Applied;
+            foreach (var peer in _tracker.Peers)
+            {
+                index = Role is RaftRole.Leader ? Math.Min(index, peer.Match) : index;
+            }
+
+            return index;
+        }
+    }
 
     void ITestHooks.AssertInvariants() => Sweep();
 
@@ -228,7 +243,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
         MembershipConfig Membership { get; }
 
         /// <summary>
-        /// What this replica believes of everybody in the configuration, if it leads; without the copy that
+        /// The progress of all members, as known here, if this replica leads; without the copy that
         /// <see cref="Status"/> makes.
         /// </summary>
         ReadOnlySpan<PeerProgress> Peers { get; }

@@ -58,7 +58,7 @@ public sealed class Ready
 
     internal List<Message> MessageList => _messages;
 
-    // Also the lists' contents: what a host has not taken before it asks again it has had its chance to take.
+    // Also the lists' contents: a host has to take their items before it calls again.
     internal void Clear()
     {
         (SoftState, HardState, Snapshot, MustSync) = (null, null, null, false);

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Core;
 [Experimental("ORLEANSRAFT001")]
 public readonly record struct ReplicaId(long Value) : System.IComparable<ReplicaId>
 {
-    /// <summary>No replica: nobody voted for, no leader known.</summary>
+    /// <summary>No replica: no vote given, no leader known.</summary>
     public static readonly ReplicaId None;
 
     /// <summary>Pseudo-address of the local thread that makes appends durable (asynchronous storage writes).</summary>

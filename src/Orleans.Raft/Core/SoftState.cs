@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Orleans.Raft.Core;
 
-/// <summary>Volatile state worth telling: who leads and what this replica is.</summary>
+/// <summary>Volatile state that the host gets with each change: the leader and this replica's role.</summary>
 /// <param name="Leader">Known leader, or none.</param>
 /// <param name="Role">This replica's role.</param>
 [Experimental("ORLEANSRAFT001")]

@@ -1,14 +1,16 @@
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Gives a silo that is alone and was given no name the fixed name <c>silo</c>: Orleans' own default is random in every
+/// Gives a single silo without a configured name the fixed name <c>silo</c>: Orleans' own default is random in every
 /// process, and with it every restart would look like another silo.
 /// </summary>
-internal sealed partial class LoneSiloName(IOptions<RaftOptions> raft) : IPostConfigureOptions<SiloOptions>
+internal sealed partial class LoneSiloName(IOptions<RaftOptions> raft, IEnumerable<ClusteringVoters> voters)
+    : IPostConfigureOptions<SiloOptions>
 {
     private const string Name = "silo";
 
@@ -17,6 +19,7 @@ internal sealed partial class LoneSiloName(IOptions<RaftOptions> raft) : IPostCo
     {
         if (
             raft.Value is { InitialSilos.Count: 0, InMemory: false }
+            && voters.All(static voters => voters.Names.Count <= 1)
             && (string.IsNullOrEmpty(options.SiloName) || IsRandom(options.SiloName))
         )
         {

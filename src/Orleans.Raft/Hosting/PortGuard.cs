@@ -2,18 +2,19 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
-using Orleans.Runtime;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Hosting;
 
 /// <summary>
 /// Ends the start of a silo at whose port another process listens. Orleans shares ports: both silos would listen, and
-/// the older one would take the newer one for its successor and end. Only the port is asked, never a row or a name, so
-/// that a silo that crashed comes in again at once.
+/// the older one would take the newer one for its successor and end. Only the port is checked, never a row or a name,
+/// so that a silo that crashed comes in again at once.
 /// </summary>
 internal sealed partial class PortGuard(
     IServiceProvider services,
@@ -28,7 +29,7 @@ internal sealed partial class PortGuard(
     private static readonly TimeSpan BetweenTries = TimeSpan.FromMilliseconds(200);
 
     /// <summary>For how long a former process of this silo may still be ending.</summary>
-    internal static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    internal static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(5);
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle lifecycle) =>
@@ -50,7 +51,7 @@ internal sealed partial class PortGuard(
         var begin = time.GetTimestamp();
         while (IsTaken(silo))
         {
-            if (time.GetElapsedTime(begin) > Patience)
+            if (time.GetElapsedTime(begin) > WaitLimit)
             {
                 throw new OrleansConfigurationException(
                     $"Another process listens on {silo}, this silo's port, most likely a silo whose settings were "
@@ -67,11 +68,11 @@ internal sealed partial class PortGuard(
             && IsTaken(gateway)
         )
         {
-            LogGatewayTaken(logger, gateway.ToString());
+            LogGatewayTaken(gateway.ToString());
         }
     }
 
-    // A socket of .NET that asks for no sharing can't be bound where another one listens, and can be where one has.
+    // A socket of .NET without port sharing can't be bound where another one listens, and can be where one has.
     private static bool IsTaken(IPEndPoint endpoint)
     {
         using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
@@ -93,18 +94,13 @@ internal sealed partial class PortGuard(
         Message = "Another process listens on {Gateway}, this silo's gateway port. Clients reach one or the other: give "
             + "this silo a gateway port of its own (EndpointOptions.GatewayPort, Orleans:Endpoints:GatewayPort)."
     )]
-    private static partial void LogGatewayTaken(ILogger logger, string gateway);
+    private partial void LogGatewayTaken(string gateway);
 }
 
 /// <summary>Adds it, once.</summary>
 internal static class PortGuardExtensions
 {
     /// <summary>Adds it, once.</summary>
-    public static void AddPortGuard(this IServiceCollection services)
-    {
-        if (services.All(service => service.ImplementationType != typeof(PortGuard)))
-        {
-            services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, PortGuard>();
-        }
-    }
+    public static void AddPortGuard(this IServiceCollection services) =>
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, PortGuard>());
 }

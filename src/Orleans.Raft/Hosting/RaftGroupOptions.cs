@@ -1,13 +1,15 @@
+using Orleans.Raft.Cluster;
+
 namespace Orleans.Configuration;
 
 /// <summary>
-/// Settings of a family of groups. How many groups and replicas there are is decided at its birth; what differs later
-/// is reported and ignored.
+/// Settings of a family of groups. How many groups and replicas there are is decided when it is created; what differs
+/// later is reported and ignored.
 /// </summary>
 public sealed class RaftGroupOptions
 {
     /// <summary>Default of <see cref="ReplicationFactor"/>.</summary>
-    public const int DefaultReplicationFactor = 3;
+    public const int DefaultReplicationFactor = CatalogGroups.DefaultReplicationFactor;
 
     /// <summary>Number of groups in the family.</summary>
     /// <value>1; 1 to 65,536.</value>
@@ -25,7 +27,7 @@ public sealed class RaftGroupOptions
     public RaftReadMode? ReadMode { get; set; }
 
     /// <summary>
-    /// How long a request to one of these groups may take before its caller is told that it did not end. Not
+    /// How long a request to one of these groups may take before its caller gets the error that it did not end. Not
     /// replicated.
     /// </summary>
     /// <value>Null, which means <see cref="RaftOptions.RequestTimeout"/>; else 1 s to 5 min.</value>

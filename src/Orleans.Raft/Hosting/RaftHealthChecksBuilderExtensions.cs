@@ -11,7 +11,7 @@ public static class RaftHealthChecksBuilderExtensions
     /// Adds two checks. <c>raft</c>, tagged <c>live</c>, fails when a restart may help: the log store has failed, the
     /// disk hangs, or a replica of this silo has faulted; it is degraded when a replica would fault again, and
     /// while groups have fewer copies than configured although there are silos enough.
-    /// <c>raft-ready</c>, tagged <c>ready</c>, fails besides while the cluster is not born yet and until every replica
+    /// <c>raft-ready</c>, tagged <c>ready</c>, fails besides before the cluster has begun and until every replica
     /// of this silo is a caught-up voter of a group with a leader: take the next silo down only then.
     /// </summary>
     /// <param name="builder">The health checks of a host with a silo that has Raft.</param>
@@ -19,24 +19,15 @@ public static class RaftHealthChecksBuilderExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         return builder
-            .Add(
-                new HealthCheckRegistration(
-                    "raft",
-                    static services => Check(services, asksReadiness: false),
-                    HealthStatus.Unhealthy,
-                    ["raft", "live"]
-                )
-            )
-            .Add(
-                new HealthCheckRegistration(
-                    "raft-ready",
-                    static services => Check(services, asksReadiness: true),
-                    HealthStatus.Unhealthy,
-                    ["raft", "ready"]
-                )
-            );
+            .Add(Check("raft", "live", asksReadiness: false))
+            .Add(Check("raft-ready", "ready", asksReadiness: true));
     }
 
-    private static RaftHealthCheck Check(IServiceProvider services, bool asksReadiness) =>
-        new(services.GetRequiredService<RaftHost>(), asksReadiness);
+    private static HealthCheckRegistration Check(string name, string tag, bool asksReadiness) =>
+        new(
+            name,
+            services => new RaftHealthCheck(services.GetRequiredService<RaftHost>(), asksReadiness),
+            HealthStatus.Unhealthy,
+            ["raft", tag]
+        );
 }

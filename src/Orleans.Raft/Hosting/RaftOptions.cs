@@ -46,10 +46,11 @@ public sealed class RaftOptions
     public const int DefaultMaxWaitingRequests = 100_000;
 
     /// <summary>
-    /// Stable names of the silos that hold the first replicas. Used once, at the birth of the cluster; all of them must
-    /// be given the same list.
+    /// Stable names of the silos that hold the first replicas. Used once, at the bootstrap of the cluster; all of them
+    /// must be given the same list.
     /// </summary>
-    /// <value>Empty, which means this silo alone.</value>
+    /// <value>Empty, which means the voters of <c>UseRaftClustering</c> that have Raft storage; with another
+    /// clustering, only this silo.</value>
     public IList<string> InitialSilos { get; set; } = [];
 
     /// <summary>
@@ -98,11 +99,11 @@ public sealed class RaftOptions
     /// <value>2; at least 1.</value>
     public int HeartbeatTicks { get; set; } = DefaultHeartbeatTicks;
 
-    /// <summary>A replica asks whether it would be elected before it disturbs the others.</summary>
+    /// <summary>A replica checks with a pre-vote that it can win before it campaigns in a new term.</summary>
     /// <value>True.</value>
     public bool PreVote { get; set; } = true;
 
-    /// <summary>A leader that hears no majority for an election timeout steps down.</summary>
+    /// <summary>A leader without contact to a majority for an election timeout steps down.</summary>
     /// <value>True.</value>
     public bool CheckQuorum { get; set; } = true;
 
@@ -112,29 +113,29 @@ public sealed class RaftOptions
     public RaftReadMode ReadMode { get; set; } = RaftReadMode.Safe;
 
     /// <summary>
-    /// Groups without work for two election timeouts sleep: they neither beat nor tick, until something comes for them
-    /// or a silo falls silent.
+    /// Groups without work for two election timeouts hibernate: they neither send heartbeats nor tick, until a request
+    /// arrives or a silo stops answering.
     /// </summary>
     /// <value>True.</value>
     public bool Hibernation { get; set; } = true;
 
     /// <summary>
-    /// After a failure, silos ask for the leadership of the groups of which they are the first choice, one group at a
-    /// time, so that each leads its share again. Leadership that was given away by hand is asked back after a while,
+    /// After a failure, silos request the leadership of the groups of which they are the first choice, one group at a
+    /// time, so that each leads its share again. Leadership that was moved by hand is requested back after a while,
     /// too: turn this off to place leaders by hand.
     /// </summary>
     /// <value>True.</value>
     public bool LeaderBalancing { get; set; } = true;
 
     /// <summary>
-    /// How often a silo looks whether it should lead a group that it does not lead; it must have been well for as long
-    /// before it asks.
+    /// How often a silo looks whether it should lead a group that it does not lead; it must have been healthy for as
+    /// long before it requests one.
     /// </summary>
     /// <value>5 s; 100 ms to 1 h.</value>
     public TimeSpan LeaderBalancingInterval { get; set; } = DefaultLeaderBalancingInterval;
 
     /// <summary>
-    /// How long a write or a read may take, elections included, before its caller is told that it did not end.
+    /// How long a write or a read may take, elections included, before its caller gets the error that it did not end.
     /// </summary>
     /// <value>10 s; 1 s to 5 min. Keep it below the caller's own response timeout.</value>
     public TimeSpan RequestTimeout { get; set; } = DefaultRequestTimeout;
@@ -152,8 +153,8 @@ public sealed class RaftOptions
     public int MaxInflightAppends { get; set; } = DefaultMaxInflightAppends;
 
     /// <summary>Bytes of entries that a leader has on their way to one follower without an answer.</summary>
-    /// <value>4 MiB, less than a lane has for one group while others are busy; at least <see cref="MaxEntryBytes"/>, at
-    /// most <see cref="LaneWindowBytes"/>.</value>
+    /// <value>4 MiB, less than a channel has for one group while others are busy; at least
+    /// <see cref="MaxEntryBytes"/>, at most <see cref="LaneWindowBytes"/>.</value>
     public int MaxInflightBytes { get; set; } = DefaultMaxInflightBytes;
 
     /// <summary>
@@ -187,7 +188,7 @@ public sealed class RaftOptions
 
     /// <summary>
     /// How long a silo that came back with an empty directory runs before the replicas that it lost are replaced by new
-    /// ones. Long enough for somebody who mounted the wrong directory to notice.
+    /// ones. Long enough for an operator to notice a directory that was mounted wrongly.
     /// </summary>
     /// <value>30 s; 0 to 1 day.</value>
     public TimeSpan ReplacementDelay { get; set; } = DefaultReplacementDelay;

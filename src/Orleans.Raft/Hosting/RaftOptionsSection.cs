@@ -5,7 +5,7 @@ using Microsoft.Extensions.Options;
 namespace Orleans.Configuration;
 
 /// <summary>
-/// Reads <see cref="RaftOptions"/> from <c>Orleans:Raft</c> where configuration alone adds a provider; not where the
+/// Reads <see cref="RaftOptions"/> from <c>Orleans:Raft</c> where a provider is added by configuration; not where the
 /// silo binds them itself, since lists would have each name twice.
 /// </summary>
 internal sealed class RaftOptionsSection(

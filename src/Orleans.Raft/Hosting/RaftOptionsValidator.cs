@@ -1,6 +1,7 @@
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.Runtime;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Hosting;
 
@@ -9,43 +10,29 @@ internal sealed class RaftOptionsValidator(
     IOptions<RaftOptions> options,
     IOptions<SiloOptions> silo,
     IEnumerable<RaftGroupFamily> families,
-    IEnumerable<ILogStoreFactory> stores
+    IEnumerable<ILogStoreFactory> stores,
+    IEnumerable<ClusteringVoters> voters
 ) : IConfigurationValidator
 {
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
         var value = options.Value;
-        Range(
-            value.TickInterval,
-            TimeSpan.FromMilliseconds(10),
-            TimeSpan.FromSeconds(10),
-            nameof(RaftOptions.TickInterval)
-        );
-        Range(value.HeartbeatTicks, 1, 1000, nameof(RaftOptions.HeartbeatTicks));
-        Range(value.ElectionTicks, (2 * value.HeartbeatTicks) + 1, 10_000, nameof(RaftOptions.ElectionTicks));
-        Range(
-            value.RequestTimeout,
-            TimeSpan.FromSeconds(1),
-            TimeSpan.FromMinutes(5),
-            nameof(RaftOptions.RequestTimeout)
-        );
-        Range(value.MaxEntryBytes, 1 << 10, 16 << 20, nameof(RaftOptions.MaxEntryBytes));
-        Range(value.LaneWindowBytes, 2 * value.MaxEntryBytes, 1 << 30, nameof(RaftOptions.LaneWindowBytes));
-        Range(value.MaxInflightAppends, 1, 65_536, nameof(RaftOptions.MaxInflightAppends));
-        Range(value.MaxInflightBytes, value.MaxEntryBytes, value.LaneWindowBytes, nameof(RaftOptions.MaxInflightBytes));
-        Range(value.MaxWaitingRequests, 1, 10_000_000, nameof(RaftOptions.MaxWaitingRequests));
+        Range(value.TickInterval, TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(10));
+        Range(value.HeartbeatTicks, 1, 1000);
+        Range(value.ElectionTicks, (2 * value.HeartbeatTicks) + 1, 10_000);
+        Range(value.RequestTimeout, TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5));
+        Range(value.MaxEntryBytes, 1 << 10, 16 << 20);
+        Range(value.LaneWindowBytes, 2 * value.MaxEntryBytes, 1 << 30);
+        Range(value.MaxInflightAppends, 1, 65_536);
+        Range(value.MaxInflightBytes, value.MaxEntryBytes, value.LaneWindowBytes);
+        Range(value.MaxWaitingRequests, 1, 10_000_000);
         ValidateReadMode(value);
-        Range(value.CompactionEntries, 10, 10_000_000, nameof(RaftOptions.CompactionEntries));
-        Range(value.CompactionBytes ?? 1L << 32, 64L << 20, 16L << 40, nameof(RaftOptions.CompactionBytes));
-        Range(value.CompactionTailEntries, 0, 10_000_000, nameof(RaftOptions.CompactionTailEntries));
-        Range(value.ReplacementDelay, TimeSpan.Zero, TimeSpan.FromDays(1), nameof(RaftOptions.ReplacementDelay));
-        Range(
-            value.LeaderBalancingInterval,
-            TimeSpan.FromMilliseconds(100),
-            TimeSpan.FromHours(1),
-            nameof(RaftOptions.LeaderBalancingInterval)
-        );
+        Range(value.CompactionEntries, 10, 10_000_000);
+        Range(value.CompactionBytes ?? 1L << 32, 64L << 20, 16L << 40, option: nameof(value.CompactionBytes));
+        Range(value.CompactionTailEntries, 0, 10_000_000);
+        Range(value.ReplacementDelay, TimeSpan.Zero, TimeSpan.FromDays(1));
+        Range(value.LeaderBalancingInterval, TimeSpan.FromMilliseconds(100), TimeSpan.FromHours(1));
         ValidateNames(value);
         ValidateFamilies();
         if (!value.InMemory && !stores.Any())
@@ -61,7 +48,7 @@ internal sealed class RaftOptionsValidator(
 
     private void ValidateReadMode(RaftOptions value)
     {
-        Defined(value.ReadMode, nameof(RaftOptions.ReadMode));
+        Defined(value.ReadMode, $"RaftOptions.{nameof(RaftOptions.ReadMode)}");
         var lease = value.ReadMode == RaftReadMode.Lease ? "RaftOptions" : null;
         foreach (var family in families)
         {
@@ -81,11 +68,10 @@ internal sealed class RaftOptionsValidator(
         }
     }
 
-    private static void Defined(RaftReadMode value, string option)
+    private static void Defined(RaftReadMode value, string name)
     {
         if (!Enum.IsDefined(value))
         {
-            var name = option.Contains(':') ? option : $"{nameof(RaftOptions)}.{option}";
             throw new OrleansConfigurationException(
                 $"{name} is {value}; allowed are {string.Join(", ", Enum.GetNames<RaftReadMode>())}."
             );
@@ -117,40 +103,44 @@ internal sealed class RaftOptionsValidator(
         {
             throw new OrleansConfigurationException(
                 $"RaftOptions.InitialSilos has {value.InitialSilos.Count} names; allowed are 0 to 9, best 3 or 5: "
-                    + $"each of them must run at the cluster's birth."
+                    + "each of them must run when the cluster is bootstrapped."
             );
         }
 
-        if (!value.InMemory && value.InitialSilos.Count > 0 && LoneSiloName.IsRandom(silo.Value.SiloName))
+        var (option, names) =
+            value.InitialSilos.Count > 0
+                ? ("RaftOptions.InitialSilos", value.InitialSilos)
+                : ("RaftClusteringOptions.Voters", [.. voters.SelectMany(static voters => voters.Names)]);
+        if (!value.InMemory && names.Count > 0 && LoneSiloName.IsRandom(silo.Value.SiloName))
         {
             throw new OrleansConfigurationException(
                 $"SiloOptions.SiloName is {silo.Value.SiloName}, which is Orleans' random default: with a new name at "
                     + $"every start the silo's data "
-                    + $"would be nobody's. Set SiloOptions.SiloName (Orleans:Name) to a stable name, one of "
-                    + $"RaftOptions.InitialSilos [{string.Join(", ", value.InitialSilos)}] "
+                    + $"would belong to no silo. Set SiloOptions.SiloName (Orleans:Name) to a stable name, one of "
+                    + $"{option} [{string.Join(", ", names)}] "
                     + "where the silo holds the first replicas."
             );
         }
     }
 
     private bool IsSeveral(string name) =>
-        (name.Contains(',') || name.Trim().Length < name.Length)
-        && !string.Equals(name, silo.Value.SiloName, StringComparison.Ordinal);
+        (name.Contains(',') || name.Trim().Length < name.Length) && name != silo.Value.SiloName;
 
     private void ValidateFamilies()
     {
         foreach (var family in families)
         {
             var group = $"RaftGroupOptions of {family.Name}: ";
-            Range(family.Options.Groups, 1, 65_536, group + nameof(RaftGroupOptions.Groups));
-            Range(family.Options.ReplicationFactor, 1, 9, group + nameof(RaftGroupOptions.ReplicationFactor));
+            Range(family.Options.Groups, 1, 65_536, group);
+            Range(family.Options.ReplicationFactor, 1, 9, group);
             if (family.Options.RequestTimeout is { } timeout)
             {
                 Range(
                     timeout,
                     TimeSpan.FromSeconds(1),
                     TimeSpan.FromMinutes(5),
-                    group + nameof(RaftGroupOptions.RequestTimeout)
+                    group,
+                    nameof(family.Options.RequestTimeout)
                 );
             }
 
@@ -177,12 +167,19 @@ internal sealed class RaftOptionsValidator(
         }
     }
 
-    private static void Range<T>(T value, T low, T high, string option)
+    // The error names the option by the last part of the expression that reads it.
+    private static void Range<T>(
+        T value,
+        T low,
+        T high,
+        string owner = "RaftOptions.",
+        [CallerArgumentExpression(nameof(value))] string option = ""
+    )
         where T : IComparable<T>
     {
         if (value.CompareTo(low) < 0 || value.CompareTo(high) > 0)
         {
-            var name = option.Contains(':') ? option : $"{nameof(RaftOptions)}.{option}";
+            var name = owner + option.Split('.')[^1];
             throw new OrleansConfigurationException($"{name} is {value}; allowed is {low} to {high}.");
         }
     }

@@ -4,14 +4,14 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Raft.Hosting;
-using Orleans.Runtime;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Configuration;
 
 /// <summary>
-/// Names configuration keys that have no effect: a misspelled one leaves the default in force, which may promise less
-/// than what was asked for. They are warned of and not refused, since configuration is shared, also with newer versions.
-/// A time that is a plain number is refused: .NET reads it as days.
+/// Warns of configuration keys that have no effect: a misspelled one leaves the default in force, which may be weaker
+/// than what was configured. Unknown keys are not refused, since configuration is shared, also with newer versions. A
+/// time that is a plain number is refused: .NET reads it as days.
 /// </summary>
 internal sealed partial class RaftSectionValidator(
     IServiceProvider services,
@@ -28,6 +28,19 @@ internal sealed partial class RaftSectionValidator(
     /// <summary>Checks the section of <see cref="RaftOptions"/>, if the silo has a configuration.</summary>
     public static RaftSectionValidator OfRaft(IServiceProvider services) =>
         new(services, services.GetService<IConfiguration>()?.GetSection(RaftSection), typeof(RaftOptions));
+
+    /// <summary>Adds the check of a provider's section, which has Orleans' own keys beside the options.</summary>
+    public static void AddFor<TOptions>(
+        IServiceCollection services,
+        IConfigurationSection section,
+        params string[] more
+    ) =>
+        services.AddTransient<IConfigurationValidator>(provider => new RaftSectionValidator(
+            provider,
+            section,
+            typeof(TOptions),
+            ["ProviderType", "ServiceKey", .. more]
+        ));
 
     /// <inheritdoc/>
     public void ValidateConfiguration()
@@ -94,7 +107,7 @@ internal sealed partial class RaftSectionValidator(
             var option = typeof(RaftOptions).GetProperty(name)!;
             var (asked, found) = (configured[name] ?? "a list", Text(option.GetValue(present)));
             if (
-                string.Equals(found, Text(option.GetValue(defaults)), StringComparison.Ordinal)
+                found == Text(option.GetValue(defaults))
                 && !string.Equals(found, asked, StringComparison.OrdinalIgnoreCase)
             )
             {

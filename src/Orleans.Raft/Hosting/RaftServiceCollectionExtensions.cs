@@ -5,7 +5,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
 using Orleans.Raft.Hosting;
-using Orleans.Runtime;
 using Orleans.Runtime.Hosting;
 using Orleans.Serialization;
 using Orleans.Serialization.Configuration;
@@ -17,7 +16,7 @@ public static class RaftServiceCollectionExtensions
 {
     /// <summary>Lets this silo hold and use Raft groups. May be called more than once; the options add up.</summary>
     /// <param name="services">The silo's services.</param>
-    /// <param name="configure">Sets options; the same in all silos at the cluster's birth.</param>
+    /// <param name="configure">Sets options; the same in all silos at the cluster's bootstrap.</param>
     public static IServiceCollection AddRaft(this IServiceCollection services, Action<RaftOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -93,13 +92,13 @@ public static class RaftServiceCollectionExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(create);
-        return services.AddFamily(name, (provider, birth) => create(provider, birth.Id), configure);
+        return services.AddFamily(name, (provider, origin) => create(provider, origin.Id), configure);
     }
 
     /// <summary>
-    /// Lets the errors of an assembly reach callers in other processes, alone or as the cause of another error. Orleans
-    /// has no codec for them; and a type's full name makes a reader load the assembly, which callers may lack, while a
-    /// name that it does not know is only passed on.
+    /// Lets the errors of an assembly reach callers in other processes, by themselves or as the cause of another error.
+    /// Orleans has no codec for them; and a type's full name makes a reader load the assembly, which callers may lack,
+    /// while a name that it does not know is only passed on.
     /// </summary>
     internal static IServiceCollection AddErrorsOf(this IServiceCollection services, Assembly assembly)
     {
@@ -116,13 +115,13 @@ public static class RaftServiceCollectionExtensions
         });
     }
 
-    private static object Make<TStateMachine>(IServiceProvider provider, GroupBirth birth) =>
+    private static object Make<TStateMachine>(IServiceProvider provider, GroupOrigin origin) =>
         ActivatorUtilities.CreateInstance<TStateMachine>(provider)!;
 
     private static IServiceCollection AddFamily(
         this IServiceCollection services,
         string name,
-        Func<IServiceProvider, GroupBirth, object> create,
+        Func<IServiceProvider, GroupOrigin, object> create,
         Action<RaftGroupOptions>? configure
     )
     {

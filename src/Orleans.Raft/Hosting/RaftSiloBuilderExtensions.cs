@@ -8,7 +8,7 @@ public static class RaftSiloBuilderExtensions
 {
     /// <inheritdoc cref="RaftServiceCollectionExtensions.AddRaft"/>
     /// <param name="builder">The silo.</param>
-    /// <param name="configure">Sets options; the same in all silos at the cluster's birth.</param>
+    /// <param name="configure">Sets options; the same in all silos at the cluster's bootstrap.</param>
     public static ISiloBuilder AddRaft(this ISiloBuilder builder, Action<RaftOptions>? configure = null) =>
         builder.ConfigureServices(services => services.AddRaft(configure));
 

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Wire;
 /// </summary>
 internal static class FeatureLevels
 {
-    /// <summary>Format 1 of commands, lanes, meta group and snapshots.</summary>
+    /// <summary>Format 1 of commands, channels, meta group and snapshots.</summary>
     public const int First = 1;
 
     /// <summary>Groups pass over commands that the meta group names (docs/safety.md#skipped-commands).</summary>
@@ -19,12 +19,19 @@ internal static class FeatureLevels
     /// </summary>
     public const int NotedIntroductions = 2;
 
-    /// <summary>The catalog tells silos that were gone from those that were removed.</summary>
+    /// <summary>The catalog distinguishes silos that were gone from those that were removed.</summary>
     public const int GoneSilos = 3;
 
     /// <summary>Snapshots bring large rows in pieces.</summary>
     public const int PiecesOfRows = 4;
 
+    /// <summary>
+    /// The catalog notes how slots follow from grains (<see cref="SlotRule"/>), and commands of grain states have
+    /// optional parts. Every silo with this release's protocol between silos knows it, so the first family with
+    /// such a rule raises the catalog's level to it.
+    /// </summary>
+    public const int SlotsOfGrains = 5;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = PiecesOfRows;
+    public const int Known = SlotsOfGrains;
 }

@@ -1,10 +1,9 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Wire;
 
-/// <content>Messages and snapshots.</content>
+/// <content>Writing messages.</content>
 internal static partial class RaftCodec
 {
     private const int TypeField = 1;
@@ -39,7 +38,7 @@ internal static partial class RaftCodec
 
         if (message.Snapshot is { } snapshot)
         {
-            size += WireWriter.BytesFieldSize(Size(snapshot));
+            size += WireWriter.BytesFieldSize(ToSchema(snapshot).CalculateSize());
         }
 
         size += ContextSize(message) is var context and > 0 ? WireWriter.BytesFieldSize(context) : 0;
@@ -67,9 +66,7 @@ internal static partial class RaftCodec
         writer.Number(CommitField, message.Commit);
         if (message.Snapshot is { } snapshot)
         {
-            var size = Size(snapshot);
-            writer.Length(SnapshotField, size);
-            Write(snapshot, writer.Reserve(size));
+            writer.Bytes(SnapshotField, Encode(snapshot));
         }
 
         writer.Number(RejectField, message.Reject ? 1 : 0);
@@ -89,34 +86,6 @@ internal static partial class RaftCodec
         return writer.Written;
     }
 
-    /// <summary>Writes a message.</summary>
-    public static void Write(Message message, IBufferWriter<byte> output) =>
-        output.Advance(Write(message, output.GetSpan(Size(message))));
-
-    /// <summary>Encoded length of a snapshot.</summary>
-    public static int Size(Snapshot snapshot) =>
-        (snapshot.Data.IsEmpty ? 0 : WireWriter.BytesFieldSize(snapshot.Data.Length))
-        + WireWriter.BytesFieldSize(MetadataSize(snapshot));
-
-    /// <summary>Writes a snapshot.</summary>
-    /// <returns>Number of bytes written.</returns>
-    public static int Write(Snapshot snapshot, Span<byte> output)
-    {
-        var writer = new WireWriter(output[..Size(snapshot)]);
-        if (!snapshot.Data.IsEmpty)
-        {
-            writer.Bytes(1, snapshot.Data.Span);
-        }
-
-        writer.Length(2, MetadataSize(snapshot));
-        var confSize = Size(snapshot.ConfState);
-        writer.Length(1, confSize);
-        Write(snapshot.ConfState, writer.Reserve(confSize));
-        writer.Number(2, snapshot.Id.Index);
-        writer.Number(3, snapshot.Id.Term);
-        return writer.Written;
-    }
-
     private static int SizeOfNumbers(Message message) =>
         WireWriter.NumberFieldSize((long)message.Type)
         + WireWriter.NumberFieldSize(message.To.Value)
@@ -129,11 +98,6 @@ internal static partial class RaftCodec
         + WireWriter.NumberFieldSize(message.RejectHint)
         + (message.Vote.IsNone ? 0 : WireWriter.NumberFieldSize(message.Vote.Value))
         + (message.Promise == default ? 0 : WireWriter.FarNumberFieldSize(PromiseField, message.Promise.Ticks));
-
-    private static int MetadataSize(Snapshot snapshot) =>
-        WireWriter.BytesFieldSize(Size(snapshot.ConfState))
-        + WireWriter.NumberFieldSize(snapshot.Id.Index)
-        + WireWriter.NumberFieldSize(snapshot.Id.Term);
 
     private static int ContextSize(Message message) =>
         message.IsCampaignTransfer ? CampaignTransfer.Length

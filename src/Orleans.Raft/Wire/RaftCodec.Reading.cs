@@ -3,7 +3,7 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Wire;
 
-/// <content>Reading messages and snapshots.</content>
+/// <content>Reading messages.</content>
 internal static partial class RaftCodec
 {
     // An entry of etcd's takes six bytes, a response fourteen. Shorter ones would let two bytes of input cost a whole
@@ -34,135 +34,82 @@ internal static partial class RaftCodec
     /// <exception cref="WireFormatException">The bytes are no message.</exception>
     public static Message ReadMessage(ReadOnlyMemory<byte> input) => ReadMessage(input, allowResponses: true);
 
-    /// <summary>Reads a snapshot; its data is a slice of the input.</summary>
-    /// <exception cref="WireFormatException">The bytes are no snapshot.</exception>
-    public static Snapshot ReadSnapshot(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, "Snapshot");
-        ReadOnlyMemory<byte> data = default;
-        ReadOnlyMemory<byte>? metadata = null;
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case 1:
-                    data = reader.Bytes();
-                    break;
-                case 2:
-                    Once(ref reader, ref metadata);
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
-
-        var (id, confState) = ReadMetadata(metadata ?? default);
-        return new Snapshot(id, confState, data);
-    }
-
-    private static (EntryId Id, ConfState ConfState) ReadMetadata(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, "SnapshotMetadata");
-        ReadOnlyMemory<byte>? confState = null;
-        var index = 0L;
-        var term = 0L;
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case 1:
-                    Once(ref reader, ref confState);
-                    break;
-                case 2:
-                    index = reader.Number();
-                    break;
-                case 3:
-                    term = reader.Number();
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
-
-        return (new EntryId(term, index), ReadConfState(confState ?? default));
-    }
-
     private static Message ReadMessage(ReadOnlyMemory<byte> input, bool allowResponses)
     {
-        var fields = default(MessageFields);
+        var message = new Message();
         var reader = new WireReader(input, "Message");
+        Entry[]? entries = null;
+        var entryCount = 0;
+        ReadOnlyMemory<byte>? snapshot = null;
         while (reader.Next())
         {
-            if (!ReadNumber(ref reader, ref fields))
+            switch (reader.Field)
             {
-                ReadNested(ref reader, ref fields, allowResponses);
+                case EntriesField:
+                    var entry = ReadEntry(reader.Bytes());
+
+                    // One array of the exact length: what is counted has at least two bytes of input each.
+                    entries ??= new Entry[1 + reader.Count(EntriesField)];
+                    entries[entryCount++] = entry;
+                    break;
+                case SnapshotField:
+                    Once(ref reader, ref snapshot);
+                    break;
+                case MessageContextField:
+                    ReadContext(ref reader, message);
+                    break;
+                case ResponsesField:
+                    ReadResponse(ref reader, message, allowResponses);
+                    break;
+                default:
+                    ReadNumber(ref reader, message);
+                    break;
             }
         }
 
-        return fields.ToMessage();
+        message.Entries = entries ?? [];
+
+        // Older versions of etcd write an empty snapshot into every message.
+        message.Snapshot = snapshot is { } bytes && ReadSnapshot(bytes) is { Id.Index: > 0 } read ? read : null;
+        return message;
     }
 
-    private static bool ReadNumber(ref WireReader reader, ref MessageFields fields)
+    private static void ReadNumber(ref WireReader reader, Message message)
     {
         switch (reader.Field)
         {
             case TypeField:
-                fields.Type = (MessageType)reader.Number((int)MessageType.MsgForgetLeader);
-                return true;
+                message.Type = (MessageType)reader.Number((int)MessageType.MsgForgetLeader);
+                break;
             case ToField:
-                fields.To = reader.Number();
-                return true;
+                message.To = new ReplicaId(reader.Number());
+                break;
             case FromField:
-                fields.From = reader.Number();
-                return true;
+                message.From = new ReplicaId(reader.Number());
+                break;
             case TermField:
-                fields.Term = reader.Number();
-                return true;
+                message.Term = reader.Number();
+                break;
             case LogTermField:
-                fields.LogTerm = reader.Number();
-                return true;
+                message.LogTerm = reader.Number();
+                break;
             case IndexField:
-                fields.Index = reader.Number();
-                return true;
+                message.Index = reader.Number();
+                break;
             case CommitField:
-                fields.Commit = reader.Number();
-                return true;
+                message.Commit = reader.Number();
+                break;
             case RejectField:
-                fields.Reject = reader.Boolean();
-                return true;
+                message.Reject = reader.Boolean();
+                break;
             case RejectHintField:
-                fields.RejectHint = reader.Number();
-                return true;
+                message.RejectHint = reader.Number();
+                break;
             case VoteField:
-                fields.Vote = reader.Number();
-                return true;
+                message.Vote = new ReplicaId(reader.Number());
+                break;
             case PromiseField:
-                fields.Promise = reader.Number();
-                return true;
-            default:
-                return false;
-        }
-    }
-
-    private static void ReadNested(ref WireReader reader, ref MessageFields fields, bool allowResponses)
-    {
-        switch (reader.Field)
-        {
-            case EntriesField:
-                // One array of the exact length: what is counted has at least two bytes of input each.
-                fields.Entries ??= new Entry[1 + CountRest(reader, EntriesField)];
-                fields.Entries[fields.EntryCount++] = ReadEntry(reader.Bytes());
-                break;
-            case SnapshotField:
-                Once(ref reader, ref fields.Snapshot);
-                break;
-            case MessageContextField:
-                ReadContext(ref reader, ref fields);
-                break;
-            case ResponsesField:
-                ReadResponse(ref reader, ref fields, allowResponses);
+                message.Promise = TimeSpan.FromTicks(reader.Number());
                 break;
             default:
                 reader.Skip();
@@ -170,13 +117,7 @@ internal static partial class RaftCodec
         }
     }
 
-    private static int CountRest(WireReader reader, int field)
-    {
-        reader.Skip();
-        return reader.Count(field);
-    }
-
-    private static void ReadResponse(ref WireReader reader, ref MessageFields fields, bool allowResponses)
+    private static void ReadResponse(ref WireReader reader, Message message, bool allowResponses)
     {
         var bytes = reader.Bytes();
         if (!allowResponses || bytes.Length < MinResponseBytes)
@@ -185,22 +126,22 @@ internal static partial class RaftCodec
         }
 
         // A response has no responses of its own, so the depth of nested messages is one.
-        (fields.Responses ??= []).Add(ReadMessage(bytes, allowResponses: false));
+        message.OwnResponses().Add(ReadMessage(bytes, allowResponses: false));
     }
 
-    private static void ReadContext(ref WireReader reader, ref MessageFields fields)
+    private static void ReadContext(ref WireReader reader, Message message)
     {
         var context = reader.Bytes().Span;
-        fields.IsCampaignTransfer = context.SequenceEqual(CampaignTransfer);
-        fields.Context = context.Length == ContextBytes ? BinaryPrimitives.ReadInt64LittleEndian(context) : 0;
-        if (context.Length is not (0 or ContextBytes) && !fields.IsCampaignTransfer)
+        message.IsCampaignTransfer = context.SequenceEqual(CampaignTransfer);
+        message.Context = context.Length == ContextBytes ? BinaryPrimitives.ReadInt64LittleEndian(context) : 0;
+        if (context.Length is not (0 or ContextBytes) && !message.IsCampaignTransfer)
         {
             reader.Fail("a context of eight bytes, or CampaignTransfer", $"{context.Length} bytes");
         }
     }
 
-    // Protocol buffers would merge two halves of a nested value; no marshaller writes them, and nobody should guess
-    // which half is meant.
+    // Protocol buffers would merge two halves of a nested value; no marshaller writes them, and the reader does not
+    // guess which half is meant.
     private static void Once(ref WireReader reader, ref ReadOnlyMemory<byte>? value)
     {
         if (value is not null)
@@ -209,52 +150,5 @@ internal static partial class RaftCodec
         }
 
         value = reader.Bytes();
-    }
-
-    /// <summary>A message while it is read: messages themselves cannot be changed.</summary>
-    private struct MessageFields
-    {
-        public MessageType Type;
-        public long From;
-        public long To;
-        public long Term;
-        public long LogTerm;
-        public long Index;
-        public long Commit;
-        public long Vote;
-        public long RejectHint;
-        public long Context;
-        public long Promise;
-        public bool Reject;
-        public bool IsCampaignTransfer;
-        public int EntryCount;
-        public Entry[]? Entries;
-        public ReadOnlyMemory<byte>? Snapshot;
-        public List<Message>? Responses;
-
-        public readonly Message ToMessage() =>
-            new()
-            {
-                Type = Type,
-                From = new ReplicaId(From),
-                To = new ReplicaId(To),
-                Term = Term,
-                LogTerm = LogTerm,
-                Index = Index,
-                Commit = Commit,
-                Vote = new ReplicaId(Vote),
-                RejectHint = RejectHint,
-                Context = Context,
-                Promise = TimeSpan.FromTicks(Promise),
-                Reject = Reject,
-                IsCampaignTransfer = IsCampaignTransfer,
-                Entries = Entries ?? [],
-                Snapshot = ReadSnapshotOrNone(Snapshot),
-                Responses = Responses is null ? [] : Responses,
-            };
-
-        // Older versions of etcd write an empty snapshot into every message.
-        private static Snapshot? ReadSnapshotOrNone(ReadOnlyMemory<byte>? bytes) =>
-            bytes is { } value && ReadSnapshot(value) is { Id.Index: > 0 } snapshot ? snapshot : null;
     }
 }

@@ -1,14 +1,13 @@
-using System.Buffers;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// Core's values as protocol buffers (<c>raft.proto</c>), for disk, lanes and clustering.
+/// Core's values as protocol buffers (<c>raft.proto</c>), for channels.
 /// <para>
 /// Writing follows etcd's marshaller to the byte: numbers, truth and nested values are written even when they are 0 or
 /// empty, empty payloads and absent snapshots are not. Reading takes any protocol buffers encoding of the schema but a
-/// nested single value given twice. Payloads that are read are slices of the input: who keeps one keeps the input.
+/// nested single value given twice. Payloads that are read are slices of the input: keeping one keeps the input.
 /// </para>
 /// <para>
 /// Reading throws nothing but <see cref="WireFormatException"/>, and allocates no more than a fixed multiple of the
@@ -23,9 +22,6 @@ internal static partial class RaftCodec
     private const int EntryTermField = 2;
     private const int EntryIndexField = 3;
     private const int EntryDataField = 4;
-    private const int HardStateTermField = 1;
-    private const int HardStateVoteField = 2;
-    private const int HardStateCommitField = 3;
 
     /// <summary>Encoded length of an entry: what size limits of messages, reads and queues count.</summary>
     public static int EntrySize(in Entry entry)
@@ -52,10 +48,6 @@ internal static partial class RaftCodec
 
         return writer.Written;
     }
-
-    /// <summary>Writes an entry.</summary>
-    public static void Write(in Entry entry, IBufferWriter<byte> output) =>
-        output.Advance(Write(entry, output.GetSpan(EntrySize(entry))));
 
     /// <summary>Reads an entry; its data is a slice of the input.</summary>
     /// <exception cref="WireFormatException">The bytes are no entry.</exception>
@@ -89,56 +81,5 @@ internal static partial class RaftCodec
         }
 
         return new Entry(term, index, (EntryType)type, data);
-    }
-
-    /// <summary>Encoded length of a hard state.</summary>
-    public static int Size(in HardState state) =>
-        WireWriter.NumberFieldSize(state.Term)
-        + WireWriter.NumberFieldSize(state.Vote.Value)
-        + WireWriter.NumberFieldSize(state.Commit);
-
-    /// <summary>Writes a hard state.</summary>
-    /// <returns>Number of bytes written.</returns>
-    public static int Write(in HardState state, Span<byte> output)
-    {
-        var writer = new WireWriter(output[..Size(state)]);
-        writer.Number(HardStateTermField, state.Term);
-        writer.Number(HardStateVoteField, state.Vote.Value);
-        writer.Number(HardStateCommitField, state.Commit);
-        return writer.Written;
-    }
-
-    /// <summary>Writes a hard state.</summary>
-    public static void Write(in HardState state, IBufferWriter<byte> output) =>
-        output.Advance(Write(state, output.GetSpan(Size(state))));
-
-    /// <summary>Reads a hard state.</summary>
-    /// <exception cref="WireFormatException">The bytes are no hard state.</exception>
-    public static HardState ReadHardState(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, "HardState");
-        var term = 0L;
-        var vote = 0L;
-        var commit = 0L;
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case HardStateTermField:
-                    term = reader.Number();
-                    break;
-                case HardStateVoteField:
-                    vote = reader.Number();
-                    break;
-                case HardStateCommitField:
-                    commit = reader.Number();
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
-
-        return new HardState(term, new ReplicaId(vote), commit);
     }
 }

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
 
 namespace Orleans.Raft.Wire;
 
@@ -7,29 +6,16 @@ namespace Orleans.Raft.Wire;
 /// Reads the fields of one protocol buffers message from untrusted bytes. Payloads are slices of the input. Fields that
 /// the schema doesn't know are skipped, so that a later version can add some.
 /// </summary>
-internal ref struct WireReader
+/// <param name="input">The whole message and nothing else.</param>
+/// <param name="what">Name of the message, for errors.</param>
+internal ref struct WireReader(ReadOnlyMemory<byte> input, string what)
 {
-    private readonly ReadOnlyMemory<byte> _input;
-    private readonly ReadOnlySpan<byte> _span;
-    private readonly string _what;
+    private readonly ReadOnlySpan<byte> _span = input.Span;
     private int _position;
     private WireType _type;
 
-    /// <summary>Starts at the beginning of a message.</summary>
-    /// <param name="input">The whole message and nothing else.</param>
-    /// <param name="what">Name of the message, for errors.</param>
-    public WireReader(ReadOnlyMemory<byte> input, string what)
-    {
-        _input = input;
-        _span = input.Span;
-        _what = what;
-    }
-
     /// <summary>Number of the field that <see cref="Next"/> found.</summary>
     public int Field { get; private set; }
-
-    /// <summary>True when the current field is laid out as bytes.</summary>
-    public readonly bool IsBytes => _type is WireType.Bytes;
 
     /// <summary>True when no byte is left.</summary>
     public readonly bool AtEnd => _position == _span.Length;
@@ -47,7 +33,7 @@ internal ref struct WireReader
         _type = (WireType)(tag & 7);
         if (Field == 0 || _type is not (WireType.Varint or WireType.Fixed64 or WireType.Bytes or WireType.Fixed32))
         {
-            Fail("a field's tag", string.Create(CultureInfo.InvariantCulture, $"{tag}"));
+            Fail("a field's tag", $"{tag}");
         }
 
         return true;
@@ -60,13 +46,13 @@ internal ref struct WireReader
         return PlainNumber();
     }
 
-    /// <summary>The next number without regard to fields: element of a packed list.</summary>
-    public long PlainNumber()
+    /// <summary>The next number without regard to fields.</summary>
+    private long PlainNumber()
     {
         var value = Varint();
         if (value > long.MaxValue)
         {
-            Fail("a number up to 2^63-1", string.Create(CultureInfo.InvariantCulture, $"{value}"));
+            Fail("a number up to 2^63-1", $"{value}");
         }
 
         return (long)value;
@@ -78,10 +64,7 @@ internal ref struct WireReader
         var value = Number();
         if (value > max)
         {
-            Fail(
-                string.Create(CultureInfo.InvariantCulture, $"a number up to {max}"),
-                string.Create(CultureInfo.InvariantCulture, $"{value}")
-            );
+            Fail($"a number up to {max}", $"{value}");
         }
 
         return (int)value;
@@ -97,13 +80,10 @@ internal ref struct WireReader
         var length = PlainNumber();
         if (length > _span.Length - _position)
         {
-            Fail(
-                string.Create(CultureInfo.InvariantCulture, $"at most {_span.Length - _position} bytes"),
-                string.Create(CultureInfo.InvariantCulture, $"a length of {length}")
-            );
+            Fail($"at most {_span.Length - _position} bytes", $"a length of {length}");
         }
 
-        var bytes = _input.Slice(_position, (int)length);
+        var bytes = input.Slice(_position, (int)length);
         _position += (int)length;
         return bytes;
     }
@@ -114,7 +94,7 @@ internal ref struct WireReader
         var bytes = Bytes().Span;
         if (bytes.Length != 16)
         {
-            Fail("16 bytes", string.Create(CultureInfo.InvariantCulture, $"{bytes.Length}"));
+            Fail("16 bytes", $"{bytes.Length}");
         }
 
         return new Guid(bytes, bigEndian: true);
@@ -158,10 +138,7 @@ internal ref struct WireReader
     [DoesNotReturn]
     public readonly void Fail(string expected, string found) =>
         throw new WireFormatException(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"{_what}: at offset {_position} of {_span.Length}, field {Field}: expected {expected}, found {found}."
-            )
+            $"{what}: at offset {_position} of {_span.Length}, field {Field}: expected {expected}, found {found}."
         );
 
     private readonly void Expect(WireType type)
@@ -176,7 +153,7 @@ internal ref struct WireReader
     {
         if (length > _span.Length - _position)
         {
-            Fail(string.Create(CultureInfo.InvariantCulture, $"{length} more bytes"), "the end");
+            Fail($"{length} more bytes", "the end");
         }
 
         _position += length;

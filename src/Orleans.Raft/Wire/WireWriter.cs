@@ -1,16 +1,14 @@
 using System.Numerics;
+using System.Text;
 
 namespace Orleans.Raft.Wire;
 
 /// <summary>
 /// Writes protocol buffers fields into a span that the caller has measured. Fields up to 15 have one-byte tags.
 /// </summary>
-internal ref struct WireWriter
+internal ref struct WireWriter(Span<byte> output)
 {
-    private readonly Span<byte> _output;
-
-    /// <summary>Starts at the beginning of a span.</summary>
-    public WireWriter(Span<byte> output) => _output = output;
+    private readonly Span<byte> _output = output;
 
     /// <summary>Bytes written so far.</summary>
     public int Written { get; private set; }
@@ -45,6 +43,37 @@ internal ref struct WireWriter
     {
         _output[Written++] = NumberTag(field);
         Varint(value);
+    }
+
+    /// <summary>Writes a number, unless it is 0.</summary>
+    public void OptionalNumber(int field, long value)
+    {
+        if (value != 0)
+        {
+            Number(field, value);
+        }
+    }
+
+    /// <summary>Writes an identity, unless it is empty.</summary>
+    public void OptionalIdentity(int field, Guid id)
+    {
+        const int GuidBytes = 16;
+        if (id != default)
+        {
+            Length(field, GuidBytes);
+            id.TryWriteBytes(Reserve(GuidBytes), bigEndian: true, out _);
+        }
+    }
+
+    /// <summary>Writes a text, unless it is empty.</summary>
+    public void OptionalText(int field, string? text)
+    {
+        if (!string.IsNullOrEmpty(text))
+        {
+            var length = Encoding.UTF8.GetByteCount(text);
+            Length(field, length);
+            Encoding.UTF8.GetBytes(text, Reserve(length));
+        }
     }
 
     /// <summary>Writes a number under a field number above 15.</summary>

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Benchmarks.Core;
 
 /// <summary>
 /// Three nodes in memory on one thread: entries committed per second and bytes allocated per entry, at three batch
-/// sizes, round about with etcd's Go library where its program was built (see shared/bench/README.md) and is named by
+/// sizes, round about with etcd's Go library where its program was built and is named by
 /// <c>--go PATH</c>. And the cost of an idle tick.
 /// </summary>
 internal sealed partial class CoreBenchmark : IBenchmark
@@ -156,12 +156,7 @@ internal sealed partial class CoreBenchmark : IBenchmark
         }
 
         text.Append(CultureInfo.InvariantCulture, $"\nAn idle tick of a leader costs {idleTick:0.0} ns.\n\n");
-        return text.Append(
-                Report.Machine(
-                    "dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- core --go build/corebench.bin"
-                )
-            )
-            .ToString();
+        return text.Append(Report.Machine()).ToString();
     }
 
     [GeneratedRegex(@"(\d+) committed/s, (\d+) B/entry[^\n]*\n([\d.]+) s of which ([\d.]+) ([\d.]+)")]

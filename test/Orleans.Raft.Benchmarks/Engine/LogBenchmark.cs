@@ -170,9 +170,7 @@ internal sealed class LogBenchmark : IBenchmark
                 + "the work then, whatever the log is.\n\n"
         );
         AppendRows(text, callers);
-        return text.Append('\n')
-            .Append(Report.Machine("dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- log"))
-            .ToString();
+        return text.Append('\n').Append(Report.Machine()).ToString();
     }
 
     private static void AppendRows(StringBuilder text, Dictionary<(int Pending, int Groups, int Bytes), Row> rows)

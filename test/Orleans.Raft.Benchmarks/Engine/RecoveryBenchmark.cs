@@ -59,9 +59,7 @@ internal sealed class RecoveryBenchmark : IBenchmark
             $"| index files deleted: every segment is read | {Statistics.Median(unindexed):N0} | "
                 + $"{unindexed.Max():N0} |\n"
         );
-        return text.Append('\n')
-            .Append(Report.Machine("dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- recovery"))
-            .ToString();
+        return text.Append('\n').Append(Report.Machine()).ToString();
     }
 
     private static async Task<double> FillAsync(StorageEngine engine, LogStoreSettings settings)

@@ -56,8 +56,7 @@ internal sealed class StateBenchmark : IBenchmark
                 + $"{gets:N0} |\n| scan | {scan:N0} |\n"
         );
         text.Append(CultureInfo.InvariantCulture, $"\nThe flush after the overwriting took {flushed:N0} ms.\n\n");
-        return text.Append(Report.Machine("dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- state"))
-            .ToString();
+        return text.Append(Report.Machine()).ToString();
     }
 
     private static async Task<double> PutAsync(IStateStore store)

@@ -57,8 +57,7 @@ internal sealed class FailoverBenchmark : IBenchmark
             );
         }
 
-        text.AppendLine()
-            .AppendLine(Report.Machine("dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- failover"));
+        text.AppendLine().AppendLine(Report.Machine());
         return text.ToString();
     }
 

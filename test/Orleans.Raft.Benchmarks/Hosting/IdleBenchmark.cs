@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Provider;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Benchmarks.Hosting;
 
@@ -29,6 +30,7 @@ internal sealed class IdleBenchmark : IBenchmark
     {
         var rounds = arguments.Rounds ?? 2;
         var seconds = arguments.Seconds ?? 15;
+        var plain = new List<Sample>();
         var without = new List<Sample>();
         var with = new List<Sample>();
         // The first cluster of a process pays for compiled code, so its figures are thrown away.
@@ -42,12 +44,15 @@ internal sealed class IdleBenchmark : IBenchmark
             Console.Error.WriteLine($"round {round}: without groups {empty}, with {idle}");
             if (round > 0)
             {
+                await using var orleans = await BenchmarkCluster.StartAsync(static (_, _) => { });
+                await Pause.ForAsync(Quiet);
+                plain.Add(await SampleAsync(seconds));
                 without.Add(empty);
                 with.Add(idle);
             }
         }
 
-        return Print(without, with, rounds, seconds, awake: arguments.Rest.Contains("--awake"));
+        return Print(plain, without, with, rounds, seconds, awake: arguments.Rest.Contains("--awake"));
 
         async Task<Sample> MeasureAsync(string data, int groups, double length)
         {
@@ -111,7 +116,14 @@ internal sealed class IdleBenchmark : IBenchmark
         }
     }
 
-    private static string Print(List<Sample> without, List<Sample> with, int rounds, double seconds, bool awake)
+    private static string Print(
+        List<Sample> plain,
+        List<Sample> without,
+        List<Sample> with,
+        int rounds,
+        double seconds,
+        bool awake
+    )
     {
         var text = new StringBuilder();
         text.AppendLine("## Idle groups").AppendLine();
@@ -119,7 +131,8 @@ internal sealed class IdleBenchmark : IBenchmark
             CultureInfo.InvariantCulture,
             $"Three silos in one process, without groups and with {Groups:N0} "
                 + $"{(awake ? "that are kept awake" : "that sleep")}, three replicas each, logs on disk. Medians of "
-                + $"{rounds} clusters of each kind, {seconds} s each."
+                + $"{rounds} clusters of each kind, {seconds} s each. Three plain Orleans silos take "
+                + $"{Median(plain, s => s.Cpu):P2} of one core."
         );
         text.AppendLine()
             .AppendLine("| | without groups | with | a replica |")
@@ -143,8 +156,7 @@ internal sealed class IdleBenchmark : IBenchmark
             $"| bytes allocated a second | {Median(without, s => s.Allocated):N0} | "
                 + $"{Median(with, s => s.Allocated):N0} | |"
         );
-        text.AppendLine()
-            .AppendLine(Report.Machine("dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- idle"));
+        text.AppendLine().AppendLine(Report.Machine());
         return text.ToString();
     }
 

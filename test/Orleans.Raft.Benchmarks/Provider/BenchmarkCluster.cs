@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Providers;
+using Orleans.Runtime;
 
 namespace Orleans.Raft.Benchmarks.Provider;
 
@@ -35,13 +36,30 @@ internal sealed class BenchmarkCluster : IAsyncDisposable
             more?.Invoke(silo);
         });
 
-    public static async Task<BenchmarkCluster> StartAsync(string data, Action<RaftOptions, ISiloBuilder> configure)
+    public static Task<BenchmarkCluster> StartAsync(string data, Action<RaftOptions, ISiloBuilder> configure) =>
+        StartAsync(
+            (name, silo) =>
+            {
+                var settings = new RaftOptions { InitialSilos = Names };
+                configure(settings, silo);
+                silo.AddRaft(options =>
+                {
+                    options.DataDirectory = settings.InMemory ? null : Path.Combine(data, name);
+                    options.InMemory = settings.InMemory;
+                    options.InitialSilos = Names;
+                    options.Hibernation = settings.Hibernation;
+                });
+            }
+        );
+
+    /// <summary>Starts plain Orleans silos, with what is added to each by its name.</summary>
+    public static async Task<BenchmarkCluster> StartAsync(Action<string, ISiloBuilder> configure)
     {
         var cluster = new BenchmarkCluster();
         int[] ports = [.. Names.SelectMany(_ => new[] { ServerProcess.FreePort(), ServerProcess.FreePort() })];
         for (var i = 0; i < Names.Length; i++)
         {
-            cluster._hosts.Add(Build(i, ports, Path.Combine(data, Names[i]), configure));
+            cluster._hosts.Add(Build(i, ports, configure));
         }
         await Task.WhenAll(cluster._hosts.Select(host => host.StartAsync()));
         return cluster;
@@ -53,10 +71,16 @@ internal sealed class BenchmarkCluster : IAsyncDisposable
         _hosts.ForEach(host => host.Dispose());
     }
 
-    private static IHost Build(int index, int[] ports, string data, Action<RaftOptions, ISiloBuilder> configure)
+    private static IHost Build(int index, int[] ports, Action<string, ISiloBuilder> configure)
     {
-        var builder = Host.CreateApplicationBuilder();
-        builder.Logging.ClearProviders().AddConsole().SetMinimumLevel(LogLevel.Error);
+        // A host watches all files below its content root, and would get an event for each write of every store.
+        var builder = Host.CreateApplicationBuilder(
+            new HostApplicationBuilderSettings { ContentRootPath = AppContext.BaseDirectory }
+        );
+        builder
+            .Logging.ClearProviders()
+            .AddConsole(console => console.LogToStandardErrorThreshold = LogLevel.Trace)
+            .SetMinimumLevel(LogLevel.Error);
         builder.UseOrleans(silo =>
         {
             silo.UseLocalhostClustering(
@@ -65,15 +89,10 @@ internal sealed class BenchmarkCluster : IAsyncDisposable
                 new IPEndPoint(IPAddress.Loopback, ports[0])
             );
             silo.Configure<SiloOptions>(options => options.SiloName = Names[index]);
-            var settings = new RaftOptions { InitialSilos = Names };
-            configure(settings, silo);
-            silo.AddRaft(options =>
-            {
-                options.DataDirectory = settings.InMemory ? null : data;
-                options.InMemory = settings.InMemory;
-                options.InitialSilos = Names;
-                options.Hibernation = settings.Hibernation;
-            });
+
+            // Orleans' default goes by load, and would put one store's grains beside their caller and another's not.
+            silo.Services.AddSingleton<PlacementStrategy, RandomPlacement>();
+            configure(Names[index], silo);
         });
         return builder.Build();
     }

@@ -178,7 +178,7 @@ internal sealed class ProviderBenchmark : IBenchmark
             }
         }
         text.AppendLine();
-        text.AppendLine(Report.Machine("dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- provider"));
+        text.AppendLine(Report.Machine());
         return text.ToString();
     }
 

@@ -4,12 +4,18 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Benchmarks.Providers;
 
 /// <summary>Grains with their state in one of the silos' storages.</summary>
-internal sealed class GrainStore(string name, string durability, string grainType, IGrainFactory grains) : IStore
+internal sealed class GrainStore(
+    string name,
+    string durability,
+    string grainType,
+    IGrainFactory grains,
+    int keys = ProvidersBenchmark.Keys
+) : IStore
 {
     private readonly IStateGrain[] _grains =
     [
         .. Enumerable
-            .Range(0, ProvidersBenchmark.Keys)
+            .Range(0, keys)
             .Select(key =>
                 grains.GetGrain<IStateGrain>(
                     GrainId.Create(grainType, GrainIdKeyExtensions.CreateIntegerKey(key).ToString()!)
@@ -22,6 +28,11 @@ internal sealed class GrainStore(string name, string durability, string grainTyp
     public string Durability => durability;
 
     public bool HasReads => true;
+
+    public int Keys => _grains.Length;
+
+    /// <summary>Gives all states so many random bytes, from their next write on.</summary>
+    public Task ResizeAsync(int bytes) => Task.WhenAll(_grains.Select(grain => grain.ResizeAsync(bytes)));
 
     public Task WriteAsync(int key) => _grains[key].WriteAsync();
 

@@ -12,7 +12,10 @@ internal interface IStore : IAsyncDisposable
     /// <summary>True if <see cref="ReadAsync"/> can be measured.</summary>
     bool HasReads => false;
 
-    /// <summary>Writes to one of <see cref="ProvidersBenchmark.Keys"/> keys.</summary>
+    /// <summary>How many keys it has.</summary>
+    int Keys => ProvidersBenchmark.Keys;
+
+    /// <summary>Writes to one of the keys.</summary>
     Task WriteAsync(int key);
 
     /// <summary>Reads one of the keys from the store, not from memory of the grain.</summary>

@@ -1,6 +1,6 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Provider;
 
 namespace Orleans.Raft.Benchmarks.Providers;
@@ -22,16 +22,23 @@ internal sealed class ProvidersBenchmark : IBenchmark
     [
         ("memory", "memory-state", "none: in another grain's memory, lost with its silo"),
         ("redis", "redis-state", "none at once: in one server's memory, a snapshot now and then (its default)"),
-        (Peer, "redis-synced-state", "fsynced by one server (`appendonly yes`, `appendfsync always`)"),
+        (Peer, "redis-synced-state", "fsynced by one server (`appendfsync always`)"),
         ("postgresql", "postgresql-state", "fsynced by one server (its default)"),
         ("raft", "raft-state", "fsynced by a majority of three silos"),
+        ("raft-placed", "raft-placed-state", "as raft; grains with `[RaftPlacement]`"),
+        ("raft-64", "raft-64-state", "as raft; 64 groups"),
+        ("raft-256", "raft-256-state", "as raft; 256 groups"),
     ];
+
+    // Their groups stay awake for a moment after their turn, at the cost of the next store: only where they are named.
+    private static readonly Dictionary<string, int> ManyGroups = new() { ["raft-64"] = 64, ["raft-256"] = 256 };
 
     public string Name => "providers";
 
     public string Description =>
         "Writes and reads with memory, Redis, PostgreSQL, DotNext, etcd and Raft in one run "
-        + "[--only raft,redis-synced] [--calls writes|reads] [--callers 1,64,256] [--groups 16] [--counts] [--types]";
+        + "[--only raft,raft-placed,raft-64,raft-256,redis-synced] [--calls writes|reads] "
+        + "[--callers 1,64,256] [--groups 16] [--counts] [--types]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
@@ -45,7 +52,14 @@ internal sealed class ProvidersBenchmark : IBenchmark
             arguments.DataDirectory,
             groups,
             inMemory: false,
-            databases.AddTo
+            silo =>
+            {
+                databases.AddTo(silo);
+                foreach (var (name, count) in ManyGroups.Where(provider => IsWanted(provider.Key)))
+                {
+                    silo.AddRaftGrainStorage(name, options => options.Groups = count);
+                }
+            }
         );
         try
         {
@@ -56,11 +70,14 @@ internal sealed class ProvidersBenchmark : IBenchmark
                 await WarmUpAsync(store);
             }
 
+            var turns = arguments.Rest.Contains("--turns") ? new Turns(rounds * loads.Length) : null;
             for (var round = 1; round <= rounds; round++)
             {
                 foreach (var load in loads)
                 {
+                    turns?.Await();
                     var sample = await ObserveAsync(load, TimeSpan.FromSeconds(seconds), arguments, $"round {round}");
+                    turns?.Tell(load, sample);
                     (measured.TryGetValue(load, out var samples) ? samples : measured[load] = []).Add(sample);
                 }
             }
@@ -75,7 +92,7 @@ internal sealed class ProvidersBenchmark : IBenchmark
             }
         }
 
-        bool IsWanted(string name) => only is null || only.Contains(name, StringComparer.Ordinal);
+        bool IsWanted(string name) => only?.Contains(name, StringComparer.Ordinal) ?? !ManyGroups.ContainsKey(name);
     }
 
     private static async Task AddStoresAsync(
@@ -135,7 +152,7 @@ internal sealed class ProvidersBenchmark : IBenchmark
     {
         using var types = arguments.Rest.Contains("--types") ? new AllocationTypes() : null;
         using var counts = arguments.Rest.Contains("--counts") ? new RaftCounts() : null;
-        var sample = await MeasureAsync(load, duration);
+        var sample = await load.MeasureAsync(duration);
         Console.Error.WriteLine($"{round} {load}: {sample}");
         if (counts is not null)
         {
@@ -166,52 +183,11 @@ internal sealed class ProvidersBenchmark : IBenchmark
                     }
                 })
         );
-        await MeasureAsync(new Load(store, IsRead: false, 64), WarmUp);
+        await new Load(store, IsRead: false, 64).MeasureAsync(WarmUp);
         if (store.HasReads)
         {
-            await MeasureAsync(new Load(store, IsRead: true, 64), WarmUp / 2);
+            await new Load(store, IsRead: true, 64).MeasureAsync(WarmUp);
         }
-    }
-
-    private static async Task<Sample> MeasureAsync(Load load, TimeSpan duration)
-    {
-        using var process = Process.GetCurrentProcess();
-        var (processor, items, bytes) = (process.TotalProcessorTime, ThreadPool.CompletedWorkItemCount, Allocated());
-        var began = Stopwatch.GetTimestamp();
-        var end = began + (long)(duration.TotalSeconds * Stopwatch.Frequency);
-        var latencies = await Task.WhenAll(
-            Enumerable.Range(0, load.Callers).Select(caller => Task.Run(() => CallUntilAsync(load, caller, end)))
-        );
-        var elapsed = Stopwatch.GetElapsedTime(began).TotalSeconds;
-        process.Refresh();
-        var sorted = latencies.SelectMany(each => each).Order().ToList();
-        return new Sample(
-            sorted.Count / elapsed,
-            Statistics.Percentile(sorted, 0.5),
-            Statistics.Percentile(sorted, 0.99),
-            (process.TotalProcessorTime - processor).TotalMilliseconds / sorted.Count,
-            (ThreadPool.CompletedWorkItemCount - items) / (double)sorted.Count,
-            (Allocated() - bytes) / 1024.0 / sorted.Count
-        );
-
-        static long Allocated() => GC.GetTotalAllocatedBytes();
-    }
-
-    // The callers go through all keys, each through its own share, so that all 1,000 grains stay in use.
-    private static async Task<List<double>> CallUntilAsync(Load load, int caller, long end)
-    {
-        var own = new List<double>();
-        var key = caller;
-        for (var now = Stopwatch.GetTimestamp(); now < end; )
-        {
-            await (load.IsRead ? load.Store.ReadAsync(key) : load.Store.WriteAsync(key));
-            var done = Stopwatch.GetTimestamp();
-            own.Add(Stopwatch.GetElapsedTime(now, done).TotalMilliseconds);
-            now = done;
-            key = key + load.Callers < Keys ? key + load.Callers : caller;
-        }
-
-        return own;
     }
 
     private static string Print(
@@ -223,52 +199,25 @@ internal sealed class ProvidersBenchmark : IBenchmark
         double seconds
     )
     {
-        var text = new StringBuilder();
-        text.AppendLine("## Beside other stores").AppendLine();
-        text.AppendLine(
-                CultureInfo.InvariantCulture,
-                $"Closed loops over {Keys:N0} keys with {ValueBytes} random bytes each, seen by the caller. memory, redis, "
-                    + $"postgresql and raft: `WriteStateAsync` and `ReadStateAsync` of"
-            )
-            .AppendLine(
-                CultureInfo.InvariantCulture,
-                $"the same grain in three silos of one process; raft with {groups} groups and default options. DotNext: "
-                    + $"one group of three nodes in that process. etcd: three"
-            )
-            .AppendLine(
-                CultureInfo.InvariantCulture,
-                $"servers. All on one disk and one loopback, so rows with three copies pay for three on the same disk. "
-                    + $"{WarmUp.TotalSeconds} s of warm-up each, then medians of {rounds} rounds of {seconds} s,"
-            )
-            .AppendLine(
-                CultureInfo.InvariantCulture,
-                $"stores taking turns. Processor time is that of the silos' process, which holds all of raft and only "
-                    + $"the client of a database. The machine's load while it ran: {Load()}."
-            )
-            .AppendLine();
-        text.AppendLine(
-            "| store | durable when the write returns | callers | per second | p50 ms | p99 ms | processor ms | work items "
-                + "| KB allocated | rate ÷ redis-synced's |"
-        );
-        text.AppendLine("| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |");
-        foreach (var load in loads.OrderBy(load => load.IsRead).ThenBy(load => load.Store.Name, StringComparer.Ordinal))
-        {
-            var samples = measured[load];
-            var peer = loads.FirstOrDefault(other =>
-                other.Store.Name == Peer && other.IsRead == load.IsRead && other.Callers == load.Callers
-            );
-            var ratio = peer is null
-                ? double.NaN
-                : Statistics.Median(samples.Zip(measured[peer], (own, other) => own.PerSecond / other.PerSecond));
-            text.AppendLine(
-                CultureInfo.InvariantCulture,
-                $"| {load.Store.Name} | {(load.IsRead ? "(reads)" : load.Store.Durability)} | {load.Callers} "
-                    + $"| {Median(sample => sample.PerSecond):N0} | {Median(sample => sample.P50):0.00} "
-                    + $"| {Median(sample => sample.P99):0.00} | {Median(sample => sample.Processor):0.000} "
-                    + $"| {Median(sample => sample.Items):0.0} | {Median(sample => sample.Kilobytes):0.0} | {ratio:0.00} |"
-            );
+        var callers = loads.Select(static load => load.Callers).Distinct().ToArray();
+        var text = new StringBuilder(
+            $"""
+            ## Beside other stores
 
-            double Median(Func<Sample, double> value) => Statistics.Median(samples.Select(value));
+            Closed loops over {Keys:N0} grains with {ValueBytes} random bytes; raft with {groups} groups and default options.
+            {WarmUp.TotalSeconds} s of warm-up, {rounds} rounds of {seconds} s.
+            Calls a second (ratio to {Peer}), p99 in ms.
+
+            | store | durable when a write returns | callers: {string.Join(" | ", callers)} |
+            | --- | --- |{string.Concat(callers.Select(static _ => " ---: |"))}
+
+            """
+        );
+        foreach (var row in loads.GroupBy(static load => (load.IsRead, load.Store)))
+        {
+            var (isRead, store) = row.Key;
+            var cells = string.Join(" | ", row.Select(load => Cell(load, measured)));
+            text.AppendLine($"| {store.Name} | {(isRead ? "(reads)" : store.Durability)} | {cells} |");
         }
 
         text.AppendLine();
@@ -281,13 +230,25 @@ internal sealed class ProvidersBenchmark : IBenchmark
                 .AppendLine();
         }
 
-        text.AppendLine(Report.Machine("dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- providers"));
+        text.AppendLine(Report.Machine());
         return text.ToString();
     }
 
-    // The 1, 5 and 15 minutes' averages of processes that want a core, this program's own included.
-    private static string Load() =>
-        File.Exists("/proc/loadavg")
-            ? string.Join(", ", File.ReadAllText("/proc/loadavg").Split(' ').Take(3))
-            : "not known here";
+    private static string Cell(Load load, Dictionary<Load, List<Sample>> measured)
+    {
+        var samples = measured[load];
+        var peer = measured.Keys.FirstOrDefault(other =>
+            other.Store.Name == Peer && other with { Store = load.Store } == load
+        );
+        var ratio = peer is null
+            ? ""
+            : Statistics
+                .Median(samples.Zip(measured[peer], (own, other) => own.PerSecond / other.PerSecond))
+                .ToString(" (0.00)", CultureInfo.InvariantCulture);
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Statistics.Median(samples.Select(static sample => sample.PerSecond)):N0}{ratio}, "
+                + $"{Statistics.Median(samples.Select(static sample => sample.P99)):0.0}"
+        );
+    }
 }

@@ -19,3 +19,19 @@ internal sealed class SyncedRedisStateGrain(
 internal sealed class PostgreSqlStateGrain(
     [PersistentState("state", "postgresql")] IPersistentState<BenchmarkState> state
 ) : StateGrain(state);
+
+/// <summary>State in Raft groups, the grain beside its group's leader.</summary>
+[GrainType("raft-placed-state")]
+[RaftPlacement("state", "raft")]
+internal sealed class PlacedStateGrain([PersistentState("state", "raft")] IPersistentState<BenchmarkState> state)
+    : StateGrain(state);
+
+/// <summary>State in 64 Raft groups.</summary>
+[GrainType("raft-64-state")]
+internal sealed class Raft64StateGrain([PersistentState("state", "raft-64")] IPersistentState<BenchmarkState> state)
+    : StateGrain(state);
+
+/// <summary>State in 256 Raft groups.</summary>
+[GrainType("raft-256-state")]
+internal sealed class Raft256StateGrain([PersistentState("state", "raft-256")] IPersistentState<BenchmarkState> state)
+    : StateGrain(state);

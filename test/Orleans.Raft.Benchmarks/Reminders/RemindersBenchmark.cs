@@ -25,7 +25,7 @@ internal sealed class RemindersBenchmark : IBenchmark
 
     public string Description =>
         "Upserts and refreshes of Orleans' reminder tables in Redis, PostgreSQL and Raft in one run "
-        + "[--only raft,redis-synced] [--callers 1,64,256] [--rows 100000]";
+        + "[--only raft,redis-synced] [--callers 1,64,256] [--rows 100000] [--groups 4,16] [--counts]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
@@ -36,13 +36,12 @@ internal sealed class RemindersBenchmark : IBenchmark
         await using var databases = await Databases.StartAsync(arguments.DataDirectory, name =>
             name is Peer or "postgresql" && IsWanted(name)
         );
-        await using var cluster = await BenchmarkCluster.StartAsync(arguments.DataDirectory, (_, silo) =>
-            silo.UseRaftReminderService()
-        );
+        await using var clusters = new Clusters();
         var tables = new Dictionary<string, IReminderTable[]>(StringComparer.Ordinal);
-        if (IsWanted("raft"))
+        foreach (var groups in IsWanted("raft") ? GroupsOf(arguments) : [])
         {
-            tables["raft"] = [.. cluster.Hosts.Select(host => host.Services.GetRequiredService<IReminderTable>())];
+            var name = arguments.Option("--groups") is null ? "raft" : $"raft with {groups} groups";
+            tables[name] = await clusters.AddAsync(Path.Combine(arguments.DataDirectory, name), groups);
         }
 
         foreach (var (name, add) in databases.Reminders)
@@ -54,7 +53,7 @@ internal sealed class RemindersBenchmark : IBenchmark
         foreach (var (name, silos) in tables)
         {
             await FillAsync(silos, rows);
-            await UpsertAsync(silos, 64, TimeSpan.FromSeconds(seconds), rows);
+            await UpsertAsync(silos, 64, TimeSpan.FromSeconds(10), rows);
             await RefreshAsync(silos, rows);
         }
 
@@ -64,10 +63,13 @@ internal sealed class RemindersBenchmark : IBenchmark
             {
                 foreach (var (name, silos) in tables)
                 {
-                    Note(
-                        $"upserts a second, {count} callers | {name}",
-                        await UpsertAsync(silos, count, TimeSpan.FromSeconds(seconds), rows)
-                    );
+                    using var counts = arguments.Rest.Contains("--counts") ? new RaftCounts() : null;
+                    var rate = await UpsertAsync(silos, count, TimeSpan.FromSeconds(seconds), rows);
+                    Note($"upserts a second, {count} callers | {name}", rate);
+                    if (counts is not null)
+                    {
+                        Console.Error.WriteLine($"    {counts.Describe((int)(rate * seconds))}");
+                    }
                 }
             }
 
@@ -87,6 +89,11 @@ internal sealed class RemindersBenchmark : IBenchmark
             (measured.TryGetValue(what, out var values) ? values : measured[what] = []).Add(value);
         }
     }
+
+    private static int[] GroupsOf(BenchmarkArguments arguments) =>
+        arguments.Option("--groups") is { } groups
+            ? [.. groups.Split(',').Select(int.Parse)]
+            : [RaftReminderOptions.DefaultGroups];
 
     private static async Task<IReminderTable> StartAsync(Action<IServiceCollection> add)
     {
@@ -187,7 +194,31 @@ internal sealed class RemindersBenchmark : IBenchmark
             text.AppendLine($"Not measured, because it was not there: {string.Join("; ", missing)}.").AppendLine();
         }
 
-        text.AppendLine(Report.Machine("dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- reminders"));
+        text.AppendLine(Report.Machine());
         return text.ToString();
+    }
+
+    /// <summary>Clusters of three silos, one for each number of groups.</summary>
+    private sealed class Clusters : IAsyncDisposable
+    {
+        private readonly List<BenchmarkCluster> _clusters = [];
+
+        /// <summary>Starts one; returns the tables of its silos.</summary>
+        public async Task<IReminderTable[]> AddAsync(string data, int groups)
+        {
+            var cluster = await BenchmarkCluster.StartAsync(data, (_, silo) =>
+                silo.UseRaftReminderService(options => options.Groups = groups)
+            );
+            _clusters.Add(cluster);
+            return [.. cluster.Hosts.Select(host => host.Services.GetRequiredService<IReminderTable>())];
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            foreach (var cluster in _clusters)
+            {
+                await cluster.DisposeAsync();
+            }
+        }
     }
 }

@@ -124,7 +124,10 @@ internal sealed class ChaosSilo(int number, TableClient client, TableHistory his
         using var limit = new CancellationTokenSource(Patience);
         try
         {
-            await client.ReportAliveAsync(new AliveReport(_address, step), limit.Token);
+            await client.ChangeAsync(
+                new TableCommand { Kind = TableCommandKind.Alive, Alive = [new AliveReport(_address, step)] },
+                limit.Token
+            );
         }
         catch (TableUnavailableException)
         {

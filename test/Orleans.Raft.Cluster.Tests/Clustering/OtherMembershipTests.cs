@@ -65,5 +65,15 @@ public sealed class OtherMembershipTests
 
     // What was not done is asked again, as a caller would.
     private static Task<ProviderAnswer> DoneAsync(ProviderSilo silo, string verb, string? etag, string? text) =>
-        Until.AsyncTrue(() => silo.DoAsync(verb, Key, etag, text), static answer => answer.Outcome == "done");
+        Until.AsyncTrue(
+            async () =>
+            {
+                var answer = await silo.DoAsync(verb, Key, etag, text);
+
+                // After an unknown outcome only the ETag that came with it is no conflict.
+                etag = answer.ETag ?? etag;
+                return answer;
+            },
+            static answer => answer.Outcome == "done"
+        );
 }

@@ -118,6 +118,15 @@ internal sealed class SiloProcess : IAsyncDisposable
         }
     }
 
+    /// <summary>The last line that it has printed with such a start; null if there is none.</summary>
+    public string? Last(string start)
+    {
+        lock (_lock)
+        {
+            return _lines.FindLast(line => line.StartsWith(start, StringComparison.Ordinal));
+        }
+    }
+
     /// <summary>Passes over what it has printed so far.</summary>
     public void ForgetLines()
     {

@@ -1,3 +1,4 @@
+using System.Text;
 using ClusteringSilo;
 using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Raft.Storage.Clustering;
@@ -15,6 +16,9 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
     private const int Rounds = 3;
     private const int Voters = 3;
 
+    // Each round sits it out. Longer than the two election timeouts after which a leader that is cut off steps down.
+    private const int RequestSeconds = 3;
+
     private readonly TemporaryDirectory _data = new();
     private readonly List<SiloProcess> _processes = [];
     private readonly List<Link> _links = [];
@@ -28,7 +32,7 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
         for (var i = 0; i < Voters; i++)
         {
             var (name, address) = (Cables.Name(i), $"127.0.0.1:{_cables.Ports[i]}");
-            _processes.Add(new SiloProcess(name, _cables.Arguments(i, _data.Path)));
+            _processes.Add(new SiloProcess(name, $"{_cables.Arguments(i, _data.Path)} {RequestSeconds}"));
             _links.Add(new Link(name, handshake, _ => [address], null, TimeProvider.System, NullLogger.Instance));
             _links[i].Start();
         }
@@ -59,7 +63,7 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
         for (var round = 1; round <= Rounds; round++)
         {
             using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-            var view = (await everyone.ReadAsync(true, limit.Token)).View;
+            var view = (await everyone.ReadAsync(true, limit.Token));
             var leader = await LeaderAsync(limit.Token);
             var others = _links.Where((_, i) => i != leader).ToList();
             await _processes[leader].PauseAsync();
@@ -85,18 +89,18 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
             );
             Assert.All(answers.Where(static answer => answer.Status is AnswerStatus.Ok), answer =>
                 Assert.True(
-                    TableState.Decode(answer.Body).View.Version > view.Version,
+                    TableView.Decode(answer.Body).Version > view.Version,
                     $"the table before the write was read in round {round}"
                 )
             );
         }
     }
 
-    private static async Task<Answer> TryReadAsync(Link link, CancellationToken cancellationToken)
+    private static async Task<Answer> TryReadAsync(Link link, CancellationToken cancellationToken, string writer = "")
     {
         try
         {
-            return await link.AskAsync(FrameKind.Read, new[] { (byte)ReadMode.Leader }, cancellationToken);
+            return await link.AskAsync(FrameKind.Read, Encoding.UTF8.GetBytes($"\0{writer}"), cancellationToken);
         }
         catch (TransportException failure)
         {
@@ -111,7 +115,8 @@ public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
         {
             for (var i = 0; i < _links.Count; i++)
             {
-                if ((await TryReadAsync(_links[i], cancellationToken)).Status is AnswerStatus.Ok)
+                // Who is about to write is sent on to the leader.
+                if ((await TryReadAsync(_links[i], cancellationToken, "127.0.0.1:9@1")).Status is AnswerStatus.Ok)
                 {
                     return i;
                 }

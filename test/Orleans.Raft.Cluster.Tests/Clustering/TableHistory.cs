@@ -24,7 +24,7 @@ internal sealed class TableHistory
     public async Task<TableView> ReadAsync(TableClient client, CancellationToken cancellationToken)
     {
         var (version, gone) = (Volatile.Read(ref _version), _gone.Keys.ToArray());
-        var view = (await client.ReadAsync(true, cancellationToken)).View;
+        var view = (await client.ReadAsync(true, cancellationToken));
         Assert.True(view.Version >= version, $"read version {view.Version} after {version} was known");
         Assert.DoesNotContain(gone, view.Rows.ContainsKey);
         OnKnown(view.Version);

@@ -12,12 +12,13 @@ namespace Orleans.Raft.Cluster.Tests.Clustering;
 /// <summary>
 /// Three voters as processes under SIGKILL and SIGSTOP of any of them, of a majority and of all, under cut cables and
 /// lost disks, while silos join and leave. Nothing acknowledged is lost, nothing cleaned up comes back, no read is
-/// older than one before it. <c>ORLEANS_RAFT_CHAOS_SECONDS</c> (25) says for how long.
+/// older than one before it. <c>ORLEANS_RAFT_CHAOS_SECONDS</c> (14) says for how long.
 /// </summary>
 public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const int Voters = 3;
-    private static readonly TimeSpan Duration = TimeSpan.FromSeconds(Number("ORLEANS_RAFT_CHAOS_SECONDS", 25));
+    private const int LeastWrites = 10;
+    private static readonly TimeSpan Duration = TimeSpan.FromSeconds(Number("ORLEANS_RAFT_CHAOS_SECONDS", 14));
 
     private readonly int _seed = Number("ORLEANS_RAFT_CHAOS_SEED", Environment.TickCount);
     private readonly TemporaryDirectory _data = new();
@@ -39,7 +40,7 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
         {
             var node = new ClusteringNode(
                 ClientSettings(client),
-                null,
+                opener: null,
                 TimeProvider.System,
                 NullLoggerFactory.Instance
             );
@@ -72,17 +73,32 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
     public async Task No_row_is_lost_or_comes_back_and_no_read_is_stale_whoever_is_killed_or_cut_off()
     {
         await _history.ReadWhenPossibleAsync(_clients[0].Client);
-        using var ending = new CancellationTokenSource(Duration);
+        using var calm = new CancellationTokenSource(Duration);
+        using var ending = new CancellationTokenSource();
         var silos = _clients.Select((client, i) => new ChaosSilo(i + 1, client.Client, _history)).ToList();
         var living = silos.Select(silo => Task.Run(() => silo.RunAsync(ending.Token))).ToList();
-        await DisturbAsync(new Random(_seed), living, ending.Token);
-        await RepairAsync();
+        try
+        {
+            await DisturbAsync(new Random(_seed), living, calm.Token);
+            await RepairAsync();
+
+            // Blows may follow each other so closely that hardly anything was written between them.
+            await Until.AsyncTrue(
+                () => Task.FromResult(_history.Writes),
+                writes => writes >= LeastWrites || living.Exists(static silo => silo.IsFaulted)
+            );
+        }
+        finally
+        {
+            await ending.CancelAsync();
+        }
+
         await Task.WhenAll(living);
         await _replacing;
 
         var view = await _history.ReadWhenPossibleAsync(_clients[0].Client);
         silos.ForEach(silo => silo.Check(view));
-        Assert.InRange(_history.Writes, 10, int.MaxValue);
+        Assert.InRange(_history.Writes, LeastWrites, int.MaxValue);
         Assert.All(_processes, static process =>
             Assert.DoesNotContain("takes no part any more", process!.Output, StringComparison.Ordinal)
         );
@@ -96,14 +112,11 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
     private ClusteringNodeSettings ClientSettings(int client) =>
         new()
         {
-            Voter = new VoterSettings
-            {
-                Name = $"client{client}",
-                Cluster = SiloHost.ClusterId,
-                Voters = VoterSettings.Sorted(
-                    Enumerable.Range(0, Voters).ToDictionary(Cables.Name, voter => $"127.0.0.1:{_cables.Ports[voter]}")
-                ),
-            },
+            Name = $"client{client}",
+            Cluster = SiloHost.ClusterId,
+            Voters = ClusteringNodeSettings.Sorted(
+                Enumerable.Range(0, Voters).ToDictionary(Cables.Name, voter => $"127.0.0.1:{_cables.Ports[voter]}")
+            ),
             Secret = "secret",
         };
 

@@ -52,7 +52,10 @@ public sealed class BalancingTests : IDisposable
 
         // It was started with other initial silos, which is said once and changes nothing.
         Assert.Single(_warnings.Lines, line =>
-            line.Contains("InitialSilos is [s3, s9]; the cluster was born with [s1, s2, s3]", StringComparison.Ordinal)
+            line.Contains(
+                "InitialSilos is [s3, s9]; the cluster was bootstrapped with [s1, s2, s3]",
+                StringComparison.Ordinal
+            )
         );
 
         // It stays so: nothing goes to and fro.

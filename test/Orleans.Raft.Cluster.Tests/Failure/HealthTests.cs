@@ -21,6 +21,7 @@ public sealed class HealthTests
                 .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = 1)
                 .ConfigureServices(services => services.AddHealthChecks().AddRaft()));
         await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
         await SiloSet.SetAsync(silos.Group(0), "k", "v");
         await silos.StopAsync(2);
         await silos.StartAsync(2);
@@ -102,6 +103,7 @@ public sealed class HealthTests
             }
         });
         await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
         await SiloSet.SetAsync(silos.Group(0), "k", "v");
 
         // With each silo its memory goes, and with that its replicas of groups that have no leader yet.

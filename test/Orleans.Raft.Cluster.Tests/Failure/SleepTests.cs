@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Failure;
@@ -93,7 +94,7 @@ public sealed class SleepTests : IDisposable
                             .Range(0, 6)
                             .Count(index =>
                                 host.TryFind(new RaftGroupId(SiloSet.Family, index), out var group)
-                                && group.Replica!.IsAsleep
+                                && group.Replica is { IsAsleep: true }
                             )
                     ),
                 count => count == 6

@@ -114,18 +114,23 @@ public sealed class KeyValueStoreTests : IDisposable
         }
 
         Assert.Equal(0, await sample.TerminateAsync());
-        foreach (var directory in Directories("n1", "n2", "n3"))
-        {
-            var report = EngineInspector.Inspect(directory);
-            Assert.True(
-                report.Condition == EngineCondition.Clean && report.IsCleanlyClosed,
-                string.Join('\n', report.Problems)
-            );
-            Assert.True(
-                !report.HasState || report.Generations.Sum(static generation => generation.Rows) > 0,
-                $"{directory} holds no rows"
-            );
-        }
+        Assert.All(Directories("n1", "n2", "n3"), AssertWhole);
+    }
+
+    private static void AssertWhole(string directory)
+    {
+        var report = EngineInspector.Inspect(directory);
+        Assert.True(
+            report.Condition == EngineCondition.Clean && report.IsCleanlyClosed,
+            string.Join('\n', report.Problems)
+        );
+
+        // The membership table is in its log until that is long enough to be cut.
+        Assert.True(
+            Path.GetFileName(directory) == "clustering"
+                || report.Generations.Sum(static generation => generation.Rows) > 0,
+            $"{directory} holds no rows"
+        );
     }
 
     [Fact]
@@ -168,7 +173,7 @@ public sealed class KeyValueStoreTests : IDisposable
         Assert.Equal(HttpStatusCode.NoContent, await StatusAsync(sample, HttpMethod.Put, "/kv/a%2Fb", "a slash"));
         Assert.Equal("a slash", await sample.Client.GetStringAsync("/kv/a%2Fb"));
         Assert.Equal("escaped twice", await sample.Client.GetStringAsync("/kv/a%252Fb"));
-        Assert.Equal("a slash", await sample.Client.GetStringAsync("/kv/a%2Fb?consistency=local"));
+        Assert.Equal("a slash", await ReadLocalAsync(sample, "a%2Fb", HttpStatusCode.OK));
         Assert.Equal(HttpStatusCode.BadRequest, await StatusAsync(sample, HttpMethod.Put, "/kv/a/b", "x"));
         Assert.Equal(HttpStatusCode.BadRequest, await StatusAsync(sample, HttpMethod.Put, "/kv/", "x"));
         Assert.Equal(
@@ -393,6 +398,11 @@ public sealed class KeyValueStoreTests : IDisposable
 
     private static async Task AssertHeadIsGetWithoutABodyAsync(SampleProcess sample)
     {
+        // Else the silos could become ready between a GET and its HEAD.
+        await Until.AsyncTrue(
+            () => StatusAsync(sample, HttpMethod.Get, "/health/ready"),
+            status => status == HttpStatusCode.OK
+        );
         var etag = await PutAsync(sample, "head", "four");
         foreach (
             var target in new[]
@@ -450,13 +460,28 @@ public sealed class KeyValueStoreTests : IDisposable
         Assert.Equal(HttpStatusCode.NoContent, await DeleteAsync(sample, "named", "a", etag));
         Assert.Equal(HttpStatusCode.NotFound, await DeleteAsync(sample, "named", "b", etag));
         Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(sample, HttpMethod.Get, "/kv/named"));
-        Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(sample, HttpMethod.Get, "/kv/named?consistency=local"));
+        await ReadLocalAsync(sample, "named", HttpStatusCode.NotFound);
         Assert.DoesNotContain("named", await sample.Client.GetStringAsync("/export"), StringComparison.Ordinal);
         etag = await CreateAsync(sample, "named", "c");
         Assert.Equal(etag, await CreateAsync(sample, "named", "c"));
         await Assert.ThrowsAsync<HttpRequestException>(() => CreateAsync(sample, "named", "d"));
         Assert.Equal(HttpStatusCode.BadRequest, await DeleteAsync(sample, "named", new string('n', 129)));
         Assert.Equal(HttpStatusCode.NoContent, await DeleteAsync(sample, "named"));
+    }
+
+    /// <summary>Waits for the status: a follower learns of a commit up to a heartbeat after the writer.</summary>
+    private static async Task<string> ReadLocalAsync(SampleProcess sample, string key, HttpStatusCode expected)
+    {
+        var (_, body) = await Until.AsyncTrue(
+            async () =>
+            {
+                using var response = await sample.Client.GetAsync($"/kv/{key}?consistency=local");
+                Assert.Contains(response.StatusCode, new[] { HttpStatusCode.OK, HttpStatusCode.NotFound });
+                return (Status: response.StatusCode, Body: await response.Content.ReadAsStringAsync());
+            },
+            answer => answer.Status == expected
+        );
+        return body;
     }
 
     private static async Task<string> CreateAsync(SampleProcess sample, string key, string name)

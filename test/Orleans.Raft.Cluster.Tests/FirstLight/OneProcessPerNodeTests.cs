@@ -209,9 +209,11 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
 
         // At birth: who waits alone says for whom and ends quietly; a list that most others don't have is refused, and
         // they wait on.
-        await nodes.Start(1).WaitForLineAsync("missing: n1, n3");
+        await nodes.Start(1).WaitForLineAsync("Not connected: n1");
         Assert.Equal(0, await nodes[1].TerminateAsync());
-        Assert.All(LinesOf(nodes[1]), line => Assert.Matches("^Starting n2|^Stopping|missing: n1, n3", line));
+        Assert.All(LinesOf(nodes[1]), line =>
+            Assert.Matches("^Starting n2|^Stopping|^Membership table waits|^Raft on n2: waits", line)
+        );
         nodes.Start(0);
         nodes.Start(1);
         var oneAndThree = string.Join(',', nodes.Founders.Split(',').Where((_, node) => node != 1));

@@ -1,9 +1,8 @@
 using System.Diagnostics;
-using System.Net;
-using System.Net.Sockets;
 using System.Reflection;
 using System.Text;
 using System.Threading.Channels;
+using ClusteringSilo;
 
 namespace Orleans.Raft.Cluster.Tests.FirstLight;
 
@@ -178,38 +177,8 @@ internal sealed class SampleProcess : IAsyncDisposable
     /// <summary>First of four silo ports, with the ports that follow from them, and first of four HTTP ports.</summary>
     public static (int Silo, int Http) FreePorts()
     {
-        for (var attempt = 0; ; attempt++)
-        {
-            var silo = Random.Shared.Next(20_000, 32_000);
-            int[] offsets = [0, 1, 2, 3, 50, 51, 52, 53];
-            if (
-                Array.TrueForAll(offsets, offset =>
-                    IsFree(silo + offset) && IsFree(silo + 100 + offset) && IsFree(silo + 200 + offset)
-                )
-            )
-            {
-                return (silo, silo + 50);
-            }
-
-            if (attempt == 100)
-            {
-                throw new InvalidOperationException("No free range of ports from 20,000 to 32,102 in 100 tries.");
-            }
-        }
-    }
-
-    private static bool IsFree(int port)
-    {
-        using var probe = new TcpListener(IPAddress.Loopback, port);
-        try
-        {
-            probe.Start();
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
+        var silo = LoopbackPorts.TakeAt([0, 1, 2, 3, 50, 51, 52, 53, 100, 101, 102, 103, 200, 201, 202, 203]);
+        return (silo, silo + 50);
     }
 
     private static string Metadata(string key) =>

@@ -1,11 +1,12 @@
 using System.Net;
-using System.Net.Sockets;
 using System.Text;
+using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Hosting;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Cluster.Tests;
@@ -79,6 +80,16 @@ public sealed class SiloSet : IAsyncDisposable
         );
     }
 
+    /// <summary>Waits until each running silo knows the groups of a family, and finds all groups whole.</summary>
+    public Task BecomeWholeAsync(string family = Family) =>
+        Task.WhenAll(
+            Running.Select(silo =>
+                Until.AsyncTrue(this[silo].GetRequiredService<RaftHost>().Management.GetGroupsAsync, groups =>
+                    groups.Any(group => group.Name == family) && groups.All(group => group.IsWhole)
+                )
+            )
+        );
+
     /// <summary>
     /// Makes membership show a silo as active that is not there, or as dead again. Needs a membership of the test's
     /// own.
@@ -116,6 +127,10 @@ public sealed class SiloSet : IAsyncDisposable
             if (hasStarted)
             {
                 await host.StopAsync();
+            }
+            else
+            {
+                await FailedStart.StopDirectoryAsync(host);
             }
 
             await ((IAsyncDisposable)host).DisposeAsync();
@@ -178,33 +193,6 @@ public sealed class SiloSet : IAsyncDisposable
         return builder.Build();
     }
 
-    /// <summary>
-    /// Ports that are free, and below those that the system gives to whoever asks for any: else a cable or a connection
-    /// of the test could take one before its silo does.
-    /// </summary>
-    public static int[] FreePorts(int count)
-    {
-        var listeners = new List<TcpListener>();
-        while (listeners.Count < count)
-        {
-            var listener = new TcpListener(IPAddress.Loopback, Random.Shared.Next(10_000, 32_000));
-            try
-            {
-                listener.Start();
-                listeners.Add(listener);
-            }
-            catch (SocketException)
-            {
-                // Somebody has it; another one is drawn.
-            }
-        }
-
-        var ports = listeners.Select(listener => ((IPEndPoint)listener.LocalEndpoint).Port).ToArray();
-        foreach (var listener in listeners)
-        {
-            listener.Stop();
-        }
-
-        return ports;
-    }
+    /// <inheritdoc cref="LoopbackPorts.Take"/>
+    public static int[] FreePorts(int count) => LoopbackPorts.Take(count);
 }

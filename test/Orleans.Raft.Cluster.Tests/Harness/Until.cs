@@ -8,7 +8,7 @@ public static class Until
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
 
-    /// <summary>Asks until the answer is as wished; errors of a cluster in change are answers, too.</summary>
+    /// <summary>Asks until the answer is as desired; errors of a cluster in change are answers, too.</summary>
     public static async Task<T> AsyncTrue<T>(Func<Task<T>> ask, Func<T, bool> isSo)
     {
         var start = TimeProvider.System.GetTimestamp();

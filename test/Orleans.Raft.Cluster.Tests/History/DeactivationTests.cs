@@ -36,6 +36,8 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
     private readonly WarningLines _lines = new(LogLevel.Debug);
     private HistoryLog _log = new();
 
+    private int Adoptions => _lines.Lines.Count(line => line.Contains(Adopted, StringComparison.Ordinal));
+
     public void Dispose() => _data.Dispose();
 
     [Fact]
@@ -67,8 +69,9 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
             .. Enumerable.Range(0, Clients).Select(i => new ProviderClient($"c{i}", seed + i, storages, _log)),
         ];
 
-        using var stop = new CancellationTokenSource(length);
+        using var stop = new CancellationTokenSource();
         await Task.WhenAll([
+            StopWhenEnoughAsync(length, stop),
             .. clients.Select(client => Task.Run(() => client.RunAsync(stop.Token))),
             .. Enumerable
                 .Range(0, Clients)
@@ -77,8 +80,7 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
             Task.Run(() => DeactivateAsync(silos, new Random(seed), stop.Token)),
         ]);
 
-        var adoptions = _lines.Lines.Count(line => line.Contains(Adopted, StringComparison.Ordinal));
-        output.WriteLine($"{_log}; {adoptions} adoptions");
+        output.WriteLine($"{_log}; {Adoptions} adoptions");
         Assert.Empty(_log.Oddities);
         Assert.Equal(0, GuardedMachine.Overlaps);
         Assert.All(_log.Judge(SearchLimit), result =>
@@ -88,11 +90,25 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
             )
         );
 
-        // Each replica was given back and taken over again, beyond the first time.
-        Assert.InRange(adoptions, 3 * Groups * 2, int.MaxValue);
         Assert.All(await silos.Management(0).GetGroupsAsync(), group =>
             Assert.DoesNotContain(group.Replicas, replica => replica.Role is RaftReplicaRole.Faulted)
         );
+    }
+
+    private async Task StopWhenEnoughAsync(TimeSpan length, CancellationTokenSource stop)
+    {
+        try
+        {
+            using var timer = new PeriodicTimer(length);
+            await timer.WaitForNextTickAsync();
+
+            // Each replica was given back and taken over again, beyond the first time.
+            await Until.AsyncTrue(() => Task.FromResult(Adoptions), adoptions => adoptions >= 3 * Groups * 2);
+        }
+        finally
+        {
+            await stop.CancelAsync();
+        }
     }
 
     private static int Number(string variable, int otherwise) =>

@@ -7,7 +7,8 @@ namespace Orleans.Raft.Cluster.Tests.History;
 internal sealed class ProviderClient(string name, int seed, IReadOnlyList<IStorageTarget> silos, HistoryLog log)
     : IHistoryClient
 {
-    private const int KeysAtATime = 3;
+    // Two states of one grain, which share a group, and one of another.
+    private static readonly string[] States = ["0/a", "0/b", "1/a"];
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(10);
 
     private readonly Random _random = new(seed);
@@ -37,7 +38,7 @@ internal sealed class ProviderClient(string name, int seed, IReadOnlyList<IStora
     /// <summary>Does one thing.</summary>
     public async Task StepAsync()
     {
-        var key = $"p{log.Now / (long)KeysChangeAfter.TotalMicroseconds}-{_random.Next(KeysAtATime)}";
+        var key = $"p{log.Now / (long)KeysChangeAfter.TotalMicroseconds}-{States[_random.Next(States.Length)]}";
         var silo = silos[_random.Next(silos.Count)];
         var what = _random.Next(100);
         if (what < 35 || !_etags.TryGetValue(key, out var etag))

@@ -1,5 +1,7 @@
 using System.Globalization;
 using ClusteringSilo;
+using Orleans.Raft.Cluster.Tests.Upgrade;
+using Orleans.Raft.Wire;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -33,9 +35,51 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output) : IDisposable
     public Task Reads_upserts_and_removals_of_reminders_stay_linearizable_while_silos_are_killed_and_paused() =>
         RunAsync("reminders=2", static (number, seed, silos, log) => new ReminderClient(number, seed, silos, log));
 
+    // One after the other, as operators do it. A silo of this release that is sent what only the next one knows stops.
+    [Fact]
+    public async Task Silos_are_replaced_by_those_of_the_next_release_one_by_one_while_histories_stay_linearizable()
+    {
+        using var next = new NextRelease();
+        await next.BuildAsync();
+        await RunAsync(
+            "",
+            static (number, seed, silos, log) => new ProviderClient($"c{number}", seed, silos, log),
+            async (silos, log) =>
+            {
+                foreach (var silo in silos)
+                {
+                    await silo.StopAsync();
+                    if (silo == silos[1])
+                    {
+                        // Midway one of them comes on a new disk: its vote and its replicas are replaced.
+                        Directory.Delete(Path.Combine(_data, silo.Name), recursive: true);
+                    }
+
+                    silo.Assembly = next.Silo;
+                    await silo.StartAsync();
+                    await IsDoneAsync(silo, "votes");
+                    await IsDoneAsync(silo, "whole");
+                    output.WriteLine($"{log.Now / 1e6:f1} s: {silo.Name} is of the next release");
+                }
+
+                await Until.AsyncTrue(() => LevelAsync(silos[0]), static level => level == FeatureLevels.Known + 1);
+                await silos[0].StopAsync();
+                await silos[0].StartAsync();
+                await IsDoneAsync(silos[0], "whole");
+            }
+        );
+    }
+
+    private static async Task<int> LevelAsync(ProviderSilo silo) =>
+        int.Parse((await silo.DoAsync("level", "-", null, null)).Text!, CultureInfo.InvariantCulture);
+
+    private static Task IsDoneAsync(ProviderSilo silo, string verb) =>
+        Until.AsyncTrue(() => silo.DoAsync(verb, "-", null, null), answer => answer.Outcome == "done");
+
     private async Task RunAsync(
         string options,
-        Func<int, int, IReadOnlyList<IStorageTarget>, HistoryLog, IHistoryClient> createClient
+        Func<int, int, IReadOnlyList<IStorageTarget>, HistoryLog, IHistoryClient> createClient,
+        Func<ProviderSilo[], HistoryLog, Task>? disturb = null
     )
     {
         var seed = Number("ORLEANS_RAFT_CHAOS_SEED", Random.Shared.Next());
@@ -70,7 +114,7 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output) : IDisposable
             ];
             using var stop = new CancellationTokenSource();
             var running = clients.Select(client => client.RunAsync(stop.Token)).ToArray();
-            await HarmAsync(silos, new Random(seed), length, log);
+            await (disturb?.Invoke(silos, log) ?? HarmAsync(silos, new Random(seed), length, log));
             await stop.CancelAsync();
             await Task.WhenAll(running);
             output.WriteLine($"{log}");
@@ -109,6 +153,16 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output) : IDisposable
                 await silos[victim].SignalAsync("CONT");
             }
         }
+
+        // Harm that meets the cluster's birth may leave no time in which anything is done.
+        await Until.AsyncTrue(
+            async () =>
+            {
+                await StartEndedAsync(silos, log);
+                return log.Keys.Count();
+            },
+            keys => keys > 0
+        );
     }
 
     // Orleans ends a silo that finds itself declared dead, as happens to one that was paused for long. No other end is
@@ -117,7 +171,7 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output) : IDisposable
     {
         foreach (var silo in silos.Where(silo => silo.HasEnded))
         {
-            var ended = silo.Output;
+            var ended = await silo.ReadToEndAsync();
             Assert.True(
                 ended.Contains(DeclaredDead, StringComparison.Ordinal),
                 $"{silo.Name} has ended by itself\n{ended}"
@@ -128,7 +182,7 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output) : IDisposable
     }
 
     /// <summary>Every key is read through every silo, so that what was acknowledged last and is lost shows.</summary>
-    private static async Task ReadAllAsync(IHistoryClient client, ProviderSilo[] silos, HistoryLog log)
+    private async Task ReadAllAsync(IHistoryClient client, ProviderSilo[] silos, HistoryLog log)
     {
         var start = TimeProvider.System.GetTimestamp();
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
@@ -143,6 +197,9 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output) : IDisposable
                         $"{key} can't be read when all is over\n{silo.Output}"
                     );
                     await pace.WaitForNextTickAsync();
+
+                    // A silo that was paused last may learn only now that it was declared dead.
+                    await StartEndedAsync(silos, log);
                 }
             }
         }

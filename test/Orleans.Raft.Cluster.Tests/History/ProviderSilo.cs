@@ -25,6 +25,9 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     /// <summary>Options that all its processes get.</summary>
     public string Options { get; init; } = "";
 
+    /// <summary>What its next process runs.</summary>
+    public string Assembly { get; set; } = typeof(SiloHost).Assembly.Location;
+
     public string Name => _arguments.Name;
 
     public string Output => $"--- {_arguments.Name}\n{string.Join('\n', _output)}";
@@ -42,10 +45,7 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
         var open = _open = new ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>>();
         var process = new Process
         {
-            StartInfo = new ProcessStartInfo(
-                "dotnet",
-                $"\"{typeof(SiloHost).Assembly.Location}\" provider {_arguments} {Options} {options}"
-            )
+            StartInfo = new ProcessStartInfo("dotnet", $"\"{Assembly}\" provider {_arguments} {Options} {options}")
             {
                 RedirectStandardInput = true,
                 RedirectStandardOutput = true,
@@ -63,8 +63,12 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
         process.Start();
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
+
+        // Clients look at the former process meanwhile.
+        await _writing.WaitAsync();
         _process?.Dispose();
         _process = process;
+        _writing.Release();
         await _active.Task.WaitAsync(StartLimit);
     }
 
@@ -94,7 +98,7 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
             _writing.Release();
         }
 
-        return await answer.Task;
+        return await answer.Task.WaitAsync(StartLimit);
     }
 
     /// <summary>SIGKILL; whatever was asked and not answered is lost.</summary>
@@ -107,6 +111,30 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
         _process.Dispose();
         _process = null;
         _writing.Release();
+    }
+
+    /// <summary>Ends it in order.</summary>
+    public async Task StopAsync()
+    {
+        await _writing.WaitAsync();
+        _process!.StandardInput.Close();
+        await _process.WaitForExitAsync().WaitAsync(StartLimit);
+        var code = _process.ExitCode;
+        Lose(_open);
+        _process.Dispose();
+        _process = null;
+        _writing.Release();
+        if (code != 0)
+        {
+            throw new InvalidOperationException($"{Name} ended with {code}.\n{Output}");
+        }
+    }
+
+    /// <summary>The output of a process that has ended; its last lines come after its end.</summary>
+    public async Task<string> ReadToEndAsync()
+    {
+        await _process!.WaitForExitAsync().WaitAsync(StartLimit);
+        return Output;
     }
 
     /// <summary>SIGSTOP or SIGCONT.</summary>

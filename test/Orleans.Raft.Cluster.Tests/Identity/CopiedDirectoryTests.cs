@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 using Orleans.Runtime;
 using Xunit;
@@ -23,6 +24,7 @@ public sealed class CopiedDirectoryTests : IDisposable
     {
         await using var silos = NewSilos();
         await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
         await SiloSet.SetAsync(silos.Group(0), "k", "1");
         await silos.StopAsync(2);
         Copy("s3", "copy");
@@ -62,6 +64,7 @@ public sealed class CopiedDirectoryTests : IDisposable
     {
         await using var silos = NewSilos();
         await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
         await SiloSet.SetAsync(silos.Group(0), "k", "1");
         await silos.StopAsync(2);
         Copy("s3", "s4");
@@ -83,7 +86,7 @@ public sealed class CopiedDirectoryTests : IDisposable
     {
         var meta = await silos[0]
             .GetRequiredService<RaftHost>()
-            .FindAsync(CatalogGroups.MetaId, CancellationToken.None);
+            .Finder.FindAsync(CatalogGroups.MetaId, CancellationToken.None);
         var catalog = MetaCodec.ReadCatalog(await meta.Client.ReadAsync(default, CancellationToken.None));
         return CatalogGroups.BindingOf(catalog, name)!.OpenCounter;
     }

@@ -83,11 +83,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
     {
         // On a copy that is taken while the silo runs, and on a directory of its own.
         await silos.CopyAsync("s3", "copy");
-        await silos.AssertRefusedAsync(
-            "s3",
-            "copy",
-            "is a copy, which has forgotten what the original acknowledged since"
-        );
+        await silos.AssertRefusedAsync("s3", "copy", "is a copy, which lacks what the original acknowledged since");
         await silos.AssertRefusedAsync("s3", "elsewhere", "Each silo has a name of its own");
         await silos.AssertAllThereAsync("s3");
     }
@@ -98,7 +94,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
         // wrote.
         await silos.KillAsync("s3");
         await silos.StartWithAsync("s3", "initial=s3,s9 groups=32 budget=3");
-        await silos.SaysAsync("s3", "the cluster was born with [s1, s2, s3], and that counts");
+        await silos.SaysAsync("s3", "the cluster was bootstrapped with [s1, s2, s3], which stays in force");
         await silos.SaysAsync(
             "s3",
             "is configured with 32 groups of 3 replicas; it was created with 2 of 3, and that counts"

@@ -68,7 +68,7 @@ internal sealed class ProcessSet : IAsyncDisposable
         await SaysAsync(place, why);
 
         // Nobody has heard a word of it.
-        Assert.DoesNotContain("Lane ", _silos[place].Log, StringComparison.Ordinal);
+        Assert.DoesNotContain("Channel ", _silos[place].Log, StringComparison.Ordinal);
     }
 
     /// <summary>SIGKILL.</summary>

@@ -3,6 +3,7 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Management;
@@ -40,12 +41,12 @@ public sealed class MembershipTests
         var seen = new List<string>();
         // Refused, with nothing changed, while the silo that is asked has not heard of the newcomer.
         await UntilDoneAsync(() => silos.Group(1, 0).AddReplicaAsync("s4", new Recorder(seen), CancellationToken.None));
-        Assert.Equal(["1@s1", "2@s2", "3@s3", "4@s4"], await ReplicasAsync(silos, 0));
+        await AreReplicasAsync(silos, "1@s1", "2@s2", "3@s3", "4@s4");
         Assert.NotEmpty(seen);
         await silos.Group(0, 0).RemoveReplicaAsync("s1", null, CancellationToken.None);
-        Assert.Equal(["2@s2", "3@s3", "4@s4"], await ReplicasAsync(silos, 0));
+        await AreReplicasAsync(silos, "2@s2", "3@s3", "4@s4");
         await silos.Group(3, 0).ReplaceReplicaAsync("s2", "s1", null, CancellationToken.None);
-        Assert.Equal(["3@s3", "4@s4", "5@s1"], await ReplicasAsync(silos, 0));
+        await AreReplicasAsync(silos, "3@s3", "4@s4", "5@s1");
         await silos.Group(0, 0).TransferLeadershipAsync("s4", CancellationToken.None);
         Assert.Equal("v4", await SiloSet.SetAsync(silos.Group(1, 0), "k4", "later"));
 
@@ -54,6 +55,7 @@ public sealed class MembershipTests
         // when one answer is late.
         LoseSightOfLeaders(silos);
         Assert.Equal(2, await silos.Management(1).AddSiloAsync("s4"));
+        await Until.AsyncTrue(() => LoadAsync(silos, "s4"), load => load == 3);
         await WholeAsync(silos);
         var writes = Task.WhenAll(
             Enumerable.Range(0, 50).Select(i => SiloSet.SetAsync(silos.Group(i % 4, 0), $"k{4 * i}", $"v{4 * i}"))
@@ -115,13 +117,18 @@ public sealed class MembershipTests
             groups.All(group => group.IsWhole && group.Replicas.Length == 3)
         );
 
-    private static async Task<IEnumerable<string>> ReplicasAsync(SiloSet silos, int index)
+    // The silo that was asked knows of a change when it answers; the others learn of it a little later.
+    private static async Task AreReplicasAsync(SiloSet silos, params string[] expected)
     {
-        var status = await Until.AsyncTrue(
-            () => silos.Group(0, index).GetStatusAsync(CancellationToken.None),
-            status => status.IsWhole
-        );
-        return status.Replicas.Select(replica => $"{replica.Replica}@{replica.Silo}");
+        foreach (var silo in silos.Running)
+        {
+            await Until.AsyncTrue(
+                () => silos.Group(silo).GetStatusAsync(CancellationToken.None),
+                status =>
+                    status.IsWhole
+                    && status.Replicas.Select(replica => $"{replica.Replica}@{replica.Silo}").SequenceEqual(expected)
+            );
+        }
     }
 
     private sealed class Recorder(List<string> seen) : IProgress<RaftGroupStatus>

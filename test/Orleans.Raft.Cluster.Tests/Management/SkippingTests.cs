@@ -35,6 +35,7 @@ public sealed class SkippingTests : IDisposable
             canRestartFirst: true
         );
         await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
         await SiloSet.SetAsync(silos.Group(0), "k", "before");
         await SiloSet.SetAsync(silos.Group(0, 1), "k", "other group");
 
@@ -71,6 +72,7 @@ public sealed class SkippingTests : IDisposable
 
         await silos.StopTogetherAsync(0, 1, 2);
         await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
         Assert.Equal(
             "after",
             await Until.AsyncTrue(() => SiloSet.GetAsync(silos.Group(1), "k"), static value => value.Length > 0)

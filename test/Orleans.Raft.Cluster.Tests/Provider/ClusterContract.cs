@@ -3,6 +3,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Runtime;
@@ -27,10 +28,18 @@ public sealed class ProvidersFixture : IAsyncLifetime
     internal Replica? Replica(int silo, RaftGroupId group) =>
         _silos![silo].GetRequiredService<RaftHost>().TryFind(group, out var runtime) ? runtime.Replica : null;
 
-    /// <summary>Silo of the leader of a default provider's grain state.</summary>
+    /// <summary>Silo of the leader of a default provider's grain state, once all silos name the same.</summary>
     public async Task<string?> LeaderOfAsync(GrainId grain, string stateName)
     {
-        var silo = _silos![0];
+        var leaders = await Until.AsyncTrue(
+            () => Task.WhenAll(_silos!.Running.Select(silo => LeaderOfAsync(_silos[silo], grain, stateName))),
+            named => named.All(leader => leader is not null && leader == named[0])
+        );
+        return leaders[0];
+    }
+
+    private static async Task<string?> LeaderOfAsync(IServiceProvider silo, GrainId grain, string stateName)
+    {
         var router = new GroupRouter(
             silo.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
             "Default",
@@ -79,6 +88,7 @@ public sealed class ProvidersFixture : IAsyncLifetime
                     )
                 ));
         await _silos.StartAsync(0, 1, 2);
+        await _silos.BecomeWholeAsync("Default");
     }
 
     public async Task DisposeAsync()

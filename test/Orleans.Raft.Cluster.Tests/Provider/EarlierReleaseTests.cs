@@ -2,6 +2,9 @@ using System.IO.Compression;
 using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans.Hosting;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Runtime;
 using Orleans.Storage;
 using Xunit;
 
@@ -15,6 +18,8 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 /// </summary>
 public sealed class EarlierReleaseTests : IDisposable
 {
+    private const string Later = "later";
+
     private readonly TemporaryDirectory _directory = new();
 
     public void Dispose() => _directory.Dispose();
@@ -56,6 +61,8 @@ public sealed class EarlierReleaseTests : IDisposable
                 var changed = await StorageCaller.DoAsync(storage, "write", line[1], owned, $"changed {number}");
                 Assert.Equal("done", changed.Outcome);
             }
+
+            await CompareRulesAsync(hosts);
         });
         await RunAsync(async hosts =>
         {
@@ -65,14 +72,48 @@ public sealed class EarlierReleaseTests : IDisposable
                 var read = await StorageCaller.DoAsync(storage, "read", line[1], null, null);
                 Assert.Equal($"changed {number}", read.Text);
             }
+
+            var later = hosts[0].Services.GetRequiredKeyedService<IGrainStorage>(Later);
+            Assert.Equal("one", (await StorageCaller.DoAsync(later, "read", "k01/a", null, null)).Text);
+            Assert.Equal("other", (await StorageCaller.DoAsync(later, "read", "k01/b", null, null)).Text);
         });
+    }
+
+    // Families of the earlier release keep their rule, and one that is created now has all states of a grain in a group.
+    private static async Task CompareRulesAsync(IHost[] hosts)
+    {
+        var later = hosts[2].Services.GetRequiredKeyedService<IGrainStorage>(Later);
+        Assert.Equal("done", (await StorageCaller.DoAsync(later, "write", "k01/a", null, "one")).Outcome);
+        Assert.Equal("done", (await StorageCaller.DoAsync(later, "write", "k01/b", null, "other")).Outcome);
+        Assert.NotEqual(1, await CountTogetherAsync(hosts[0], GoldenHost.Providers[0]));
+        Assert.Equal(1, await CountTogetherAsync(hosts[0], Later));
+    }
+
+    /// <summary>In how many groups many states of one grain are.</summary>
+    private static async Task<int> CountTogetherAsync(IHost host, string provider)
+    {
+        var router = new GroupRouter("service", provider, host.Services.GetRequiredService<IRaftGroupFactory>());
+        var groups = new HashSet<RaftGroupId>();
+        for (var state = 0; state < 50; state++)
+        {
+            var location = await router.LocateAsync(GrainId.Create("note", "k01"), $"{state}", CancellationToken.None);
+            groups.Add(location.Group.Id);
+        }
+
+        return groups.Count;
     }
 
     private async Task RunAsync(Func<IHost[], Task> use)
     {
         // Ports are others each time, as on other machines.
         var voters = GoldenHost.FreeVoters();
-        var hosts = GoldenHost.Names.Select(name => GoldenHost.Build(name, _directory.Path, voters)).ToArray();
+        var hosts = GoldenHost
+            .Names.Select(name =>
+                GoldenHost.Build(name, _directory.Path, voters, static orleans =>
+                    orleans.AddRaftGrainStorage(Later, static options => options.Groups = 3)
+                )
+            )
+            .ToArray();
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(120));
         await Task.WhenAll(hosts.Select(host => host.StartAsync(limit.Token)));
         await GoldenHost.WaitUntilWholeAsync(hosts[0]);

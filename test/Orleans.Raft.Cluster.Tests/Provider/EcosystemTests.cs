@@ -62,8 +62,10 @@ public sealed partial class EcosystemTests(ProvidersFixture fixture) : IClassFix
         await Assert.ThrowsAnyAsync<OrleansTransactionException>(() =>
             fixture.Grains().GetGrain<ITransferGrain>(0).Transfer("anna", "bert", 1000)
         );
+
+        // A read is a transaction too, and is aborted where it meets the lock of one that failed.
         var balances = await Task.WhenAll(
-            names.Select(name => fixture.Grains().GetGrain<IAccountGrain>(name).Balance())
+            names.Select(name => Until.AsyncTrue(fixture.Grains().GetGrain<IAccountGrain>(name).Balance, _ => true))
         );
         Assert.Equal(300, balances.Sum());
     }

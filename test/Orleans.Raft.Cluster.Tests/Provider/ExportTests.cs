@@ -113,11 +113,13 @@ public sealed class ExportTests(BackedCluster cluster)
             .ExportAsync(null, CancellationToken.None)
             .GetAsyncEnumerator();
         Assert.True(await export.MoveNextAsync());
-        var holder = Enumerable
-            .Range(0, 3)
-            .Select(silo => cluster.Replica(silo).Place!.Rows.Views)
-            .Single(views => views.Show(1));
-        holder.CloseAll();
+
+        // On all replicas: a first page that was slow has been requested from a second one, which has a view, too.
+        for (var silo = 0; silo < 3; silo++)
+        {
+            cluster.Replica(silo).Place!.Rows.Views.CloseAll();
+        }
+
         var error = await Assert.ThrowsAsync<RaftException>(async () =>
         {
             while (await export.MoveNextAsync()) { }

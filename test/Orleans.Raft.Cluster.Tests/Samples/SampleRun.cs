@@ -1,8 +1,7 @@
 using System.Diagnostics;
-using System.Net;
-using System.Net.Sockets;
 using System.Reflection;
 using System.Text;
+using ClusteringSilo;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Samples;
@@ -63,19 +62,7 @@ internal sealed class SampleRun : IDisposable
     }
 
     /// <summary>A range of ports that three silos can use.</summary>
-    public static int FreePorts()
-    {
-        for (var attempt = 0; attempt < 100; attempt++)
-        {
-            var first = Random.Shared.Next(20_000, 32_000);
-            if (Enumerable.Range(first, 3).SelectMany(port => new[] { port, port + 100, port + 200 }).All(IsFree))
-            {
-                return first;
-            }
-        }
-
-        throw new InvalidOperationException("No free range of ports from 20,000 to 32,202 in 100 tries.");
-    }
+    public static int FreePorts() => LoopbackPorts.TakeAt([0, 1, 2, 100, 101, 102, 200, 201, 202]);
 
     /// <inheritdoc/>
     public void Dispose()
@@ -86,20 +73,6 @@ internal sealed class SampleRun : IDisposable
         }
 
         _process.Dispose();
-    }
-
-    private static bool IsFree(int port)
-    {
-        using var probe = new TcpListener(IPAddress.Loopback, port);
-        try
-        {
-            probe.Start();
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
     }
 
     private string Output()

@@ -9,7 +9,7 @@ internal enum EventKind
     ApplyDone,
     Restart,
     Resume,
-    LaneReport,
+    ChannelReport,
     Fault,
     Client,
     Admin,

@@ -43,6 +43,7 @@ internal static class NodeConfig
             CoalesceAppends = settings.CoalesceAppends,
             DeferCommitNews = settings.DeferCommitNews,
             GatherReads = settings.GatherReads,
+            ReadRequestsConfirm = settings.ReadRequestsConfirm,
             IsTraced = isTraced,
         };
 

@@ -94,7 +94,7 @@ internal sealed partial class SimReplica
             OnReadState(state);
         }
 
-        _fullLanes.Clear();
+        _fullChannels.Clear();
         foreach (var message in ready.Messages)
         {
             if (message.To == ReplicaId.AppendThread)
@@ -129,12 +129,12 @@ internal sealed partial class SimReplica
     // As hosting does it: what follows on a refused append in the same Ready is refused with it, and reported once.
     private bool IsRefused(Message message)
     {
-        if (!_world.Switches.FullLanes || _world.IsHealed || message.Type != MessageType.MsgApp)
+        if (!_world.Switches.FullChannels || _world.IsHealed || message.Type != MessageType.MsgApp)
         {
             return false;
         }
 
-        if (_fullLanes.Contains(message.To))
+        if (_fullChannels.Contains(message.To))
         {
             return true;
         }
@@ -142,7 +142,7 @@ internal sealed partial class SimReplica
         var isRefused = _world.Random.Chance(100);
         if (isRefused && message.Entries.Count > 0)
         {
-            _fullLanes.Add(message.To);
+            _fullChannels.Add(message.To);
             Node!.ReportUnsent(message.To, message.Entries[0].Index);
         }
 
@@ -244,7 +244,7 @@ internal sealed partial class SimReplica
         var life = to == Number ? Life : (int)_knownLives[to];
         if (life == 0)
         {
-            // The first message of a lane shakes hands: it learns who answers there.
+            // The first message of a channel shakes hands: it learns who answers there.
             life = _world.LifeOf(to);
             _knownLives[to] = life;
         }
@@ -290,18 +290,18 @@ internal sealed partial class SimReplica
 
         if (message.Type == MessageType.MsgSnap)
         {
-            Report(new LaneReport(message.To, IsSnapshot: true, arrives));
+            Report(new ChannelReport(message.To, IsSnapshot: true, arrives));
         }
         else if (!arrives && _world.Random.Chance(100))
         {
-            Report(new LaneReport(message.To, IsSnapshot: false, Succeeded: false));
+            Report(new ChannelReport(message.To, IsSnapshot: false, Succeeded: false));
         }
     }
 
-    private void Report(LaneReport report) =>
+    private void Report(ChannelReport report) =>
         _world.Events.Add(
             _world.Now + _world.Random.Between(SimSettings.Tick / 10, SimSettings.Tick * 2),
-            EventKind.LaneReport,
+            EventKind.ChannelReport,
             Number,
             Life,
             report

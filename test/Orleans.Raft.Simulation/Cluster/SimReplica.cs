@@ -15,7 +15,7 @@ internal sealed partial class SimReplica
     private readonly Dictionary<long, SimRead> _reads = [];
     private readonly List<(long Index, SimRead Read)> _confirmedReads = [];
     private readonly HashSet<long> _writes = [];
-    private readonly HashSet<ReplicaId> _fullLanes = [];
+    private readonly HashSet<ReplicaId> _fullChannels = [];
     private readonly long _clockOffset;
     private readonly int _ppm;
     private SyncWork? _work;
@@ -125,7 +125,7 @@ internal sealed partial class SimReplica
     public void Tick()
     {
         Node!.Tick(LocalNow);
-        if (_world.Switches.FullLanes && !_world.IsHealed && _world.Random.Chance(20))
+        if (_world.Switches.FullChannels && !_world.IsHealed && _world.Random.Chance(20))
         {
             Node.Wake(_world.Random.Chance(500), LocalNow);
         }
@@ -166,7 +166,7 @@ internal sealed partial class SimReplica
         }
     }
 
-    public void OnLaneReport(LaneReport report)
+    public void OnChannelReport(ChannelReport report)
     {
         if (report.IsSnapshot)
         {
@@ -233,9 +233,9 @@ internal sealed partial class SimReplica
 }
 
 /// <summary>
-/// What a lane tells the node about an earlier message: a snapshot's fate, or that a peer can't be reached.
+/// What a channel tells the node about an earlier message: a snapshot's fate, or that a peer can't be reached.
 /// </summary>
-internal sealed record LaneReport(ReplicaId Peer, bool IsSnapshot, bool Succeeded);
+internal sealed record ChannelReport(ReplicaId Peer, bool IsSnapshot, bool Succeeded);
 
 /// <summary>The rest of a synchronous Ready, done once its write is durable.</summary>
 internal sealed record SyncWork(

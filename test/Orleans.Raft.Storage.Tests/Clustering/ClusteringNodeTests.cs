@@ -14,7 +14,7 @@ public sealed class ClusteringNodeTests
         using var taken = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         taken.Bind(new IPEndPoint(IPAddress.Loopback, cluster.PortOf("s1")));
         taken.Listen();
-        var node = new ClusteringNode(cluster.Settings("s1"), cluster.Stores, TimeProvider.System, cluster.Log);
+        var node = cluster.NewNode("s1");
         var failure = await Assert.ThrowsAsync<InvalidOperationException>(() =>
             node.StartAsync(CancellationToken.None)
         );
@@ -22,6 +22,35 @@ public sealed class ClusteringNodeTests
 
         // The host disposes what has not started, and would tell what that throws instead.
         await node.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task A_directory_is_refused_under_another_cluster_id_also_before_it_has_a_saved_state()
+    {
+        await using var cluster = new VoterCluster(1);
+        await cluster.StartAsync("s1");
+        await cluster.SeesAsync("s1", static table => table.Voters[1].OpenCounter == 1, "the start is in the log");
+        await cluster.StopAsync("s1");
+
+        cluster.ClusterId = "other";
+        var node = await cluster.StartAsync("s1");
+        await Until.TrueAsync(
+            () => node.Voter!.Trouble.Contains("ClusterId must not change", StringComparison.Ordinal),
+            "s1 names the reason"
+        );
+    }
+
+    [Fact]
+    public async Task A_voter_whose_list_has_changed_gets_no_warning_about_initial_silos()
+    {
+        await using var cluster = new VoterCluster(1);
+        await cluster.StartAsync("s1");
+        await cluster.SeesAsync("s1", static _ => true, "the group exists");
+        await cluster.StopAsync("s1");
+
+        cluster.Add("s2");
+        await cluster.StartAsync("s1");
+        Assert.DoesNotContain("InitialSilos", cluster.Log.ToString(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -37,7 +66,8 @@ public sealed class ClusteringNodeTests
         await cluster.ClientAsync("s9", Spelled("s2"));
         var table = cluster.Table("s9");
         await table.InitializeMembershipTableAsync(true, CancellationToken.None);
-        Assert.Equal(["s1", "s2", "s3"], cluster["s1"].Voter!.Latest!.View.Voters.Values.Select(voter => voter.Name));
+        await cluster.HaveRowsAsync(0, cluster.Names);
+        Assert.Equal(["s1", "s2", "s3"], cluster["s1"].Voter!.Table!.Voters.Values.Select(voter => voter.Name));
 
         // A cluster that exists takes a voter whose settings were respelled, as one that it counts on.
         await cluster.StopAsync("s1");

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 /// <summary>
 /// Stores in memory that outlive their opening, as a directory outlives a process: the same id, a higher counter.
 /// </summary>
-internal sealed class KeptStores : ILogStoreFactory
+internal sealed class KeptStores : ILogStoreFactory, IStateStoreFactory
 {
     private readonly ConcurrentDictionary<string, Kept> _kept = new();
 
@@ -15,6 +15,12 @@ internal sealed class KeptStores : ILogStoreFactory
         var kept = _kept.GetOrAdd(settings.SiloName, static _ => new Kept());
         return new ValueTask<ILogStore>(new Opened(kept, new StoreIdentity(kept.Id, ++kept.Counter)));
     }
+
+    public ValueTask<IStateStore> OpenAsync(
+        LogStoreSettings settings,
+        ILogStore log,
+        CancellationToken cancellationToken
+    ) => new(_kept[settings.SiloName].States);
 
     /// <summary>The disk is lost.</summary>
     public void Wipe(string silo) => _kept.TryRemove(silo, out _);
@@ -27,6 +33,9 @@ internal sealed class KeptStores : ILogStoreFactory
     /// <summary>The disk hangs: from now on a write ends only when the store is closed.</summary>
     public void Hang(string silo) => _kept[silo].Hangs = true;
 
+    /// <summary>The disk takes writes again; what hung when its store was closed is lost.</summary>
+    public void Mend(string silo) => (_kept[silo].Hangs, _kept[silo].WaitsSince) = (false, 0);
+
     /// <summary>The disk is slow: from now on each write takes that long, one after the other.</summary>
     public void Slow(string silo, TimeSpan write) => _kept[silo].WriteTime = write;
 
@@ -36,6 +45,8 @@ internal sealed class KeptStores : ILogStoreFactory
     private sealed class Kept
     {
         public MemoryLogStore Store { get; } = new();
+
+        public MemoryStateStore States { get; } = new();
 
         public Guid Id { get; } = Guid.NewGuid();
 

@@ -11,6 +11,13 @@ internal sealed class LogLines : ILoggerFactory, ILogger
     public IEnumerable<string> Warnings =>
         _lines.Where(static line => line.Level >= LogLevel.Warning).Select(static line => line.Text);
 
+    /// <summary>Waits for a warning with this text.</summary>
+    public Task WarnsAsync(string text) =>
+        Until.TrueAsync(
+            () => Warnings.Any(line => line.Contains(text, StringComparison.Ordinal)),
+            $"a warning says '{text}'"
+        );
+
     public override string ToString() => string.Join('\n', _lines.Select(static line => $"{line.Level}: {line.Text}"));
 
     public IDisposable? BeginScope<TState>(TState state)

@@ -22,6 +22,8 @@ internal sealed class VoterCluster : IAsyncDisposable
 
     public KeptStores Stores { get; } = new();
 
+    public string ClusterId { get; set; } = "test";
+
     public string Secret { get; set; } = "secret";
 
     /// <summary>TLS of all nodes that start from now on.</summary>
@@ -37,6 +39,9 @@ internal sealed class VoterCluster : IAsyncDisposable
     /// <summary>Address of the silo around each node that starts from now on.</summary>
     public string OwnSilo { get; set; } = "";
 
+    /// <summary>Whether nodes that start from now on leave rows of their earlier lives to Orleans.</summary>
+    public bool KeepsEarlierRows { get; set; }
+
     /// <summary>Of all nodes that start from now on; by default longer than any test.</summary>
     public TimeSpan ReplacementDelay { get; set; } = TimeSpan.FromHours(1);
 
@@ -46,8 +51,7 @@ internal sealed class VoterCluster : IAsyncDisposable
 
     public ClusteringNode this[string name] => _nodes[name];
 
-    public ClusteringNode Leader =>
-        _nodes.Values.First(static node => node.Voter is { Latest.IsLeader: true, Trouble: "" });
+    public ClusteringNode Leader => _nodes.Values.First(static node => node.Voter is Voter { IsLeader: true });
 
     /// <summary>
     /// A port that is free and was given to nobody before, outside of the range from which the system takes ports for
@@ -80,30 +84,40 @@ internal sealed class VoterCluster : IAsyncDisposable
     public ClusteringNodeSettings Settings(string name, IReadOnlyDictionary<string, string>? voters = null) =>
         new()
         {
-            Voter = new VoterSettings
-            {
-                Name = name,
-                Cluster = "test",
-                OwnSilo = OwnSilo,
-                Voters = VoterSettings.Sorted(voters ?? _voters),
-                Tick = Tick,
-                ElectionTicks = ElectionTicks,
-                ReplacementDelay = ReplacementDelay,
-                AlivePeriod = TimeSpan.FromMilliseconds(200),
-                SnapshotEntries = 40,
-                TailEntries = 10,
-            },
+            Name = name,
+            Cluster = ClusterId,
+            OwnSilo = OwnSilo,
+            Voters = ClusteringNodeSettings.Sorted(voters ?? _voters),
             IsSilo = name.StartsWith('s'),
-            Listen = _voters.TryGetValue(name, out var address) ? IPEndPoint.Parse(address) : null,
             Secret = Secret,
             OperationTimeout = TimeSpan.FromSeconds(30),
-            ServerTls = ServerTls,
             ClientTls = ClientTls,
         };
 
+    /// <summary>A node that votes if its name is a voter's, not started.</summary>
+    public ClusteringNode NewNode(string name, IReadOnlyDictionary<string, string>? voters = null)
+    {
+        var settings = Settings(name, voters);
+        var voter = _voters.TryGetValue(name, out var address)
+            ? new VoterSettings
+            {
+                Process = settings,
+                Listen = IPEndPoint.Parse(address),
+                ServerTls = ServerTls,
+                KeepsEarlierRows = KeepsEarlierRows,
+                Tick = Tick,
+                ElectionTicks = ElectionTicks,
+                ReplacementDelay = ReplacementDelay,
+                SnapshotEntries = 40,
+                TailEntries = 10,
+            }
+            : null;
+        return new ClusteringNode(settings, Voter.Opener(voter, Stores, Stores, Log), Time, Log);
+    }
+
     public async Task<ClusteringNode> StartAsync(string name, IReadOnlyDictionary<string, string>? voters = null)
     {
-        var node = new ClusteringNode(Settings(name, voters), Stores, Time, Log);
+        var node = NewNode(name, voters);
         Assert.True(_nodes.TryAdd(name, node), $"{name} runs already");
         await node.StartAsync(CancellationToken.None);
         return node;
@@ -141,7 +155,13 @@ internal sealed class VoterCluster : IAsyncDisposable
     /// be behind the others.
     /// </summary>
     public Task SeesAsync(string voter, Func<TableView, bool> condition, string what) =>
-        Until.TrueAsync(() => this[voter].Voter!.Latest is { View: var view } && condition(view), what);
+        Until.TrueAsync(() => this[voter].Voter!.Table is { } view && condition(view), what);
+
+    /// <summary>Waits until voters have applied so many rows: a client's read is answered by any one alone.</summary>
+    public Task HaveRowsAsync(int rows, params IEnumerable<string> voters) =>
+        Task.WhenAll(
+            voters.Select(voter => SeesAsync(voter, view => view.Rows.Count == rows, $"{voter} has {rows} rows"))
+        );
 
     public RaftMembershipTable Table(
         string node,

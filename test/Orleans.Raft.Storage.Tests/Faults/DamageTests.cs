@@ -71,7 +71,7 @@ public sealed class DamageTests(ITestOutputHelper output)
         var first = disk["/disk/log/0000000000000001.wal"];
         first[Array.FindLastIndex(first, static b => b != 0)] ^= 1;
         var e = Assert.Throws<CorruptionException>(() => new InlineLogStore(disk, Settings, Options));
-        Assert.Contains("the manifest says that the segment ends with batch", e.Message);
+        Assert.Contains("by the manifest the segment ends with batch", e.Message);
     }
 
     [Fact]

@@ -201,7 +201,7 @@ public sealed class DiskFailureTests(ITestOutputHelper output)
     {
         var disk = new SimulatedDisk(8);
         var store = WalLogStore.Open(disk, Settings, Options, TimeProvider.System);
-        store.ClosePatience = TimeSpan.FromMilliseconds(200);
+        store.CloseTimeout = TimeSpan.FromMilliseconds(200);
         var log = await store.OpenAsync(Orders, default);
         disk.Hang = new ManualResetEventSlim();
         var taken = Write(store, log, 1);
@@ -254,8 +254,11 @@ public sealed class DiskFailureTests(ITestOutputHelper output)
         first.Abandon();
         disk.Kill();
 
+        // On a copy, by a store that writes no marks: the other may write its own before anybody can ask.
+        var before = new InlineLogStore(disk.Fork(13), Settings, Options).GetStatus().LastSequence;
+
         await using var store = WalLogStore.Open(disk, Settings, Options, TimeProvider.System);
-        var before = store.GetStatus().LastSequence;
+
         Assert.True(
             SpinWait.SpinUntil(() => store.GetStatus().LastSequence == before + 1, TimeSpan.FromSeconds(30)),
             "no mark was written"

@@ -203,14 +203,16 @@ public sealed class FullDiskTests(ITestOutputHelper output)
         await using var log = await OpenAsync(disk);
         await using var state = (RocksStateStore)
             await new StorageEngine(Options).OpenAsync(Settings(disk), log, default);
-        state.StallPatience = TimeSpan.FromSeconds(1);
+        state.StallTimeout = TimeSpan.FromSeconds(1);
 
         // Two unmerged files are too many already: writes wait until they are merged with all that is there.
-        state.Database.SetOptions([
-            new("level0_file_num_compaction_trigger", "2"),
-            new("level0_slowdown_writes_trigger", "2"),
-            new("level0_stop_writes_trigger", "2"),
-        ]);
+        state
+            .Database()
+            .SetOptions([
+                new("level0_file_num_compaction_trigger", "2"),
+                new("level0_slowdown_writes_trigger", "2"),
+                new("level0_stop_writes_trigger", "2"),
+            ]);
         for (var row = 1; row <= Rows; row++)
         {
             await WriteAsync(state, row);
@@ -224,7 +226,7 @@ public sealed class FullDiskTests(ITestOutputHelper output)
             writing = WriteAndFlushAsync(state, row);
             var since = Stopwatch.StartNew();
             await Until.TrueAsync(
-                () => writing.IsCompleted || since.Elapsed > 3 * state.StallPatience,
+                () => writing.IsCompleted || since.Elapsed > 3 * state.StallTimeout,
                 "the row is written, or held up for long"
             );
         }
@@ -256,7 +258,7 @@ public sealed class FullDiskTests(ITestOutputHelper output)
     }
 
     private static bool HasRefused(IStateStore state) =>
-        ((RocksStateStore)state).Database.GetProperty("rocksdb.background-errors") != "0";
+        ((RocksStateStore)state).Database().GetProperty("rocksdb.background-errors") != "0";
 
     private static byte[] Payload(long index)
     {

@@ -222,7 +222,7 @@ public sealed class InspectorTests(ITestOutputHelper output) : IDisposable
         var bytes = File.ReadAllBytes(segment);
         File.WriteAllBytes(segment, bytes[..20_000]);
         Assert.Contains(
-            $"{segment}, offset 20000: expected a file of {bytes.Length} bytes, as its head says, found one of "
+            $"{segment}, offset 20000: expected a file of {bytes.Length} bytes, as in its header, found one of "
                 + $"20000 bytes",
             Run("check", _directory.Path).Text
         );

@@ -3,7 +3,9 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Reminders;
+using Orleans.Raft.Wire;
 using Orleans.Serialization;
 
 namespace Orleans.Raft.Storage.Tests.Provider;
@@ -12,7 +14,7 @@ namespace Orleans.Raft.Storage.Tests.Provider;
 /// Groups without Raft: each applies at once, in this process, every command as an entry of its own. Loses answers on
 /// request, which is all that the provider can see of a failure.
 /// </summary>
-internal sealed class FakeRaftGroups : IRaftGroupFactory
+internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
 {
     private readonly Dictionary<RaftGroupId, FakeRaftGroup> _groups = [];
 
@@ -33,6 +35,17 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory
 
     /// <summary>Groups of each family.</summary>
     public int Count { get; set; } = 16;
+
+    /// <summary>How slots follow from grains.</summary>
+    public SlotRule SlotRule { get; init; }
+
+    /// <inheritdoc/>
+    public int FeatureLevel { get; init; } = FeatureLevels.First;
+
+    /// <summary>
+    /// The birth of a group, from which it knows its slots; null for the one that its number and that of groups give.
+    /// </summary>
+    public Func<int, GroupOrigin>? Birth { get; init; }
 
     /// <summary>Whether nobody knows the number of groups.</summary>
     public bool CountFails { get; set; }
@@ -65,6 +78,10 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory
     public ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken) =>
         CountFails ? throw new RaftException($"{name} is not created yet.") : ValueTask.FromResult(Count);
 
+    /// <inheritdoc/>
+    public async ValueTask<CatalogFamily> FindFamilyAsync(string name, CancellationToken cancellationToken) =>
+        new(name, await CountGroupsAsync(name, cancellationToken), 1, 5, ["s1"]) { SlotRule = SlotRule };
+
     /// <summary>One of those that were lost arrives.</summary>
     public void LetOneArrive(Random random)
     {
@@ -94,8 +111,8 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory
     {
         private readonly LocalGroup _machine =
             id.Name == RaftReminderTable.Family
-                ? new LocalGroup(new ReminderStateMachine())
-                : new LocalGroup(LocalGroup.BirthOf(id.Index, owner.Count));
+                ? new LocalGroup(new ReminderStateMachine(OriginOf(id, owner) with { SlotRule = owner.SlotRule }))
+                : new LocalGroup(OriginOf(id, owner));
         private long _index;
 
         public RaftGroupId Id => id;
@@ -192,6 +209,9 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory
             IProgress<RaftGroupStatus>? progress,
             CancellationToken cancellationToken
         ) => throw new NotSupportedException();
+
+        private static GroupOrigin OriginOf(RaftGroupId id, FakeRaftGroups owner) =>
+            owner.Birth?.Invoke(id.Index) ?? LocalGroup.BirthOf(id.Index, owner.Count);
 
         private ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> command)
         {

@@ -82,7 +82,7 @@ public sealed class GrainStateMachineTests
     [Fact]
     public void The_ETag_is_the_commands_position_under_the_groups_incarnation_from_the_meta_group()
     {
-        var incarnation = GroupFacts.AtBirth(LocalGroup.Single).Incarnation;
+        var incarnation = GroupFacts.Initial(LocalGroup.Single).Incarnation;
         var answer = Decode(
             new LocalGroup(LocalGroup.Single).ApplyAlone(new CommandPosition(7, 500, 3), Write(1).Encode())
         );
@@ -138,13 +138,33 @@ public sealed class GrainStateMachineTests
     }
 
     [Fact]
+    public void Where_the_number_of_groups_is_not_named_owning_the_slot_is_enough()
+    {
+        var machine = new LocalGroup(LocalGroup.BirthOf(2, 8));
+        GrainVerdict Send(ushort slot) =>
+            Decode(
+                machine.ApplyAlone(
+                    new CommandPosition(1, slot, 0),
+                    (Write(slot) with { Slot = slot, Groups = 0 }).Encode()
+                )
+            ).Verdict;
+
+        Assert.Equal(GrainVerdict.Written, Send(1024));
+        Assert.Equal(GrainVerdict.NotOwned, Send(1023));
+        Assert.Equal(GrainVerdict.Written, Send(1535));
+        Assert.Equal(GrainVerdict.NotOwned, Send(1536));
+        var query = GrainQuery.Get(1024, 0, Machine.Key(1024)).Encode();
+        Assert.Equal(GrainVerdict.Read, Decode(machine.Query(query)).Verdict);
+    }
+
+    [Fact]
     public void Every_slot_is_owned_by_exactly_the_group_to_which_it_is_sent()
     {
         foreach (var groups in new[] { 1, 2, 3, 7, 16, 1000, GrainSlot.Count })
         {
             var facts = Enumerable
                 .Range(0, groups)
-                .Select(index => GroupFacts.AtBirth(LocalGroup.BirthOf(index, groups)))
+                .Select(index => GroupFacts.Initial(LocalGroup.BirthOf(index, groups)))
                 .ToArray();
             for (ushort slot = 0; slot < GrainSlot.Count; slot++)
             {

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Core;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Provider;
@@ -10,9 +10,9 @@ public sealed class HeldViewsTests
 {
     private readonly FakeTimeProvider _time = new();
     private readonly MemoryStateStore _store = new();
-    private readonly HeldViews _views;
+    private readonly OpenViews _views;
 
-    public HeldViewsTests() => _views = new HeldViews(_store, _time);
+    public HeldViewsTests() => _views = new OpenViews(_store, _time);
 
     [Fact]
     public async Task A_view_that_nobody_uses_is_closed_and_one_that_is_used_stays()
@@ -22,13 +22,13 @@ public sealed class HeldViewsTests
         await PutAsync(2, "new");
         for (var step = 0; step < 8; step++)
         {
-            _time.Advance(HeldViews.IdleLimit / 4);
+            _time.Advance(OpenViews.IdleLimit / 4);
             Assert.Equal("old", Read(_views.Find(used.Id)));
         }
 
         Assert.Throws<StateElsewhereException>(() => _views.Find(idle.Id));
         Assert.Equal(1, used.Index);
-        _time.Advance(HeldViews.IdleLimit * 2);
+        _time.Advance(OpenViews.IdleLimit * 2);
         Assert.Throws<StateElsewhereException>(() => Read(used));
     }
 
@@ -37,7 +37,7 @@ public sealed class HeldViewsTests
     {
         var ends = new List<long>();
         _views.Emptied += ends.Add;
-        var open = Enumerable.Range(0, HeldViews.MaxViews).Select(_ => _views.Open(1)).ToList();
+        var open = Enumerable.Range(0, OpenViews.MaxViews).Select(_ => _views.Open(1)).ToList();
         Assert.Throws<StateElsewhereException>(() => _views.Open(1));
         open.ForEach(view => _views.Close(view.Id));
         Assert.Equal([1], ends);
@@ -47,7 +47,7 @@ public sealed class HeldViewsTests
         Assert.Throws<StateElsewhereException>(() => _views.Open(1));
     }
 
-    private static string Read(HeldView view)
+    private static string Read(QueryView view)
     {
         var text = "";
         view.Scan(default, row =>

@@ -1,5 +1,6 @@
 using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 
 namespace Orleans.Raft.Storage.Tests.Provider;
@@ -12,7 +13,7 @@ internal sealed class LocalGroup
     private static readonly ConfState Alone = ConfState.Of([new ReplicaId(1)]);
     private readonly ReplicaState _state;
 
-    public LocalGroup(GroupBirth birth, MemoryStateStore? store = null)
+    public LocalGroup(GroupOrigin birth, MemoryStateStore? store = null)
         : this(new GrainStateMachine(birth), store) { }
 
     public LocalGroup(IStoredStateMachine machine, MemoryStateStore? store = null)
@@ -22,10 +23,10 @@ internal sealed class LocalGroup
     }
 
     /// <summary>One group alone, which owns all slots.</summary>
-    public static GroupBirth Single { get; } = BirthOf(0, 1);
+    public static GroupOrigin Single { get; } = BirthOf(0, 1);
 
     /// <summary>One group of a family, in a cluster with a known incarnation.</summary>
-    public static GroupBirth BirthOf(int index, int groups, int cluster = 1) =>
+    public static GroupOrigin BirthOf(int index, int groups, int cluster = 1) =>
         new(new RaftGroupId("raft", index), groups, new Guid(cluster, 0, 0, new byte[8]), 5);
 
     /// <summary>Applies a command within a batch.</summary>

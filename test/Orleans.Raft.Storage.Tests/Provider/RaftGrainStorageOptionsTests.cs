@@ -35,11 +35,11 @@ public sealed class RaftGrainStorageOptionsTests
     }
 
     [Fact]
-    public void A_largest_state_that_does_not_fit_a_lane_or_a_message_of_Orleans_is_refused_with_both_options_and_values()
+    public void A_largest_state_that_does_not_fit_a_channel_or_a_message_of_Orleans_is_refused_with_both_options_and_values()
     {
-        var lane = Refused("raft", options => options.MaxStateSize = 20_000_000);
-        Assert.Contains("MaxStateSize is 20000000", lane, StringComparison.Ordinal);
-        Assert.Contains("RaftOptions.LaneWindowBytes, which is 16777216", lane, StringComparison.Ordinal);
+        var channel = Refused("raft", options => options.MaxStateSize = 20_000_000);
+        Assert.Contains("MaxStateSize is 20000000", channel, StringComparison.Ordinal);
+        Assert.Contains("RaftOptions.LaneWindowBytes, which is 16777216", channel, StringComparison.Ordinal);
         var message = Refused(
             "raft",
             _ => { },

@@ -1,4 +1,4 @@
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 using Xunit;

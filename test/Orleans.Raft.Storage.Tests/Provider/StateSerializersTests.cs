@@ -204,7 +204,7 @@ public sealed class StateSerializersTests
     private async Task WriteUnmarkedAsync(int number, IGrainStorageSerializer serializer)
     {
         var payload = serializer.Serialize(new Cart(Text)).ToMemory();
-        var slot = GrainSlot.Of("tests", "raft", Grain(number), "s");
+        var slot = GrainSlot.Of(SlotRule.State, "tests", "raft", Grain(number), "s");
         var command = new GrainCommand(
             GrainCommandKind.Write,
             slot,

@@ -19,6 +19,10 @@ public sealed class RaftReminderTableTests
     public RaftReminderTableTests() => _table = Create(_groups);
 
     [Fact]
+    public Task A_start_that_was_cancelled_says_so() =>
+        Assert.ThrowsAnyAsync<OperationCanceledException>(() => _table.StartAsync(new CancellationToken(true)));
+
+    [Fact]
     public async Task Of_five_upserts_at_once_on_one_row_one_survives_and_five_ETags_differ()
     {
         var tags = await Task.WhenAll(

@@ -1,5 +1,5 @@
 using Orleans.Raft.Core;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Runtime;
@@ -15,7 +15,7 @@ public sealed class ReminderStateMachineTests
         new DateTime(0x0102030405060708, DateTimeKind.Utc),
         TimeSpan.FromMinutes(1)
     );
-    private readonly LocalGroup _machine = new(new ReminderStateMachine());
+    private readonly LocalGroup _machine = new(new ReminderStateMachine(LocalGroup.Single));
     private long _index;
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class ReminderStateMachineTests
         Assert.All(read, entry => Assert.Equal(ReminderRow.TextOf(Row.ETag), entry.ETag));
 
         // The views are closed: more reads than a replica holds views at a time find one.
-        for (var time = 0; time <= HeldViews.MaxViews; time++)
+        for (var time = 0; time <= OpenViews.MaxViews; time++)
         {
             read = await RangeReading.ReadAsync(new Reads(_machine, () => { }), KeyRange.Of(0, 0), default);
             Assert.Equal(names.Length - 1 + pages, read.Count);

@@ -3,8 +3,7 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Tests.Core;
 
 /// <summary>
-/// Committed entries are handed out in pages; the limit is one of all that is handed out and not yet applied
-/// (RAFT-NOTES B.9).
+/// Committed entries are handed out in pages; the limit is one of all that is handed out and not yet applied.
 /// </summary>
 public sealed class AppliedPagesTests
 {

@@ -112,7 +112,13 @@ public sealed class ConfigurationTests
     public void A_configuration_without_voters_does_not_become_joint()
     {
         var tracker = new ProgressTracker(maxInflightMessages: 1, maxInflightBytes: 0);
-        Assert.NotNull(ConfChanger.TryEnterJoint(tracker, 1, autoLeave: false, [new(ConfChangeType.AddNode, One)]));
+        Assert.NotNull(
+            ConfChanger.TryApply(
+                tracker,
+                1,
+                new() { Transition = ConfChangeTransition.JointExplicit, Changes = [new(ConfChangeType.AddNode, One)] }
+            )
+        );
         Assert.Empty(tracker.ConfState().Voters);
     }
 

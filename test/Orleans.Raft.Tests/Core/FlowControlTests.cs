@@ -5,7 +5,7 @@ using static Orleans.Raft.Tests.Core.Paper.PaperMessages;
 namespace Orleans.Raft.Tests.Core;
 
 /// <summary>
-/// What a leader sends, when, and to whom (RAFT-NOTES B.5), seen from outside: one leader, answers made by hand.
+/// What a leader sends, when, and to whom, seen from outside: one leader, answers made by hand.
 /// </summary>
 public sealed class FlowControlTests
 {
@@ -197,7 +197,7 @@ public sealed class FlowControlTests
         Assert.Equal("1: StateReplicate match=4 next=5", node.Status().Peers[0].ToString());
 
         // While its disk hangs the entry of its own term is missing, and only that.
-        var cluster = new NodeCluster(3, config => config);
+        var cluster = new NodeCluster(3, config => config with { VoteRequestsWaitForDisk = false });
         cluster.LogOf(1).Append([Replica.Entry(1, 1), Replica.Entry(1, 2)]);
         cluster.LogOf(1).SetHardState(new HardState(1, default, 0));
         cluster.CrashAndRestart(1);

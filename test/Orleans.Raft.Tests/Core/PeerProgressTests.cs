@@ -2,7 +2,7 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Tests.Core;
 
-/// <summary>What a leader makes of a peer's answers (RAFT-NOTES B.5).</summary>
+/// <summary>What a leader makes of a peer's answers.</summary>
 public sealed class PeerProgressTests
 {
     [Fact]

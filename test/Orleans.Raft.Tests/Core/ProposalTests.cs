@@ -4,7 +4,7 @@ using static Orleans.Raft.Tests.Core.Paper.PaperMessages;
 
 namespace Orleans.Raft.Tests.Core;
 
-/// <summary>What a proposal costs and whom it stands in the way of (RAFT-NOTES B.9, B.10).</summary>
+/// <summary>What a proposal costs and whom it stands in the way of.</summary>
 public sealed class ProposalTests
 {
     private static readonly Entry Command = new(0, 0, EntryType.EntryNormal, new byte[] { 1 });

@@ -4,8 +4,7 @@ using static Orleans.Raft.Tests.Core.Paper.PaperMessages;
 namespace Orleans.Raft.Tests.Core;
 
 /// <summary>
-/// Asynchronous storage writes: what the storage threads' answers mean, and who may give them (RAFT-NOTES B.1.5, B.2.4,
-/// B.8.1, B.9).
+/// Asynchronous storage writes: what the storage threads' answers mean, and who may give them.
 /// </summary>
 public sealed class StorageThreadTests
 {
@@ -50,7 +49,7 @@ public sealed class StorageThreadTests
     }
 
     /// <summary>
-    /// RAFT-NOTES B.8.2: here the term of the write's answer is the present one, and only the entry's own term tells
+    /// Here the term of the write's answer is the present one, and only the entry's own term tells
     /// that it was replaced.
     /// </summary>
     [Fact]
@@ -77,7 +76,7 @@ public sealed class StorageThreadTests
         Assert.Equal((3, 9), (_node.Term, _node.Applied));
     }
 
-    /// <summary>RAFT-NOTES B.1.5: such an answer would make entries durable, or applied, that are not.</summary>
+    /// <summary>Such an answer would make entries durable, or applied, that are not.</summary>
     [Theory]
     [InlineData(MessageType.MsgStorageAppendResp)]
     [InlineData(MessageType.MsgStorageApplyResp)]
@@ -92,7 +91,7 @@ public sealed class StorageThreadTests
         Assert.Empty(Receive(Heartbeat(2, 1, 1, commit: 2)).Apply);
     }
 
-    /// <summary>RAFT-NOTES B.9: the limit is one of what is outstanding, not of one Ready.</summary>
+    /// <summary>The limit is one of what is outstanding, not of one Ready.</summary>
     [Fact]
     public void No_more_entries_are_handed_out_for_application_while_those_before_fill_the_limit()
     {
@@ -109,7 +108,7 @@ public sealed class StorageThreadTests
     }
 
     /// <summary>
-    /// RAFT-NOTES B.10.4. The apply thread may have a page of entries and the next one, with the change, before it
+    /// The apply thread may have a page of entries and the next one, with the change, before it
     /// reports the first: the configuration is joint then, and the change that made it so not yet applied for good.
     /// </summary>
     [Fact]

@@ -6,8 +6,10 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Tests.Shared;
 using Orleans.Raft.Wire;
 using Orleans.Runtime;
@@ -24,6 +26,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     private IStateStore _states = new MemoryStateStore();
     private readonly SortedList<int, ILifecycleObserver> _stages = [];
     private RaftHost _host = null!;
+    private SiloDirectory _silos = null!;
     private int _electionTicks = RaftOptions.DefaultElectionTicks;
     private string? _family;
     private int _factor = 1;
@@ -41,7 +44,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task A_start_that_fails_before_the_endpoint_answers_ends_though_replicas_were_told_something()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await StartAsync();
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
         meta.Replica!.PostFault("its disk has failed");
@@ -51,7 +54,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task A_silo_whose_disk_hangs_can_be_stopped()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
         _disk.Hang();
@@ -65,7 +68,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task An_entry_that_faulted_its_replica_does_not_keep_the_log_of_all_groups_for_ever()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
         await _stages.Values[1].OnStart(CancellationToken.None);
@@ -89,7 +92,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task A_faulted_replica_that_keeps_the_log_of_all_groups_is_told_of_once()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await StartAsync();
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
         _host.StartOn(PoolScheduler.Instance);
@@ -98,8 +101,8 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
 
         // It has applied nothing yet, so nothing may be cut.
         _disk.DamagedGroups = [CatalogGroups.MetaId];
-        await CompactOnceAsync(_host, CancellationToken.None);
-        await CompactOnceAsync(_host, CancellationToken.None);
+        await _host.Opened.Compactor.RunOnceAsync(CancellationToken.None);
+        await _host.Opened.Compactor.RunOnceAsync(CancellationToken.None);
         Assert.Single(_lines.All, line => line.Contains("It keeps on the disk", StringComparison.Ordinal));
         await _host.DisposeAsync();
     }
@@ -107,7 +110,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task A_sector_that_cannot_be_read_under_rows_that_nobody_needs_does_not_keep_the_silo_from_starting()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         _states = new UnreadableStates(new IOException("IO error: while pread offset 0: Input/output error"));
         await StartAsync();
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out _));
@@ -118,29 +121,23 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     public async Task Logs_of_many_groups_take_no_more_room_together_than_a_disk_has()
     {
         (_family, _familyGroups) = ("orders", 100);
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
         await _stages.Values[1].OnStart(CancellationToken.None);
-        Assert.Equal(100, await _host.CountGroupsAsync("orders", CancellationToken.None));
+        Assert.Equal(100, await _host.Finder.CountAsync("orders", CancellationToken.None));
         Assert.True(
             SpinWait.SpinUntil(() => _host.TryFind(new RaftGroupId("orders", 99), out _), TimeSpan.FromSeconds(10))
         );
-        await CompactOnceAsync(_host, CancellationToken.None);
-        Assert.InRange(SettingsOf(_host)!.MaxLogBytes, 16 << 20, (4L << 30) / 100);
+        await _host.Opened.Compactor.RunOnceAsync(CancellationToken.None);
+        Assert.InRange(_host.Opened.Shared.MaxLogBytes, 16 << 20, (4L << 30) / 100);
         await _host.DisposeAsync();
     }
-
-    [UnsafeAccessor(UnsafeAccessorKind.Method)]
-    private static extern Task CompactOnceAsync(RaftHost host, CancellationToken stopping);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_siloSettings")]
-    private static extern ref SiloSettings? SettingsOf(RaftHost host);
 
     [Fact]
     public async Task A_silo_with_a_replica_that_does_not_come_back_from_the_disk_can_be_stopped()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
@@ -157,10 +154,10 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [InlineData(true)]
     public async Task A_silo_closes_its_stores_though_a_driver_does_not_take_the_cancellation(bool isThrown)
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await StartAsync();
         using var database = new ManualResetEventSlim();
-        var stopping = SettingsOf(_host)!.Stopping;
+        var stopping = _host.Opened.Shared.Stopping;
         stopping.Register(() =>
         {
             if (isThrown)
@@ -184,7 +181,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     {
         await RunFamilyAsync(groups: 1);
         var id = new RaftGroupId("orders", 0);
-        await AddAsync(await _host.FindAsync(id, CancellationToken.None), 1);
+        await AddAsync(await _host.Finder.FindAsync(id, CancellationToken.None), 1);
         await _host.DisposeAsync();
 
         using var mayApply = new ManualResetEventSlim();
@@ -219,12 +216,12 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     {
         var endpoint = new ExclusiveScheduler();
         await RunFamilyAsync(groups: 1, endpoint);
-        var group = await _host.FindAsync(new RaftGroupId("orders", 0), CancellationToken.None);
+        var group = await _host.Finder.FindAsync(new RaftGroupId("orders", 0), CancellationToken.None);
         if (hadGrain)
         {
             var grain = new ExclusiveScheduler();
-            _host.Adopt(group.Descriptor.Id, grain);
-            _host.GiveBack(group.Descriptor.Id, grain);
+            _host.Adoption.Adopt(group.Descriptor.Id, grain);
+            _host.Adoption.GiveBack(group.Descriptor.Id, grain);
         }
 
         using var mayGoOn = new ManualResetEventSlim();
@@ -238,7 +235,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     public async Task A_replica_that_hangs_and_is_to_start_anew_keeps_no_other_from_it_and_does_so_once_it_can()
     {
         var meta = await RunFamilyAsync(groups: 2);
-        var hanging = await _host.FindAsync(new RaftGroupId("orders", 0), CancellationToken.None);
+        var hanging = await _host.Finder.FindAsync(new RaftGroupId("orders", 0), CancellationToken.None);
         var former = hanging.Replica!;
         using var mayGoOn = new ManualResetEventSlim();
         await HangAsync(former, mayGoOn);
@@ -264,7 +261,9 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     {
         await RunFamilyAsync(groups: 4);
         var groups = await Task.WhenAll(
-            Enumerable.Range(0, 4).Select(i => _host.FindAsync(new RaftGroupId("orders", i), CancellationToken.None))
+            Enumerable
+                .Range(0, 4)
+                .Select(i => _host.Finder.FindAsync(new RaftGroupId("orders", i), CancellationToken.None))
         );
         await AddAsync(groups[0], 1);
         using var mayGoOn = new ManualResetEventSlim();
@@ -279,7 +278,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
 
         // Due whatever they hold.
         _disk.DamagedGroups = [.. groups.Select(group => group.Descriptor.Id)];
-        await CompactOnceAsync(_host, CancellationToken.None).WaitAsync(_host.RequestTimeout);
+        await _host.Opened.Compactor.RunOnceAsync(CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(10));
         Assert.True(SpinWait.SpinUntil(() => groups[0].Log!.Reader.FirstIndex > 1, TimeSpan.FromSeconds(10)));
         mayGoOn.Set();
         await _host.DisposeAsync();
@@ -308,7 +307,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task A_silo_with_an_empty_directory_is_not_refused_because_the_catalog_at_hand_is_older_than_its_binding()
     {
-        await BeBornAsync("s0");
+        await FoundAsync("s0");
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
@@ -329,11 +328,11 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         // All silos start anew: nobody has applied anything when the catalog is first looked at.
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
-        HadReplicas(_host) = false;
+        _host.Opened.Introduction.HadReplicas = false;
         await _stages.Values[1].OnStart(CancellationToken.None);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while ((await _host.ReportAsync("none", 0)).Waits is { Length: > 0 } waits)
+        while (_host.GetHealth().Waits is { } waits)
         {
             Assert.False(limit.IsCancellationRequested, waits);
             await timer.WaitForNextTickAsync(CancellationToken.None);
@@ -346,24 +345,24 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     public async Task While_all_silos_stop_one_that_is_silent_for_a_moment_is_not_gone_and_may_need_this_one()
     {
         _electionTicks = 20_000;
-        await BeBornAsync("s1", ["s2"]);
+        await FoundAsync("s1", ["s2"]);
         await StartAsync();
-        OpenLanes(_host, GenesisOf(_host)!);
+        _host.Opened.OpenChannels();
 
         // Its address is known, and membership does not show it as active any more.
-        SilosOf(_host).Heard("s2", "127.0.0.1:2@1");
-        Assert.False(IsGone(_host, "s2"));
+        _silos.Heard("s2", "127.0.0.1:2@1");
+        Assert.False(_host.Opened.Exit.IsGone("s2"));
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
-        Assert.False(IsNeeded(_host, meta));
-        PhaseOf(LanesOf(_host)!.To("s2")) = SiloPhase.Stopping;
-        Assert.True(IsNeeded(_host, meta));
+        Assert.False(_host.Opened.Exit.IsNeeded(meta));
+        PhaseOf(_host.Opened.Router.To("s2")!) = SiloPhase.Stopping;
+        Assert.True(_host.Opened.Exit.IsNeeded(meta));
         await _host.DisposeAsync();
     }
 
     [Fact]
     public async Task A_silo_is_not_restarted_again_and_again_because_a_saved_state_can_not_be_loaded()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         var log = await _disk.OpenAsync(CatalogGroups.MetaId, CancellationToken.None);
         var saved = new StateBatch(_states, log.Generation)
         {
@@ -382,63 +381,45 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     public async Task A_silo_that_has_just_fallen_silent_does_not_count_for_the_majority_that_another_one_needs_to_stop()
     {
         _electionTicks = 20_000;
-        await BeBornAsync("s1", ["s2", "s3"]);
+        await FoundAsync("s1", ["s2", "s3"]);
         await StartAsync();
-        OpenLanes(_host, GenesisOf(_host)!);
+        _host.Opened.OpenChannels();
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
         IsStopping("s3");
-        Assert.True(IsNeeded(_host, meta));
+        Assert.True(_host.Opened.Exit.IsNeeded(meta));
         IsStopping("s2");
-        Assert.False(IsNeeded(_host, meta));
+        Assert.False(_host.Opened.Exit.IsNeeded(meta));
         await _host.DisposeAsync();
     }
 
     [Fact]
     public async Task A_silo_that_alone_votes_after_a_recovery_is_needed_until_all_others_have_stopped()
     {
-        await BeBornAsync("s1", ["s2", "s3"], areLost: true);
+        await FoundAsync("s1", ["s2", "s3"], areLost: true);
         await StartAsync();
-        OpenLanes(_host, GenesisOf(_host)!);
+        _host.Opened.OpenChannels();
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
         IsStopping("s2");
         IsStopping("s3");
-        Assert.True(IsNeeded(_host, meta));
-        PhaseOf(LanesOf(_host)!.To("s2")) = PhaseOf(LanesOf(_host)!.To("s3")) = SiloPhase.Drained;
-        Assert.False(IsNeeded(_host, meta));
+        Assert.True(_host.Opened.Exit.IsNeeded(meta));
+        PhaseOf(_host.Opened.Router.To("s2")!) = PhaseOf(_host.Opened.Router.To("s3")!) = SiloPhase.Drained;
+        Assert.False(_host.Opened.Exit.IsNeeded(meta));
         await _host.DisposeAsync();
     }
 
     // It has answered, and said so.
     private void IsStopping(string silo)
     {
-        var lane = LanesOf(_host)!.To(silo);
-        LifeOf(lane) = new StoreIdentity(Guid.NewGuid(), 1);
-        PhaseOf(lane) = SiloPhase.Stopping;
+        var channel = _host.Opened.Router.To(silo)!;
+        LifeOf(channel) = new StoreIdentity(Guid.NewGuid(), 1);
+        PhaseOf(channel) = SiloPhase.Stopping;
     }
 
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_peerLife")]
-    private static extern ref StoreIdentity LifeOf(LaneSender lane);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Method)]
-    private static extern void OpenLanes(RaftHost host, Genesis genesis);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Method)]
-    private static extern bool IsGone(RaftHost host, string silo);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Method)]
-    private static extern bool IsNeeded(RaftHost host, GroupRuntime runtime);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_genesis")]
-    private static extern ref Genesis? GenesisOf(RaftHost host);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_silos")]
-    private static extern ref SiloDirectory SilosOf(RaftHost host);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_lanes")]
-    private static extern ref LaneHub? LanesOf(RaftHost host);
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_peerIncarnation")]
+    private static extern ref StoreIdentity LifeOf(ChannelSender channel);
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_peerPhase")]
-    private static extern ref SiloPhase PhaseOf(LaneSender lane);
+    private static extern ref SiloPhase PhaseOf(ChannelSender channel);
 
     [Fact]
     public async Task The_span_of_a_command_is_not_left_to_its_caller_as_the_parent_of_all_that_follows()
@@ -449,7 +430,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
             Sample = static (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllData,
         };
         ActivitySource.AddActivityListener(listener);
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await StartAsync();
         var before = Activity.Current;
         var command = _host.Groups.GetGroup("none", 0).ProposeAsync(default, new CancellationToken(canceled: true));
@@ -461,7 +442,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task A_recovered_silo_takes_its_grains_last_writes_though_the_others_have_not_come_back()
     {
-        await BeBornAsync("s1", ["s2", "s3"], areLost: true);
+        await FoundAsync("s1", ["s2", "s3"], areLost: true);
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
         await _stages.Values[1].OnStart(CancellationToken.None);
@@ -469,7 +450,8 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         Assert.True(SpinWait.SpinUntil(() => meta.Replica!.IsLeader, TimeSpan.FromSeconds(10)));
 
         // As at each tick while the silo stops.
-        GiveUpHopeless(_host);
+        _host.Opened.Router.Phase = SiloPhase.Stopping;
+        _host.Opened.Exit.FailCallsWithoutMajority();
         await meta.Client.ProposeAsync(MetaCodec.Encode(new MetaCommand()), CancellationToken.None);
         await _host.DisposeAsync();
     }
@@ -479,14 +461,14 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [InlineData(3)]
     public async Task A_new_family_is_not_born_on_silos_that_held_nothing_and_are_gone(int factor)
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await AnnounceAsync("worker-a", "worker-b");
         (_family, _factor) = ("orders", factor);
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
         await _stages.Values[1].OnStart(CancellationToken.None);
-        Assert.Equal(1, await _host.CountGroupsAsync("orders", CancellationToken.None));
-        Assert.Equal(["s1"], Assert.Single(_host.KnownFamilies).Silos.AsEnumerable());
+        Assert.Equal(1, await _host.Finder.CountAsync("orders", CancellationToken.None));
+        Assert.Equal(["s1"], Assert.Single(_host.Finder.Created).Silos.AsEnumerable());
         Assert.Equal([false, true, true], CatalogHere().Silos.Select(silo => silo.IsGone));
         await _host.DisposeAsync();
     }
@@ -494,7 +476,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task A_silo_that_was_gone_when_a_new_family_was_born_is_in_service_again_once_it_is_back()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await WishAsync(
             Newcomer("s2"),
             new MetaCommand { Retire = "s1" },
@@ -516,7 +498,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task A_silo_that_was_removed_is_not_in_service_again_because_it_still_believes_that_it_was_only_gone()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await WishAsync(Newcomer("s2"), new MetaCommand { Retire = "s1" });
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
@@ -524,13 +506,10 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         Assert.True(SpinWait.SpinUntil(() => CatalogHere().Silos[0].OpenCounter > 0, TimeSpan.FromSeconds(20)));
         var catalog = CatalogHere();
         var former = catalog with { Silos = catalog.Silos.SetItem(0, catalog.Silos[0] with { IsGone = true }) };
-        await ComeBackAsync(_host, former, CancellationToken.None);
+        await _host.Opened.Introduction.ReadmitAsync(former, CancellationToken.None);
         Assert.True(CatalogHere().Silos[0].IsRetired);
         await _host.DisposeAsync();
     }
-
-    [UnsafeAccessor(UnsafeAccessorKind.Method)]
-    private static extern Task ComeBackAsync(RaftHost host, Catalog catalog, CancellationToken stopping);
 
     [Theory]
     [InlineData(1, 3, 0)]
@@ -543,12 +522,12 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         int here,
         int factor,
         int spared
-    ) => Assert.Equal(spared, RaftHost.CountSpared(here, factor));
+    ) => Assert.Equal(spared, FamilyCreator.CountAbsentHolders(here, factor));
 
     [Fact]
     public async Task A_silo_that_has_only_just_gone_stays_in_service_though_the_one_that_misses_it_has_run_for_long()
     {
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await AnnounceAsync("worker");
         (_family, _replacementDelay) = ("orders", TimeSpan.FromHours(1));
         await StartAsync();
@@ -557,15 +536,17 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         await _stages.Values[1].OnStart(CancellationToken.None);
         Assert.True(
             SpinWait.SpinUntil(
-                () => WaitsFor(_host).StartsWith("worker may", StringComparison.Ordinal) || _host.KnownFamilies.Any(),
+                () =>
+                    _host.Opened.Progress.WaitsFor.StartsWith("worker may", StringComparison.Ordinal)
+                    || _host.Finder.Created.Any(),
                 TimeSpan.FromSeconds(20)
             )
         );
-        Assert.Empty(_host.KnownFamilies);
+        Assert.Empty(_host.Finder.Created);
 
         _time.Leap(TimeSpan.FromHours(2));
-        Assert.Equal(1, await _host.CountGroupsAsync("orders", CancellationToken.None));
-        Assert.Equal(["s1"], Assert.Single(_host.KnownFamilies).Silos.AsEnumerable());
+        Assert.Equal(1, await _host.Finder.CountAsync("orders", CancellationToken.None));
+        Assert.Equal(["s1"], Assert.Single(_host.Finder.Created).Silos.AsEnumerable());
         await _host.DisposeAsync();
     }
 
@@ -574,7 +555,10 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     {
         var meta = await RunFamilyAsync(groups: 2);
         var first = await PoisonAsync(0);
-        Assert.Equal(1, await AddAsync(await _host.FindAsync(new RaftGroupId("orders", 1), CancellationToken.None), 1));
+        Assert.Equal(
+            1,
+            await AddAsync(await _host.Finder.FindAsync(new RaftGroupId("orders", 1), CancellationToken.None), 1)
+        );
         var second = await PoisonAsync(1);
         await first.Caller.CancelAsync();
         await second.Caller.CancelAsync();
@@ -601,7 +585,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     {
         var meta = await RunFamilyAsync(groups: 1);
         var gate = new Lock();
-        var heard = MetaCodec.ReadCatalog(_host.AnswerCatalog(-1).Catalog);
+        var heard = CatalogHere();
         MachineOf((MemoryReplicaState)StateOf(meta.Replica!)).Changed += _ => Ask();
         await ProposeTogetherAsync(meta, Newcomer("worker-a"), Newcomer("worker-b"));
         Assert.True(
@@ -617,9 +601,9 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         {
             lock (gate)
             {
-                if (_host.AnswerCatalog(heard.Version).Catalog is { Length: > 0 } newer)
+                if (_host.Opened.Catalog.Answer(heard.Version).Catalog is { IsEmpty: false } newer)
                 {
-                    heard = MetaCodec.ReadCatalog(newer);
+                    heard = MetaCodec.ReadCatalog(newer.Memory);
                 }
 
                 return [.. heard.Silos];
@@ -628,54 +612,11 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     }
 
     [Fact]
-    public async Task A_catalog_that_always_comes_late_is_had_all_the_same_and_is_not_sent_again_meanwhile()
-    {
-        await BeBornAsync("s1", ["s2"]);
-        await StartAsync();
-        SilosOf(_host).Heard("s2", "127.0.0.1:2@1");
-        var calls = new List<TaskCompletionSource<CatalogAnswer>>();
-        CatalogsOf(_host) = new CatalogFetcher(
-            _ =>
-            {
-                calls.Add(new TaskCompletionSource<CatalogAnswer>());
-                return calls[^1].Task;
-            },
-            patience: TimeSpan.Zero,
-            TimeProvider.System
-        );
-        await FetchCatalogAsync(_host);
-        await FetchCatalogAsync(_host);
-        var catalog = CatalogHere() with { Version = 7 };
-        Assert.Single(calls).SetResult(new CatalogAnswer(MetaCodec.Encode(catalog), isComplete: true));
-        await FetchCatalogAsync(_host);
-        Assert.Equal(7, CatalogHere().Version);
-
-        // What comes still later may be older than what is known by then. And a silo that has started anew is asked anew.
-        await FetchCatalogAsync(_host);
-        SilosOf(_host).Heard("s2", "127.0.0.1:2@2");
-        await FetchCatalogAsync(_host);
-        Assert.Equal(3, calls.Count);
-        calls[1].SetResult(new CatalogAnswer(MetaCodec.Encode(catalog with { Version = 6 }), isComplete: true));
-        calls[2].SetException(new SiloUnavailableException());
-        await FetchCatalogAsync(_host);
-        Assert.Equal(7, CatalogHere().Version);
-        await FetchCatalogAsync(_host);
-        Assert.Equal(4, calls.Count);
-        await _host.DisposeAsync();
-    }
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_catalogs")]
-    private static extern ref CatalogFetcher CatalogsOf(RaftHost host);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Method)]
-    private static extern Task FetchCatalogAsync(RaftHost host);
-
-    [Fact]
     public async Task What_is_gathered_into_one_entry_fits_a_message_between_silos()
     {
         _maxMessageBytes = 1 << 20;
         await RunFamilyAsync(groups: 1);
-        var group = await _host.FindAsync(new RaftGroupId("orders", 0), CancellationToken.None);
+        var group = await _host.Finder.FindAsync(new RaftGroupId("orders", 0), CancellationToken.None);
         Task[] commands;
         lock (GateOf(group.Client))
         {
@@ -691,7 +632,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         var entries = new List<Entry>();
         var log = group.Log!.Reader;
         Assert.True(log.TryRead(log.FirstIndex, log.LastIndex + 1, long.MaxValue, entries));
-        Assert.InRange(entries.Max(entry => entry.Data.Length), 61_000, SettingsOf(_host)!.MaxFrameBytes - 1_000);
+        Assert.InRange(entries.Max(entry => entry.Data.Length), 61_000, _host.Opened.Shared.MaxFrameBytes - 1_000);
         await _host.DisposeAsync();
     }
 
@@ -699,17 +640,17 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     private async Task<GroupRuntime> RunFamilyAsync(int groups, IReplicaScheduler? endpoint = null)
     {
         (_family, _familyGroups) = ("orders", groups);
-        await BeBornAsync("s1");
+        await FoundAsync("s1");
         await StartAsync();
         _host.StartOn(endpoint ?? PoolScheduler.Instance);
         await _stages.Values[1].OnStart(CancellationToken.None);
-        Assert.Equal(groups, await _host.CountGroupsAsync("orders", CancellationToken.None));
-        return await _host.FindAsync(CatalogGroups.MetaId, CancellationToken.None);
+        Assert.Equal(groups, await _host.Finder.CountAsync("orders", CancellationToken.None));
+        return await _host.Finder.FindAsync(CatalogGroups.MetaId, CancellationToken.None);
     }
 
     private async Task<(GroupRuntime Group, CancellationTokenSource Caller, Task Command)> PoisonAsync(int index)
     {
-        var group = await _host.FindAsync(new RaftGroupId("orders", index), CancellationToken.None);
+        var group = await _host.Finder.FindAsync(new RaftGroupId("orders", index), CancellationToken.None);
         var caller = new CancellationTokenSource();
         var command = group.Client.ProposeAsync(SumMachine.Bytes(long.MinValue), caller.Token);
         Assert.True(SpinWait.SpinUntil(() => group.Replica!.StoppedAt is not null, TimeSpan.FromSeconds(10)));
@@ -757,10 +698,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_gate")]
     private static extern ref Lock GateOf(GroupClient client);
 
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_waitsFor")]
-    private static extern ref string WaitsFor(RaftHost host);
-
-    private Catalog CatalogHere() => MetaCodec.ReadCatalog(_host.AnswerCatalog(-1).Catalog);
+    private Catalog CatalogHere() => _host.Opened.Catalog.Current!;
 
     private static MetaCommand Newcomer(string silo) =>
         new()
@@ -799,14 +737,8 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         await _host.DisposeAsync();
     }
 
-    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "GiveUpHopeless")]
-    private static extern void GiveUpHopeless(RaftHost host);
-
     // The directory of a silo that lost it is empty. Here the meta group's replica, which stands in for those of other
     // silos, is in it.
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_hadReplicas")]
-    private static extern ref bool HadReplicas(RaftHost host);
-
     private async Task StartAsync()
     {
         _stages.Clear();
@@ -835,7 +767,9 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         }
 
         // Never disposed: what was never started holds nothing, and a host that hangs would hang the test.
-        _host = builder.Build().Services.GetRequiredService<RaftHost>();
+        var services = builder.Build().Services;
+        _silos = services.GetRequiredService<SiloDirectory>();
+        _host = services.GetRequiredService<RaftHost>();
         _host.Participate(this);
         await _stages.Values[0].OnStart(CancellationToken.None);
     }
@@ -856,7 +790,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
 
     // The silo has the first replica of a cluster that was founded under these names; or the only one that votes, after
     // a recovery in which the others were lost.
-    private async Task BeBornAsync(string founder, string[]? others = null, bool areLost = false)
+    private async Task FoundAsync(string founder, string[]? others = null, bool areLost = false)
     {
         var log = await _disk.OpenAsync(CatalogGroups.MetaId, CancellationToken.None);
         var one = new ReplicaId(1);

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Hosting;
 using Orleans.Hosting;
 using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 using Xunit;
 

@@ -185,7 +185,7 @@ public sealed class RaftOptionsTests
     public void A_silo_alone_without_a_name_of_its_own_is_called_silo(string? name, string expected)
     {
         var options = new SiloOptions { SiloName = name! };
-        new LoneSiloName(Options.Create(new RaftOptions())).PostConfigure(null, options);
+        new LoneSiloName(Options.Create(new RaftOptions()), []).PostConfigure(null, options);
         Assert.Equal(expected, options.SiloName);
     }
 
@@ -209,6 +209,7 @@ public sealed class RaftOptionsTests
             provider.GetRequiredService<IOptions<RaftOptions>>(),
             provider.GetRequiredService<IOptions<SiloOptions>>(),
             provider.GetServices<RaftGroupFamily>(),
+            [],
             []
         ).ValidateConfiguration();
         return provider.GetRequiredService<IOptions<RaftOptions>>().Value;

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Hosting;
-using Orleans.Raft.Hosting;
 using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;

@@ -1,5 +1,7 @@
 using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
@@ -37,33 +39,23 @@ public sealed class StatusTests
         Assert.Equal((isWhole, isWhole), (status.IsWhole, status.Replicas[2].IsCaughtUp));
     }
 
-    private static SiloReport Report(
+    private static ReplicaReport Report(
         long replica,
         RaftRole role,
         long applied,
         string? heldUp = null,
         bool isPartial = false
     ) =>
-        new(
-            $"s{replica}",
-            "",
-            [
-                new ReplicaReport(
-                    "orders",
-                    0,
-                    replica,
-                    (int)role,
-                    2,
-                    applied,
-                    applied,
-                    [1, 2, 3],
-                    [],
-                    [],
-                    null,
-                    null,
-                    heldUp,
-                    isPartial
-                ),
-            ]
-        );
+        new()
+        {
+            Group = "orders/0",
+            Replica = replica,
+            Role = (int)role,
+            Term = 2,
+            Committed = applied,
+            Applied = applied,
+            Voters = { 1, 2, 3 },
+            HeldUp = heldUp ?? "",
+            IsPartial = isPartial,
+        };
 }

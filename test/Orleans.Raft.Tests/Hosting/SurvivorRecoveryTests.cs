@@ -1,5 +1,6 @@
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Tests.Shared;
 using Orleans.Raft.Wire;
 using Xunit;
@@ -84,7 +85,7 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
         var entries = new List<Entry>();
         Assert.True(reader.TryRead(1, reader.LastIndex + 1, long.MaxValue, entries));
         Assert.DoesNotContain(entries.Where(entry => entry.Type != EntryType.EntryNormal), entry =>
-            RaftCodec.ReadConfChangeV2(entry.Data).Changes.Any(change => change.Replica.Value > 3)
+            ChangeIn(entry).Changes.Any(change => change.Replica.Value > 3)
         );
     }
 
@@ -225,7 +226,7 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
         foreach (var change in entries.Where(entry => entry.Type != EntryType.EntryNormal))
         {
             // What is impossible is passed over, as by every replica.
-            ConfChanger.TryApply(replica, 1, RaftCodec.ReadConfChangeV2(change.Data));
+            ConfChanger.TryApply(replica, 1, ChangeIn(change));
         }
 
         return replica.ConfState();
@@ -270,7 +271,7 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
                             .Select(command => new Command(0, 0, 0, MetaCodec.Encode(command))),
                     ])
                 ),
-                new Entry(1, 2, EntryType.EntryConfChangeV2, RaftCodec.Encode(_change)),
+                new Entry(1, 2, EntryType.EntryConfChangeV2, ConfChangeCodec.Encode(_change)),
                 .. Enumerable.Range(3, 2).Select(index => new Entry(1, index, EntryType.EntryNormal, default)),
                 new Entry(1, 5, EntryType.EntryNormal, CommandCodec.Encode([new Command(0, 0, 0, new byte[2_000])])),
             ]
@@ -317,5 +318,11 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
                 : log.TryRead(low, high, maxBytes, into);
 
         public bool TryGetSnapshot(out Snapshot snapshot) => log.TryGetSnapshot(out snapshot);
+    }
+
+    private static ConfChangeV2 ChangeIn(in Entry entry)
+    {
+        Assert.True(ConfChangeCodec.TryDecode(entry, out var change));
+        return change;
     }
 }

@@ -25,10 +25,7 @@ public sealed class GoldenTests
         ["entry-zero"] = new Entry(0, 0, EntryType.EntryNormal, default),
         ["entry-normal"] = new Entry(5, 300, EntryType.EntryNormal, "hello"u8.ToArray()),
         ["entry-largest"] = new Entry(long.MaxValue, long.MaxValue, EntryType.EntryConfChangeV2, Repeat('x', 200)),
-        ["hardstate-zero"] = default(HardState),
-        ["hardstate"] = new HardState(128, new(3), 16384),
-        ["confstate-zero"] = ConfState.Empty,
-        ["confstate-joint"] = Joint,
+
         ["snapshot-zero"] = new Snapshot(default, ConfState.Empty, default),
         ["snapshot"] = State,
         ["confchange"] = new ConfChange(ConfChangeType.AddLearnerNode, new(9), "where"u8.ToArray()),
@@ -192,6 +189,8 @@ public sealed class GoldenTests
     private static Dictionary<string, string> Read(string file) =>
         File.ReadAllLines(Path.Combine(AppContext.BaseDirectory, "Wire", "Golden", file))
             .Select(line => line.Split(' '))
+            // No message has a hard state, and a configuration only within a snapshot.
+            .Where(parts => parts[0].Split('-')[0] is not ("hardstate" or "confstate"))
             .ToDictionary(parts => parts[0], parts => parts[1]);
 
     private static byte[] Encode(object value)
@@ -200,16 +199,15 @@ public sealed class GoldenTests
         var length = value switch
         {
             Entry entry => RaftCodec.Write(entry, bytes),
-            HardState state => RaftCodec.Write(state, bytes),
-            ConfState state => RaftCodec.Write(state, bytes),
-            Snapshot snapshot => RaftCodec.Write(snapshot, bytes),
+
             Message message => RaftCodec.Write(message, bytes),
             _ => 0,
         };
         return value switch
         {
-            ConfChange change => RaftCodec.Encode(change),
-            ConfChangeV2 change => RaftCodec.Encode(change),
+            Snapshot snapshot => RaftCodec.Encode(snapshot),
+            ConfChange change => ConfChangeCodec.Encode(change),
+            ConfChangeV2 change => ConfChangeCodec.Encode(change),
             _ => bytes[..length],
         };
     }
@@ -218,19 +216,24 @@ public sealed class GoldenTests
         name.Split('-')[0] switch
         {
             "entry" => RaftCodec.ReadEntry(bytes),
-            "hardstate" => RaftCodec.ReadHardState(bytes),
-            "confstate" => RaftCodec.ReadConfState(bytes),
+
             "snapshot" => RaftCodec.ReadSnapshot(bytes),
-            "confchange" => RaftCodec.ReadConfChange(bytes),
-            "confchangev2" => RaftCodec.ReadConfChangeV2(bytes),
+            "confchange" => Change(EntryType.EntryConfChange, bytes),
+            "confchangev2" => Change(EntryType.EntryConfChangeV2, bytes),
             _ => RaftCodec.ReadMessage(bytes),
         };
+
+    private static ConfChangeV2 Change(EntryType type, byte[] bytes)
+    {
+        Assert.True(ConfChangeCodec.TryDecode(new Entry(1, 1, type, bytes), out var change));
+        return change;
+    }
 
     private static string Text(object value) =>
         value switch
         {
             Entry entry => WireText.Of(entry),
-            ConfChange change => WireText.Of(change),
+            ConfChange change => WireText.Of(change.AsV2()),
             ConfChangeV2 change => WireText.Of(change),
             Snapshot snapshot => WireText.Of(snapshot),
             Message message => WireText.Of(message),

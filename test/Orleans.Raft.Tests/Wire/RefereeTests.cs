@@ -21,46 +21,10 @@ public sealed class RefereeTests
         });
 
     [Fact]
-    public void A_hard_state_comes_back_as_it_was_and_the_referee_agrees() =>
-        WireGen.HardState.Sample(state =>
-        {
-            var bytes = new byte[RaftCodec.Size(state)];
-            Assert.Equal(bytes.Length, RaftCodec.Write(state, bytes));
-            Assert.Equal(state, RaftCodec.ReadHardState(bytes));
-            Assert.Equal(bytes, Schema.HardState.Parser.ParseFrom(bytes).ToByteArray());
-        });
-
-    [Fact]
-    public void A_configuration_comes_back_as_it_was_and_the_referee_agrees() =>
-        WireGen.ConfState.Sample(state =>
-        {
-            var bytes = new byte[RaftCodec.Size(state)];
-            Assert.Equal(bytes.Length, RaftCodec.Write(state, bytes));
-            Assert.Equal(state, RaftCodec.ReadConfState(bytes));
-            Assert.Equal(bytes, Schema.ConfState.Parser.ParseFrom(bytes).ToByteArray());
-        });
-
-    [Fact]
-    public void Changes_come_back_as_they_were_and_the_referee_agrees() =>
-        Gen.Select(WireGen.ConfChange, WireGen.ConfChangeV2)
-            .Sample(
-                (single, change) =>
-                {
-                    Assert.Equal(WireText.Of(single), WireText.Of(RaftCodec.ReadConfChange(RaftCodec.Encode(single))));
-                    Assert.Equal(
-                        RaftCodec.Encode(single),
-                        Schema.ConfChange.Parser.ParseFrom(RaftCodec.Encode(single)).ToByteArray()
-                    );
-                    Assert.Equal(
-                        WireText.Of(change),
-                        WireText.Of(RaftCodec.ReadConfChangeV2(RaftCodec.Encode(change)))
-                    );
-                    Assert.Equal(
-                        RaftCodec.Encode(change),
-                        Schema.ConfChangeV2.Parser.ParseFrom(RaftCodec.Encode(change)).ToByteArray()
-                    );
-                }
-            );
+    public void A_snapshot_comes_back_as_it_was() =>
+        WireGen.Snapshot.Sample(snapshot =>
+            Assert.Equal(WireText.Of(snapshot), WireText.Of(RaftCodec.ReadSnapshot(RaftCodec.Encode(snapshot))))
+        );
 
     [Fact]
     public void A_message_comes_back_as_it_was_and_the_referee_agrees() =>
@@ -75,14 +39,16 @@ public sealed class RefereeTests
     [Fact]
     public void A_batch_comes_back_as_it_was_and_the_referee_agrees() =>
         WireGen
-            .LaneHeader.SelectMany(header => WireGen.LaneItem(header).Array[0, 4].Select(items => (header, items)))
+            .ChannelHeader.SelectMany(header =>
+                WireGen.ChannelItem(header).Array[0, 4].Select(items => (header, items))
+            )
             .Sample(batch =>
             {
-                var bytes = LaneCodec.Encode(batch.header, batch.items);
-                var read = LaneCodec.Read(bytes);
+                var bytes = ChannelCodec.Encode(batch.header, batch.items);
+                var read = ChannelCodec.Read(bytes);
                 Assert.Equal(batch.header, read.Header);
                 Assert.Equal(batch.items.Select(Describe), read.Items.Select(Describe));
-                Assert.Equal(bytes, Schema.LaneBatch.Parser.ParseFrom(bytes).ToByteArray());
+                Assert.Equal(bytes, Schema.ChannelBatch.Parser.ParseFrom(bytes).ToByteArray());
             });
 
     [Theory]
@@ -91,8 +57,8 @@ public sealed class RefereeTests
     [InlineData(7L)]
     public void What_a_batch_says_of_its_sender_comes_back(long? introduced)
     {
-        var header = new LaneHeader(
-            LaneCodec.ProtocolVersion,
+        var header = new ChannelHeader(
+            ChannelCodec.ProtocolVersion,
             Guid.NewGuid(),
             "s1",
             Guid.NewGuid(),
@@ -107,10 +73,10 @@ public sealed class RefereeTests
             FromProcess = Guid.NewGuid(),
             FromIntroduced = introduced,
         };
-        Assert.Equal(header, LaneCodec.Read(LaneCodec.Encode(header, [])).Header);
+        Assert.Equal(header, ChannelCodec.Read(ChannelCodec.Encode(header, [])).Header);
         Assert.Equal(
             (ulong)(introduced + 1 ?? 0),
-            Schema.LaneBatch.Parser.ParseFrom(LaneCodec.Encode(header, [])).FromIntroduced
+            Schema.ChannelBatch.Parser.ParseFrom(ChannelCodec.Encode(header, [])).FromIntroduced
         );
     }
 
@@ -167,8 +133,8 @@ public sealed class RefereeTests
         Assert.Equal(7, Assert.Single(RaftCodec.ReadMessage(sparse).Entries).Index);
 
         // voters packed (1, 300), then one more unpacked
-        var packed = new byte[] { 0x0a, 3, 1, 0xac, 2, 0x08, 5 };
-        Assert.Equal([new(1), new(300), new(5)], RaftCodec.ReadConfState(packed).Voters.AsEnumerable());
+        var packed = new byte[] { 0x12, 9, 0x0a, 7, 0x0a, 3, 1, 0xac, 2, 0x08, 5 };
+        Assert.Equal([new(1), new(300), new(5)], RaftCodec.ReadSnapshot(packed).ConfState.Voters.AsEnumerable());
     }
 
     [Fact]
@@ -231,10 +197,10 @@ public sealed class RefereeTests
             typeof(Message).GetProperties().Select(property => property.Name).Order()
         );
 
-    private static string Describe(LaneItem item) =>
+    private static string Describe(ChannelItem item) =>
         $"{item.GroupName}/{item.GroupIndex}@{item.GroupIncarnation} {item.From.Value}->{item.To.Value} "
-        + $"{item.FromLife} {item.ToLife} "
-        + WireText.Of(item.Message ?? RaftCodec.ReadMessage(item.MessageBytes));
+        + $"{item.FromIncarnation} {item.ToIncarnation} "
+        + WireText.Of(item.Message ?? RaftCodec.ReadMessage(item.Body));
 
     private static string Describe(SnapshotPart part) =>
         $"{part.Id} {part.Number} "

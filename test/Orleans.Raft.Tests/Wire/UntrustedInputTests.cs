@@ -142,8 +142,8 @@ public sealed class UntrustedInputTests(ITestOutputHelper output)
     [Fact]
     public void An_item_whose_message_is_for_another_replica_is_refused()
     {
-        var header = new LaneHeader(
-            LaneCodec.ProtocolVersion,
+        var header = new ChannelHeader(
+            ChannelCodec.ProtocolVersion,
             Guid.NewGuid(),
             "silo",
             Guid.NewGuid(),
@@ -153,7 +153,7 @@ public sealed class UntrustedInputTests(ITestOutputHelper output)
             1,
             1
         );
-        var item = new LaneItem("orders", 1, 1, new(1), new(2), default, default)
+        var item = new ChannelItem("orders", 1, 1, new(1), new(2), default, default)
         {
             Message = new Message
             {
@@ -163,15 +163,15 @@ public sealed class UntrustedInputTests(ITestOutputHelper output)
             },
         };
         Assert.Throws<WireFormatException>(() =>
-            LaneCodec.Read(LaneCodec.Encode(header, [item])).Items[0].ReadMessage()
+            ChannelCodec.Read(ChannelCodec.Encode(header, [item])).Items[0].ReadMessage()
         );
     }
 
     [Fact]
     public void A_later_protocol_version_is_refused_with_the_silo_named()
     {
-        var header = new LaneHeader(
-            LaneCodec.ProtocolVersion + 1,
+        var header = new ChannelHeader(
+            ChannelCodec.ProtocolVersion + 1,
             Guid.NewGuid(),
             "silo-7",
             Guid.NewGuid(),
@@ -183,7 +183,7 @@ public sealed class UntrustedInputTests(ITestOutputHelper output)
         );
         Assert.Contains(
             "silo-7",
-            Assert.Throws<WireFormatException>(() => LaneCodec.Read(LaneCodec.Encode(header, []))).Message,
+            Assert.Throws<WireFormatException>(() => ChannelCodec.Read(ChannelCodec.Encode(header, []))).Message,
             StringComparison.Ordinal
         );
     }
@@ -198,13 +198,12 @@ public sealed class UntrustedInputTests(ITestOutputHelper output)
     [Fact]
     public void A_negative_number_is_refused_before_it_is_written()
     {
-        var output = new System.Buffers.ArrayBufferWriter<byte>();
-        Assert.Throws<ArgumentOutOfRangeException>(() => RaftCodec.Write(new HardState(-1, default, 0), output));
+        var output = new byte[64];
         Assert.Throws<ArgumentOutOfRangeException>(() =>
             RaftCodec.Write(new Entry(1, -1, EntryType.EntryNormal, default), output)
         );
         Assert.Throws<ArgumentOutOfRangeException>(() => RaftCodec.Write(new Message { Term = -1 }, output));
-        Assert.Equal(0, output.WrittenCount);
+        Assert.Equal(new byte[64], output);
     }
 
     [Fact]
@@ -225,27 +224,17 @@ public sealed class UntrustedInputTests(ITestOutputHelper output)
     {
         var corpus = new List<(string, byte[])>();
         Add("entry", WireGen.Entry, entry => Fill(RaftCodec.EntrySize(entry), bytes => RaftCodec.Write(entry, bytes)));
-        Add("hardstate", WireGen.HardState, state =>
-            Fill(RaftCodec.Size(state), bytes => RaftCodec.Write(state, bytes))
-        );
-        Add("confstate", WireGen.ConfState, state =>
-            Fill(RaftCodec.Size(state), bytes => RaftCodec.Write(state, bytes))
-        );
-        Add("snapshot", WireGen.Snapshot, snapshot =>
-            Fill(RaftCodec.Size(snapshot), bytes => RaftCodec.Write(snapshot, bytes))
-        );
-        Add("confchange", WireGen.ConfChange, RaftCodec.Encode);
-        Add("confchangev2", WireGen.ConfChangeV2, RaftCodec.Encode);
+        Add("snapshot", WireGen.Snapshot, RaftCodec.Encode);
         Add("message", WireGen.Message, Bytes);
         Add("peer", WireGen.Message, Bytes);
         Add("commands", WireGen.Command.Array[0, 4], commands => CommandCodec.Encode(commands));
         Add("part", WireGen.SnapshotPart, part => SnapshotCodec.Encode(part));
         Add(
-            "lane",
-            WireGen.LaneHeader.SelectMany(header =>
-                WireGen.LaneItem(header).Array[0, 3].Select(items => (header, items))
+            "channel",
+            WireGen.ChannelHeader.SelectMany(header =>
+                WireGen.ChannelItem(header).Array[0, 3].Select(items => (header, items))
             ),
-            batch => LaneCodec.Encode(batch.header, batch.items)
+            batch => ChannelCodec.Encode(batch.header, batch.items)
         );
         return corpus;
 
@@ -341,20 +330,8 @@ public sealed class UntrustedInputTests(ITestOutputHelper output)
             case "entry":
                 RaftCodec.ReadEntry(bytes);
                 break;
-            case "hardstate":
-                RaftCodec.ReadHardState(bytes);
-                break;
-            case "confstate":
-                RaftCodec.ReadConfState(bytes);
-                break;
             case "snapshot":
                 RaftCodec.ReadSnapshot(bytes);
-                break;
-            case "confchange":
-                RaftCodec.ReadConfChange(bytes);
-                break;
-            case "confchangev2":
-                RaftCodec.ReadConfChangeV2(bytes);
                 break;
             case "message":
                 RaftCodec.ReadMessage(bytes);
@@ -369,7 +346,7 @@ public sealed class UntrustedInputTests(ITestOutputHelper output)
                 SnapshotCodec.ReadPart(bytes);
                 break;
             default:
-                LaneCodec.Read(bytes);
+                ChannelCodec.Read(bytes);
                 break;
         }
     }

@@ -23,9 +23,6 @@ internal static class WireGen
     public static readonly Gen<Entry> Entry = Gen.Select(Number, Number, Gen.Int[0, 2], Bytes)
         .Select((term, index, type, data) => new Entry(term, index, (EntryType)type, data));
 
-    public static readonly Gen<HardState> HardState = Gen.Select(Number, Replica, Number)
-        .Select((term, vote, commit) => new HardState(term, vote, commit));
-
     private static readonly Gen<ImmutableArray<ReplicaId>> Replicas = Replica.Array[0, 5].Select(ImmutableArray.Create);
 
     public static readonly Gen<ConfState> ConfState = Gen.Select(Replicas, Replicas, Replicas, Replicas, Gen.Bool)
@@ -116,14 +113,14 @@ internal static class WireGen
                 }
         );
 
-    public static readonly Gen<LaneHeader> LaneHeader = Gen.Select(
+    public static readonly Gen<ChannelHeader> ChannelHeader = Gen.Select(
             Gen.Select(Gen.Guid, Gen.String[0, 20], Gen.Guid, Number),
             Gen.Select(Gen.Bool, Gen.Guid, Gen.Long[1, 100], Number, Number)
         )
         .Select(
             (from, to) =>
-                new LaneHeader(
-                    LaneCodec.ProtocolVersion,
+                new ChannelHeader(
+                    ChannelCodec.ProtocolVersion,
                     from.Item1,
                     Valid(from.Item2),
                     from.Item3,
@@ -136,7 +133,7 @@ internal static class WireGen
         );
 
     /// <summary>Items whose lives are unknown, those of the header's stores, or others.</summary>
-    public static Gen<LaneItem> LaneItem(LaneHeader header) =>
+    public static Gen<ChannelItem> ChannelItem(ChannelHeader header) =>
         Gen.Select(
                 Gen.Select(
                     Gen.Int[0, 2].Select(number => new[] { "orders", "grains", "ß" }[number]),
@@ -145,13 +142,13 @@ internal static class WireGen
                     Replica,
                     Replica
                 ),
-                Life(header.FromStore, header.FromOpenCounter),
-                Life(header.ToStore, header.ToOpenCounter),
+                Incarnation(header.FromStore, header.FromOpenCounter),
+                Incarnation(header.ToStore, header.ToOpenCounter),
                 Message
             )
             .Select(
                 (ends, from, to, message) =>
-                    new LaneItem(ends.Item1, ends.Item2, ends.Item3, ends.Item4, ends.Item5, from, to)
+                    new ChannelItem(ends.Item1, ends.Item2, ends.Item3, ends.Item4, ends.Item5, from, to)
                     {
                         Message = message,
                     }
@@ -176,14 +173,14 @@ internal static class WireGen
                 }
         );
 
-    private static Gen<ReplicaLife> Life(Guid store, long openCounter) =>
+    private static Gen<ReplicaIncarnation> Incarnation(Guid store, long openCounter) =>
         Gen.Select(Gen.Int[0, 2], Gen.Guid, Number, Number)
             .Select(
                 (kind, other, counter, activation) =>
                     kind switch
                     {
-                        0 when store != default => new ReplicaLife(store, openCounter, activation),
-                        1 => new ReplicaLife(other, counter, activation),
+                        0 when store != default => new ReplicaIncarnation(store, openCounter, activation),
+                        1 => new ReplicaIncarnation(other, counter, activation),
                         _ => default,
                     }
             );

@@ -36,15 +36,15 @@ internal sealed class RaftClusteringManagement(ClusteringNode node) : IRaftClust
                     + $"{string.Join(", ", view.Voters.Values.Select(static voter => voter.Name))}.",
                 nameof(name)
             );
-        var wish = new VoterBinding
+        var request = new VoterBinding
         {
             Replica = old.Replica,
             Name = string.Equals(newName, old.Name, StringComparison.OrdinalIgnoreCase) ? old.Name : newName,
             Address = newAddress ?? "",
         };
-        await node.Client.AskLeaderAsync(FrameKind.Replace, wish.Encode(), cancellationToken).ConfigureAwait(false);
+        await node.Client.AskAsync(FrameKind.Replace, request.Encode(), cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<TableView> ReadAsync(CancellationToken cancellationToken) =>
-        (await node.Client.ReadAsync(isLinearizable: true, cancellationToken).ConfigureAwait(false)).View;
+        await node.Client.ReadAsync(isLinearizable: true, cancellationToken).ConfigureAwait(false);
 }

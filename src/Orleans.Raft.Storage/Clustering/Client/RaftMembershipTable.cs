@@ -1,12 +1,20 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Raft.Core;
-using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>Orleans' membership table, kept in the clustering group.</summary>
-internal sealed partial class RaftMembershipTable : IMembershipTable
+/// <param name="node">Knows the voters.</param>
+/// <param name="ownSilo">Address of this silo.</param>
+/// <param name="membership">Orleans' own options, in which a silo that is alone ends its gossip.</param>
+/// <param name="logger">For what is waited for.</param>
+internal sealed partial class RaftMembershipTable(
+    ClusteringNode node,
+    string ownSilo,
+    ClusterMembershipOptions membership,
+    ILogger<RaftMembershipTable> logger
+) : IMembershipTable
 {
     private static readonly TimeSpan AloneAfter = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan StillAloneAfter = TimeSpan.FromMilliseconds(250);
@@ -15,59 +23,36 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan BetweenLogs = TimeSpan.FromSeconds(10);
 
-    private readonly ClusteringNode _node;
-    private readonly string _ownSilo;
-    private readonly ClusterMembershipOptions _membership;
-    private readonly bool _gossips;
-    private readonly ILogger _logger;
+    private readonly bool _gossips = membership.UseLivenessGossip;
     private volatile TableView? _last;
     private volatile bool _isAlone;
     private volatile bool _hasLooked;
     private volatile bool _isActive;
-
-    /// <summary>Creates the table.</summary>
-    /// <param name="node">Knows the voters.</param>
-    /// <param name="ownSilo">Address of this silo.</param>
-    /// <param name="membership">Orleans' own options, in which a silo that is alone ends its gossip.</param>
-    /// <param name="logger">For what is waited for.</param>
-    public RaftMembershipTable(
-        ClusteringNode node,
-        string ownSilo,
-        ClusterMembershipOptions membership,
-        ILogger<RaftMembershipTable> logger
-    )
-    {
-        _node = node;
-        _ownSilo = ownSilo;
-        _membership = membership;
-        _gossips = membership.UseLivenessGossip;
-        _logger = logger;
-    }
 
     /// <summary>
     /// Waits until the group exists and answers. It has no limit of its own: the first start of a cluster waits for all
     /// voters, later ones for a majority (docs/safety.md#bootstrap, #concurrent-start); now and then a line says for
     /// whom.
     /// </summary>
-    /// <exception cref="OrleansConfigurationException">The group is not born, and most of the voters are configured
-    /// with another list of voters.</exception>
+    /// <exception cref="OrleansConfigurationException">The group does not exist yet, and most of the voters are
+    /// configured with another list of voters.</exception>
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
     {
         var hasWaited = false;
-        var since = _node.Time.GetTimestamp();
+        var since = node.Time.GetTimestamp();
         while (true)
         {
-            using var round = new CancellationTokenSource(BetweenLogs, _node.Time);
+            using var round = new CancellationTokenSource(BetweenLogs, node.Time);
             using var either = CancellationTokenSource.CreateLinkedTokenSource(round.Token, cancellationToken);
             try
             {
                 var reading = ReadKnowingStartsAsync(either.Token);
                 while (
-                    await Task.WhenAny(reading, Task.Delay(BetweenLooks, _node.Time, CancellationToken.None))
+                    await Task.WhenAny(reading, Task.Delay(BetweenLooks, node.Time, CancellationToken.None))
                         .ConfigureAwait(false) != reading
                 )
                 {
-                    if (_node.FindWrongList(hasWaited) is not null)
+                    if (node.FindWrongList(hasWaited) is not null)
                     {
                         await round.CancelAsync().ConfigureAwait(false);
                     }
@@ -77,55 +62,55 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
                 return;
             }
             catch (TableUnavailableException)
-                when (!cancellationToken.IsCancellationRequested && _node.FindWrongList(hasWaited) is { } reason)
+                when (!cancellationToken.IsCancellationRequested && node.FindWrongList(hasWaited) is { } reason)
             {
                 throw new OrleansConfigurationException(reason);
             }
             catch (TableUnavailableException) when (cancellationToken.IsCancellationRequested)
             {
                 throw new OperationCanceledException(
-                    $"The start was ended while it waited for the clustering group. {_node.DescribeWaiting()}",
+                    $"The start was ended while it waited for the clustering group. {node.DescribeWaiting()}",
                     cancellationToken
                 );
             }
             catch (TableUnavailableException)
             {
-                var isLong = _node.Time.GetElapsedTime(since) >= StartPatience.Limit;
-                LogWaiting(isLong ? LogLevel.Warning : LogLevel.Information, _node.DescribeWaiting());
+                var isLong = node.Time.GetElapsedTime(since) >= StartLogPolicy.Limit;
+                LogWaiting(isLong ? LogLevel.Warning : LogLevel.Information, node.DescribeWaiting());
                 hasWaited = true;
             }
         }
     }
 
     /// <summary>
-    /// Voters that have just started declare rows of their earlier lives dead. The first read waits a moment for that,
+    /// Voters that have just started declare rows of their earlier runs dead. The first read waits a moment for that,
     /// so that the start does not try to reach silos that are gone. The moment begins with the first answer: before it
-    /// there was no leader to tell.
+    /// there was no leader to take the entry.
     /// </summary>
     private async Task ReadKnowingStartsAsync(CancellationToken cancellationToken)
     {
         long? begin = null;
         while (true)
         {
-            _last = (await _node.Client.ReadAsync(isLinearizable: true, cancellationToken).ConfigureAwait(false)).View;
-            _node.Learn(_last);
-            begin ??= _node.Time.GetTimestamp();
-            if (_node.KnowsAllStarts(_last) || _node.Time.GetElapsedTime(begin.Value) > StartsKnownAfter)
+            _last = await node.Client.ReadAsync(isLinearizable: true, cancellationToken).ConfigureAwait(false);
+            node.Learn(_last);
+            begin ??= node.Time.GetTimestamp();
+            if (node.KnowsAllStarts(_last) || node.Time.GetElapsedTime(begin.Value) > StartsKnownAfter)
             {
                 return;
             }
 
-            await Task.Delay(BetweenReads, _node.Time, CancellationToken.None).ConfigureAwait(false);
+            await Task.Delay(BetweenReads, node.Time, CancellationToken.None).ConfigureAwait(false);
         }
     }
 
     /// <inheritdoc/>
     public async Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken)
     {
-        if (clusterId != _node.ClusterId)
+        if (clusterId != node.ClusterId)
         {
             throw new ArgumentException(
-                $"The table belongs to cluster '{_node.ClusterId}', not to '{clusterId}'.",
+                $"The table belongs to cluster '{node.ClusterId}', not to '{clusterId}'.",
                 nameof(clusterId)
             );
         }
@@ -159,24 +144,12 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         // The others evict a silo that has been joining for longer than MaxJoinAttemptTime. Orleans counts it from
         // before the wait for the voters, which has no limit. The entry itself is changed, since Orleans judges by it
         // here, too.
-        if (
-            entry.Status is SiloStatus.Created or SiloStatus.Joining
-            && entry.SiloAddress.ToParsableString() == _ownSilo
-        )
+        if (entry.Status is SiloStatus.Created or SiloStatus.Joining && entry.SiloAddress.ToParsableString() == ownSilo)
         {
-            entry.StartTime = _node.Time.GetUtcNow().UtcDateTime;
+            entry.StartTime = node.Time.GetUtcNow().UtcDateTime;
         }
 
-        return ChangeAsync(
-            new TableCommand
-            {
-                Kind = TableCommandKind.Insert,
-                Row = TableMapping.ToRow(entry),
-                Version = tableVersion.Version,
-                VersionETag = TableMapping.ETag(tableVersion.VersionEtag),
-            },
-            cancellationToken
-        );
+        return ChangeAsync(TableMapping.ToCommand(TableCommandKind.Insert, entry, tableVersion), cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -185,25 +158,14 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         string etag,
         TableVersion tableVersion,
         CancellationToken cancellationToken
-    ) =>
-        ChangeAsync(
-            new TableCommand
-            {
-                Kind = TableCommandKind.Update,
-                Row = TableMapping.ToRow(entry),
-                Version = tableVersion.Version,
-                VersionETag = TableMapping.ETag(tableVersion.VersionEtag),
-                RowETag = TableMapping.ETag(etag),
-            },
-            cancellationToken
-        );
+    ) => ChangeAsync(TableMapping.ToCommand(TableCommandKind.Update, entry, tableVersion, etag), cancellationToken);
 
     /// <inheritdoc/>
     public async Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken)
     {
-        using var limit = Limit(cancellationToken);
         var report = new AliveReport(entry.SiloAddress.ToParsableString(), TableMapping.Ticks(entry.IAmAliveTime));
-        await limit.RunAsync(token => _node.Client.ReportAliveAsync(report, token)).ConfigureAwait(false);
+        var command = new TableCommand { Kind = TableCommandKind.Alive, Alive = [report] };
+        await SubmitAsync(command, cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -237,16 +199,16 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
 
     private async Task<TableView> ReadAsync(CancellationToken cancellationToken)
     {
-        using var limit = Limit(cancellationToken);
         try
         {
-            var writer = IsAboutToWrite ? _ownSilo : "";
-            var view = (
-                await limit
-                    .RunAsync(token => _node.Client.ReadAsync(isLinearizable: true, token, writer))
-                    .ConfigureAwait(false)
-            ).View;
-            _node.Learn(view);
+            var writer = IsAboutToWrite ? ownSilo : "";
+            var view = await node.RunAsync(
+                    token => node.Client.ReadAsync(isLinearizable: true, token, writer),
+                    TimeWhenStopping,
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
+            node.Learn(view);
             if (_isAlone && _last is { } alone && alone.Version > view.Version)
             {
                 // The versions that this silo has used alone are skipped: its next write is none of them.
@@ -257,50 +219,50 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
             _hasLooked = true;
             return view;
         }
-        catch (TableUnavailableException failure) when (_node.IsStopping && _last is not null)
+        catch (TableUnavailableException failure) when (node.IsStopping && _last is not null)
         {
             BecomeAlone(failure.Message);
 
             // Orleans may have heard by gossip of what came after the last read. It would pass over an older version,
             // and go on activating grains.
-            _last = _node.Voter?.Latest?.View is { } own && own.Version > _last.Version ? own : _last;
+            _last = node.Voter?.Table is { } own && own.Version > _last.Version ? own : _last;
             return _last;
         }
     }
 
     private async Task<bool> ChangeAsync(TableCommand command, CancellationToken cancellationToken)
     {
-        using var limit = Limit(cancellationToken);
         try
         {
-            var isDone =
-                await limit.RunAsync(token => _node.Client.ChangeAsync(command, token)).ConfigureAwait(false)
-                is TableResult.Done;
-            if (isDone && command.Row?.Silo == _ownSilo)
+            var isDone = await SubmitAsync(command, cancellationToken).ConfigureAwait(false) is TableResult.Done;
+            if (isDone && command.Row?.Silo == ownSilo)
             {
                 _isActive = command.Row.Status == (int)SiloStatus.Active;
-                _membership.UseLivenessGossip = _gossips;
+                membership.UseLivenessGossip = _gossips;
             }
 
             return isDone;
         }
-        catch (TableUnavailableException failure) when (_node.IsStopping && IsOwnEnd(command))
+        catch (TableUnavailableException failure) when (node.IsStopping && IsOwnEnd(command))
         {
             BecomeAlone(failure.Message);
             return AcceptAlone(command);
         }
     }
 
-    // Orleans reads the table before it writes the own row, which it does while the silo starts or stops. The first time
-    // it only looks. Who was alone has no time to wait for a turn.
-    private bool IsAboutToWrite => _hasLooked && !_isAlone && (!_isActive || _node.IsStopping);
+    private Task<TableResult> SubmitAsync(TableCommand command, CancellationToken cancellationToken) =>
+        node.RunAsync(token => node.Client.ChangeAsync(command, token), TimeWhenStopping, cancellationToken);
+
+    // Orleans reads the table before it writes the own row, which it does while the silo starts or stops. The first
+    // time it only looks. A silo that was alone has no time to wait for a turn.
+    private bool IsAboutToWrite => _hasLooked && !_isAlone && (!_isActive || node.IsStopping);
 
     // For the other silos this one will have crashed; they find out by probing, as they would anyway
     // (docs/safety.md#last-silo). So they must not hear of it by gossip: Orleans takes a version for the same rows
     // everywhere, and the table will give this one to others.
     private bool AcceptAlone(TableCommand command)
     {
-        _membership.UseLivenessGossip = false;
+        membership.UseLivenessGossip = false;
         if (_last is { } last)
         {
             var row = command.Row! with
@@ -314,7 +276,7 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     }
 
     private bool IsOwnEnd(TableCommand command) =>
-        command.Row is { } row && row.Silo == _ownSilo && ((SiloStatus)row.Status).IsTerminating();
+        command.Row is { } row && row.Silo == ownSilo && ((SiloStatus)row.Status).IsTerminating();
 
     private void BecomeAlone(string reason)
     {
@@ -325,16 +287,10 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         }
     }
 
-    // Whoever was alone asks on: the voters may only have been electing, and the silo's last word is yet to come. For a
-    // moment each time, until somebody leads again; then for as long as before.
-    private OperationLimit Limit(CancellationToken cancellationToken) =>
-        new(
-            _node.OperationTimeout,
-            _node.Stopping,
-            _isAlone && _node.Voter is not { Latest.HasLeader: true } ? StillAloneAfter : AloneAfter,
-            _node.Time,
-            cancellationToken
-        );
+    // A silo that got no answer asks again: the voters may only have been electing, and its row has to be marked dead.
+    // For a moment each time, until the group has a leader again; then for as long as before.
+    private TimeSpan TimeWhenStopping =>
+        _isAlone && node.Voter is not { HasLeader: true } ? StillAloneAfter : AloneAfter;
 
     [LoggerMessage(Message = "Membership table waits for the clustering group. {Waiting}")]
     private partial void LogWaiting(LogLevel level, string waiting);

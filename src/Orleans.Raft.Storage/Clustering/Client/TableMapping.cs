@@ -1,5 +1,4 @@
 using System.Globalization;
-using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Clustering;
 
@@ -19,15 +18,23 @@ internal static class TableMapping
             FaultZone = entry.FaultZone,
             StartTime = Ticks(entry.StartTime),
             AliveTime = Ticks(entry.IAmAliveTime),
-            Suspicions = entry.SuspectTimes is null
-                ? []
-                :
-                [
-                    .. entry.SuspectTimes.Select(static suspect => new Suspicion(
-                        suspect.Item1.ToParsableString(),
-                        Ticks(suspect.Item2)
-                    )),
-                ],
+            Suspicions = [.. (entry.SuspectTimes ?? []).Select(ToSuspicion)],
+        };
+
+    /// <summary>The command that writes a row, if the table, and for an update the row, still has its ETag.</summary>
+    public static TableCommand ToCommand(
+        TableCommandKind kind,
+        MembershipEntry entry,
+        TableVersion table,
+        string etag = ""
+    ) =>
+        new()
+        {
+            Kind = kind,
+            Row = ToRow(entry),
+            Version = table.Version,
+            VersionETag = ETag(table.VersionEtag),
+            RowETag = ETag(etag),
         };
 
     public static MembershipEntry ToEntry(SiloRow row) =>
@@ -43,15 +50,7 @@ internal static class TableMapping
             FaultZone = row.FaultZone,
             StartTime = new DateTime(row.StartTime, DateTimeKind.Utc),
             IAmAliveTime = new DateTime(row.AliveTime, DateTimeKind.Utc),
-            SuspectTimes =
-            [
-                .. row.Suspicions.Select(static suspicion =>
-                    Tuple.Create(
-                        SiloAddress.FromParsableString(suspicion.Silo),
-                        new DateTime(suspicion.Time, DateTimeKind.Utc)
-                    )
-                ),
-            ],
+            SuspectTimes = [.. row.Suspicions.Select(ToVote)],
         };
 
     public static MembershipTableData ToData(TableView view) =>
@@ -84,6 +83,12 @@ internal static class TableMapping
     /// <summary>Orleans takes times without a kind for UTC.</summary>
     public static long Ticks(DateTime time) =>
         time.Kind is DateTimeKind.Local ? time.ToUniversalTime().Ticks : time.Ticks;
+
+    private static Suspicion ToSuspicion(Tuple<SiloAddress, DateTime> vote) =>
+        new(vote.Item1.ToParsableString(), Ticks(vote.Item2));
+
+    private static Tuple<SiloAddress, DateTime> ToVote(Suspicion suspicion) =>
+        new(SiloAddress.FromParsableString(suspicion.Silo), new DateTime(suspicion.Time, DateTimeKind.Utc));
 
     private static Tuple<MembershipEntry, string> ToMember(SiloRow row) =>
         Tuple.Create(ToEntry(row), row.ETag.ToString(CultureInfo.InvariantCulture));

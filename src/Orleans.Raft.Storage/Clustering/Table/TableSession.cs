@@ -1,4 +1,5 @@
 using Orleans.Raft.Wire;
+using Schema = Orleans.Raft.Wire.TableSchema;
 
 namespace Orleans.Raft.Storage.Clustering;
 
@@ -49,80 +50,38 @@ internal sealed class TableSession(long id)
         }
     }
 
-    public byte[] Encode()
-    {
-        var fields = new Fields().Number(1, Id).Number(2, LastUsed).Number(3, LowWater);
-        foreach (var (sequence, outcome) in _answers)
+    internal Schema.Session ToSchema() =>
+        new()
         {
-            fields.Bytes(
-                4,
-                new Fields().Number(1, sequence).Number(2, (int)outcome.Result).Number(3, outcome.Value).Span,
-                always: true
+            Id = (ulong)Id,
+            LastUsed = (ulong)LastUsed,
+            LowWater = (ulong)LowWater,
+            Answers =
+            {
+                _answers.Select(static answer => new Schema.Remembered
+                {
+                    Sequence = (ulong)answer.Key,
+                    Result = (uint)answer.Value.Result,
+                    Value = (ulong)answer.Value.Value,
+                }),
+            },
+        };
+
+    internal static TableSession Of(Schema.Session read)
+    {
+        var session = new TableSession(read.Id.ToNumber())
+        {
+            LastUsed = read.LastUsed.ToNumber(),
+            LowWater = read.LowWater.ToNumber(),
+        };
+        foreach (var answer in read.Answers)
+        {
+            session._answers[answer.Sequence.ToNumber()] = new TableOutcome(
+                (TableResult)answer.Result.ToCount((int)TableResult.Expired),
+                answer.Value.ToNumber()
             );
         }
 
-        return fields.ToArray();
-    }
-
-    public static TableSession Decode(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, "Session");
-        var (id, lastUsed, lowWater) = (0L, 0L, 0L);
-        var answers = new List<(long Sequence, TableOutcome Outcome)>();
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case 1:
-                    id = reader.Number();
-                    break;
-                case 2:
-                    lastUsed = reader.Number();
-                    break;
-                case 3:
-                    lowWater = reader.Number();
-                    break;
-                case 4:
-                    answers.Add(DecodeAnswer(reader.Bytes()));
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
-
-        var session = new TableSession(id) { LastUsed = lastUsed, LowWater = lowWater };
-        foreach (var (sequence, outcome) in answers)
-        {
-            session._answers[sequence] = outcome;
-        }
-
         return session;
-    }
-
-    private static (long Sequence, TableOutcome Outcome) DecodeAnswer(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, "Remembered");
-        var (sequence, result, value) = (0L, TableResult.Expired, 0L);
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case 1:
-                    sequence = reader.Number();
-                    break;
-                case 2:
-                    result = (TableResult)reader.Number((int)TableResult.Expired);
-                    break;
-                case 3:
-                    value = reader.Number();
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
-
-        return (sequence, new TableOutcome(result, value));
     }
 }

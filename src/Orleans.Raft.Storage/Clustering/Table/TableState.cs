@@ -1,78 +1,58 @@
-using System.Collections.Immutable;
-using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+using Schema = Orleans.Raft.Wire.TableSchema;
 
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The replicated state of the clustering group: table, sessions, bindings of voters. Every replica applies the same
-/// entries and comes to the same bytes; no clock, no chance. Used by one thread; what <see cref="View"/> returns may be
-/// read by any.
+/// The membership table as replicated state: rows, and what is left of the sessions of release 0397ad7. Every replica
+/// applies the same entries and comes to the same bytes; no clock, no chance. Used by one thread; what
+/// <see cref="View"/> returns may be read by any.
 /// </summary>
-internal sealed partial class TableState
+internal sealed class TableState
 {
-    /// <summary>
-    /// Sessions kept; when one more is opened, the one that was used the longest time ago is forgotten.
-    /// </summary>
-    public const int MaxSessions = 1000;
-
+    // Sessions of commands that release 0397ad7 has put into the log. They decide what such a command does when the log
+    // is applied again; commands since then have the group's own sessions.
     private readonly SortedDictionary<long, TableSession> _sessions = [];
-    private readonly SortedSet<long> _removed = [];
-    private long _nextReplica = 1;
+    private const int MaxSessions = 1000;
 
-    private TableState(Guid incarnation, string cluster)
-    {
-        Incarnation = incarnation;
-        Cluster = cluster;
-    }
+    // Names the command that emptied the table last.
+    private Guid _deletion;
 
-    /// <summary>Random, made at the group's birth: tells this group from any other of the same name.</summary>
-    public Guid Incarnation { get; }
-
-    /// <summary>The cluster's id.</summary>
-    public string Cluster { get; }
-
-    /// <summary>Index of the last applied entry.</summary>
-    public long Applied { get; private set; }
-
-    /// <summary>The table now.</summary>
+    /// <summary>The table now, without its voters.</summary>
     public TableView View { get; private set; } = TableView.Empty;
 
-    /// <summary>Number that the next new replica gets.</summary>
-    public ReplicaId NextReplica => new(_nextReplica);
-
-    /// <summary>How many sessions are remembered.</summary>
-    public int SessionCount => _sessions.Count;
-
-    /// <summary>The state at birth, at index 1: bindings and no rows.</summary>
-    public static TableState Genesis(Guid incarnation, string cluster, IEnumerable<VoterBinding> voters)
+    /// <summary>Rows and sessions; equal states give equal bytes.</summary>
+    public Schema.State ToSchema()
     {
-        var state = new TableState(incarnation, cluster) { Applied = 1 };
-        foreach (var voter in voters)
+        var written = View.ToSchema();
+        written.Deletion = _deletion.ToBytes();
+        written.Sessions.Add(_sessions.Values.Select(static session => session.ToSchema()));
+        return written;
+    }
+
+    /// <summary>Reads a state.</summary>
+    /// <exception cref="FormatException">It is no state.</exception>
+    public static TableState Of(Schema.State read)
+    {
+        var state = new TableState
         {
-            state.Bind(voter);
+            View = TableView.Of(read) with { Voters = TableView.Empty.Voters },
+            _deletion = read.Deletion.ToIdentity(),
+        };
+        foreach (var session in read.Sessions.Select(TableSession.Of))
+        {
+            state._sessions[session.Id] = session;
         }
 
         return state;
     }
 
-    /// <summary>The state of a replica that was added later and has received nothing yet.</summary>
-    public static TableState Nothing(Guid incarnation, string cluster) => new(incarnation, cluster);
-
-    /// <summary>True when a replica was removed: its number is never used again.</summary>
-    public bool IsRemoved(ReplicaId replica) => _removed.Contains(replica.Value);
-
     /// <summary>Applies a command.</summary>
-    /// <param name="index">The entry's index, one more than <see cref="Applied"/>.</param>
+    /// <param name="index">Index of its entry.</param>
     /// <param name="command">The command.</param>
     public TableOutcome Apply(long index, TableCommand command)
     {
-        ApplyNothing(index);
-        if (command.Kind is TableCommandKind.OpenSession)
-        {
-            return OpenSession(index);
-        }
-
-        if (command.Session == 0)
+        if (command.Session == 0 || command.Kind is TableCommandKind.OpenSession)
         {
             return Decide(index, command);
         }
@@ -92,29 +72,28 @@ internal sealed partial class TableState
         return outcome;
     }
 
-    /// <summary>An entry that holds no command: a leader's first, or a configuration change.</summary>
-    public void ApplyNothing(long index)
+    /// <summary>
+    /// A voter has started anew: the silos that earlier processes of it have left in the table are dead.
+    /// </summary>
+    /// <param name="index">Index of the entry that says it.</param>
+    /// <param name="name">Name of the voter and, mostly, of its silos. Orleans draws others for silos without
+    /// one.</param>
+    /// <param name="ownSilo">The silo that it is in now.</param>
+    /// <param name="lastSilo">The silo in which it was before; empty if that is not known.</param>
+    public void EndEarlierSilos(long index, string name, string ownSilo, string lastSilo)
     {
-        Invariant.Holds(index == Applied + 1, $"clustering state applied={Applied} next={index}");
-        Applied = index;
-    }
-
-    /// <summary>Binds a new replica; part of applying a configuration change.</summary>
-    public void Bind(VoterBinding voter)
-    {
-        Invariant.Holds(
-            !_removed.Contains(voter.Replica.Value),
-            $"clustering replica={voter.Replica} was removed and is bound again"
-        );
-        _nextReplica = Math.Max(_nextReplica, voter.Replica.Value + 1);
-        View = View with { Voters = View.Voters.SetItem(voter.Replica.Value, voter) };
-    }
-
-    /// <summary>Removes a replica for ever; part of applying a configuration change.</summary>
-    public void Unbind(ReplicaId replica)
-    {
-        _removed.Add(replica.Value);
-        View = View with { Voters = View.Voters.Remove(replica.Value) };
+        var over = View
+            .Rows.Values.Where(row =>
+                (row.SiloName == name || row.Silo == lastSilo) && row.Silo != ownSilo && row.Status != SiloRow.Dead
+            )
+            .ToList();
+        if (over.Count > 0)
+        {
+            var rows = View.Rows.SetItems(
+                over.Select(row => KeyValuePair.Create(row.Silo, row with { Status = SiloRow.Dead, ETag = index }))
+            );
+            View = View with { Version = unchecked(View.Version + 1), VersionETag = index, Rows = rows };
+        }
     }
 
     private TableOutcome Decide(long index, TableCommand command) =>
@@ -124,9 +103,9 @@ internal sealed partial class TableState
             TableCommandKind.Update => Update(index, command),
             TableCommandKind.Alive => RaiseAlive(command),
             TableCommandKind.Cleanup => Cleanup(command),
-            TableCommandKind.DeleteAll => DeleteAll(index),
-            TableCommandKind.VoterStarted => VoterStarted(index, command),
+            TableCommandKind.DeleteAll => DeleteAll(index, command.Nonce),
             TableCommandKind.OpenSession => OpenSession(index),
+            TableCommandKind.VoterStarted => throw new InvalidOperationException("Starts of voters are no rows."),
         };
 
     private TableOutcome OpenSession(long index)
@@ -145,10 +124,10 @@ internal sealed partial class TableState
         var row = command.Row!;
         if (command.VersionETag != View.VersionETag || View.Rows.ContainsKey(row.Silo))
         {
-            return new TableOutcome(TableResult.Conflict);
+            return Judge(command);
         }
 
-        return Set(index, command.Version, row);
+        return Set(index, command, row);
     }
 
     private TableOutcome Update(long index, TableCommand command)
@@ -160,21 +139,32 @@ internal sealed partial class TableState
             || command.RowETag != present.ETag
         )
         {
-            return new TableOutcome(TableResult.Conflict);
+            return Judge(command);
         }
 
         // Another silo's vote carries the time it read with; a later one may have been logged meanwhile
         // (docs/safety.md#alive-times).
-        return Set(index, command.Version, row with { AliveTime = Math.Max(row.AliveTime, present.AliveTime) });
+        return Set(index, command, row with { AliveTime = Math.Max(row.AliveTime, present.AliveTime) });
     }
 
-    private TableOutcome Set(long index, int version, SiloRow row)
+    // A silo that got no answer sends its change again, perhaps through another voter. It is done if the row is still
+    // as this very change has written it.
+    private TableOutcome Judge(TableCommand command) =>
+        new(
+            command.Nonce != Guid.Empty
+            && View.Rows.TryGetValue(command.Row!.Silo, out var present)
+            && present.Change == command.Nonce
+                ? TableResult.Done
+                : TableResult.Conflict
+        );
+
+    private TableOutcome Set(long index, TableCommand command, SiloRow row)
     {
         View = View with
         {
-            Version = version,
+            Version = command.Version,
             VersionETag = index,
-            Rows = View.Rows.SetItem(row.Silo, row with { ETag = index }),
+            Rows = View.Rows.SetItem(row.Silo, row with { ETag = index, Change = command.Nonce }),
         };
         return new TableOutcome(TableResult.Done);
     }
@@ -203,62 +193,17 @@ internal sealed partial class TableState
         return new TableOutcome(TableResult.Done);
     }
 
-    private TableOutcome DeleteAll(long index)
+    private TableOutcome DeleteAll(long index, Guid nonce)
     {
+        if (nonce != Guid.Empty && nonce == _deletion)
+        {
+            return new TableOutcome(TableResult.Done);
+        }
+
+        _deletion = nonce;
+
         // The version goes on: a silo that still runs must not mistake the empty table for an older one.
         View = View with { Version = unchecked(View.Version + 1), VersionETag = index, Rows = TableView.Empty.Rows };
-        return new TableOutcome(TableResult.Done);
-    }
-
-    /// <summary>
-    /// Who has opened a voter's directory once more has proved that the silo which held it before is over: its row need
-    /// not wait to be noticed. A repeated start finds the counter reached and does nothing, and the new life's own row
-    /// is never meant.
-    /// </summary>
-    private void EndEarlierLives(long index, string name, string ownSilo)
-    {
-        var over = View
-            .Rows.Values.Where(row => row.SiloName == name && row.Silo != ownSilo && row.Status != SiloRow.Dead)
-            .ToList();
-        if (over.Count > 0)
-        {
-            var rows = View.Rows.SetItems(
-                over.Select(row => KeyValuePair.Create(row.Silo, row with { Status = SiloRow.Dead, ETag = index }))
-            );
-            View = View with { Version = unchecked(View.Version + 1), VersionETag = index, Rows = rows };
-        }
-    }
-
-    private TableOutcome VoterStarted(long index, TableCommand command)
-    {
-        var start = command.Voter!;
-        if (
-            !View.Voters.TryGetValue(start.Replica.Value, out var bound)
-            || bound.Store != start.Store
-            || bound.IsAheadOf(start.OpenCounter, start.Life)
-        )
-        {
-            return new TableOutcome(TableResult.Conflict);
-        }
-
-        if (start.OpenCounter > bound.OpenCounter && command.OwnSilo.Length > 0)
-        {
-            EndEarlierLives(index, bound.Name, command.OwnSilo);
-        }
-
-        View = View with
-        {
-            Voters = View.Voters.SetItem(
-                start.Replica.Value,
-                bound with
-                {
-                    OpenCounter = start.OpenCounter,
-                    Life = start.Life,
-                    Address = start.Address,
-                    OwnSilo = command.OwnSilo,
-                }
-            ),
-        };
         return new TableOutcome(TableResult.Done);
     }
 }

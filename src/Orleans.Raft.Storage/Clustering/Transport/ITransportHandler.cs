@@ -7,7 +7,7 @@ internal interface ITransportHandler
     string? Admit(PeerIdentity peer);
 
     /// <summary>A message of the group. Never waits: what cannot be taken is dropped.</summary>
-    void OnRaft(PeerIdentity peer, ReadOnlyMemory<byte> body);
+    void OnBatch(PeerIdentity peer, ReadOnlyMemory<byte> body);
 
     /// <summary>A request; answers in bounded time.</summary>
     Task<Answer> AnswerAsync(

@@ -3,41 +3,29 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
-using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Clustering;
 
-/// <summary>Accepts connections to a voter. Strangers are few at a time, and short.</summary>
-internal sealed partial class Listener : IAsyncDisposable
+/// <summary>Accepts connections to a voter. Handshakes are limited in number and time.</summary>
+internal sealed partial class Listener(
+    Handshake handshake,
+    ITransportHandler handler,
+    SslServerAuthenticationOptions? tls,
+    TimeProvider time,
+    ILogger logger
+) : IAsyncDisposable
 {
     private static readonly string NoRoom =
-        $"It had not finished the handshake when {TransportLimits.MaxStrangers} newer ones had not, either.";
+        $"It had not finished the handshake when {TransportLimits.MaxPendingHandshakes} newer ones had not, either.";
 
-    private readonly Handshake _handshake;
-    private readonly ITransportHandler _handler;
-    private readonly SslServerAuthenticationOptions? _tls;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
+    private static readonly string LateHandshake =
+        $"The handshake did not end within {TransportLimits.HandshakeTime.TotalSeconds} s.";
+
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<Task, byte> _connections = new();
-    private readonly StrangerList _strangers = new();
+    private readonly PendingHandshakes _pending = new();
     private Socket? _socket;
     private Task _accepting = Task.CompletedTask;
-
-    public Listener(
-        Handshake handshake,
-        ITransportHandler handler,
-        SslServerAuthenticationOptions? tls,
-        TimeProvider time,
-        ILogger logger
-    )
-    {
-        _handshake = handshake;
-        _handler = handler;
-        _tls = tls;
-        _time = time;
-        _logger = logger;
-    }
 
     /// <summary>Where it listens.</summary>
     public IPEndPoint EndPoint => (IPEndPoint)_socket!.LocalEndPoint!;
@@ -82,7 +70,7 @@ internal sealed partial class Listener : IAsyncDisposable
             {
                 // The peer was gone before it was accepted, or descriptors are used up: neither ends the listener.
                 LogNotAccepted(failure.Message);
-                await Task.Delay(TransportLimits.FirstBackOff, _time, CancellationToken.None).ConfigureAwait(false);
+                await Task.Delay(TransportLimits.FirstBackOff, time, CancellationToken.None).ConfigureAwait(false);
                 continue;
             }
 
@@ -93,19 +81,14 @@ internal sealed partial class Listener : IAsyncDisposable
                 continue;
             }
 
-            var stranger = _strangers.Add(accepted);
-            var serving = Task.Run(() => ServeAsync(accepted, stranger));
+            var pending = _pending.Add(accepted);
+            var serving = Task.Run(() => ServeAsync(accepted, pending));
             _connections.TryAdd(serving, 0);
-            _ = serving.ContinueWith(
-                done => _connections.TryRemove(done, out _),
-                CancellationToken.None,
-                TaskContinuationOptions.None,
-                TaskScheduler.Default
-            );
+            _ = serving.ContinueWith(done => _connections.TryRemove(done, out _), TaskScheduler.Default);
         }
     }
 
-    private async Task ServeAsync(Socket accepted, LinkedListNode<Socket> stranger)
+    private async Task ServeAsync(Socket accepted, LinkedListNode<Socket> pending)
     {
         EndPoint? remote = null;
         PeerIdentity? peer = null;
@@ -115,54 +98,41 @@ internal sealed partial class Listener : IAsyncDisposable
             remote = accepted.RemoteEndPoint;
             accepted.NoDelay = true;
             await using var stream = new NetworkStream(accepted, ownsSocket: true);
-            await using var secured = await SecureAsync(stream).ConfigureAwait(false);
-            using var connection = new ServerConnection(secured, _handshake, _handler, _time);
-            await connection
-                .GreetAsync(() => _connections.Count <= TransportLimits.MaxGuests, _stopping.Token)
-                .ConfigureAwait(false);
-            hadRoom = _strangers.Remove(stranger);
-            peer = connection.Peer;
-            await connection.ServeAsync(_stopping.Token).ConfigureAwait(false);
+            await using Stream secured = tls is null ? stream : new SslStream(stream, leaveInnerStreamOpen: true);
+            var limit = new StepLimit(TransportLimits.HandshakeTime, LateHandshake, time, _stopping.Token);
+            if (secured is SslStream ssl)
+            {
+                await limit.RunAsync(token => ssl.AuthenticateAsServerAsync(tls!, token)).ConfigureAwait(false);
+            }
+
+            var frames = new FrameStream(secured);
+            peer = await limit.RunAsync(token => handshake.AcceptAsync(frames, Admit, token)).ConfigureAwait(false);
+            hadRoom = _pending.Remove(pending);
+            await new ServerConnection(frames, peer, handler, time).ServeAsync(_stopping.Token).ConfigureAwait(false);
         }
         catch (Exception) when (_stopping.IsCancellationRequested)
         {
-            // Closed from this side; nobody needs to read about it.
+            // Closed from this side: no reason for a line.
         }
         catch (Exception failure)
         {
             // Of any kind: certificates are judged by code that is not ours, and what closes a connection is worth its
             // line.
-            hadRoom &= peer is not null || _strangers.Remove(stranger);
+            hadRoom &= peer is not null || _pending.Remove(pending);
             LogClosed(remote, peer?.ToString() ?? "a stranger", hadRoom ? failure.Message : NoRoom);
         }
         finally
         {
             accepted.Dispose();
-            _strangers.Remove(stranger);
+            _pending.Remove(pending);
         }
     }
 
-    private async ValueTask<Stream> SecureAsync(NetworkStream stream)
-    {
-        if (_tls is null)
-        {
-            return stream;
-        }
-
-        using var deadline = new CancellationTokenSource(TransportLimits.HandshakeTime, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, _stopping.Token);
-        var secured = new SslStream(stream, leaveInnerStreamOpen: true);
-        try
-        {
-            await secured.AuthenticateAsServerAsync(_tls, either.Token).ConfigureAwait(false);
-            return secured;
-        }
-        catch
-        {
-            await secured.DisposeAsync().ConfigureAwait(false);
-            throw;
-        }
-    }
+    // Clients are refused before the listener is full, so that voters and silos still get a connection.
+    private string? Admit(PeerIdentity peer) =>
+        peer.IsVoter || peer.IsSilo || _connections.Count <= TransportLimits.MaxClientConnections
+            ? handler.Admit(peer)
+            : $"{TransportLimits.MaxClientConnections} connections are open.";
 
     [LoggerMessage(
         Level = LogLevel.Warning,

@@ -24,7 +24,7 @@ internal enum DiskErrorKind
     Denied,
 }
 
-/// <summary>Tells the operating systems' error codes apart, and says what to do.</summary>
+/// <summary>Classifies the operating systems' error codes, and describes the remedy.</summary>
 internal static class DiskError
 {
     // Windows' codes come as HRESULTs: 0x8007 and the code.
@@ -80,7 +80,7 @@ internal static class DiskError
             DiskErrorKind.NoRoom => $"{path}: the volume of the data directory has no room for another file ({cause}). "
                 + $"Free some space or inodes, or name a directory on another volume in {Option}.",
             DiskErrorKind.ReadOnly => $"{path}: the volume of the data directory is read-only ({cause}). It may have "
-                + "been mounted so, or have become so after an error of the disk, which the system's log tells. Make "
+                + "been mounted so, or have become so after an error of the disk, which the system's log shows. Make "
                 + $"it writable, or name a directory on another volume in {Option}.",
             DiskErrorKind.Denied => $"{path}: the user '{Environment.UserName}' may not write to the data directory "
                 + $"({cause}). Give that user the directory and all that is in it, or name another one in {Option}.",
@@ -93,8 +93,8 @@ internal static class DiskError
     public static string TextOf(int code) => $"{Marshal.GetPInvokeErrorMessage(code)}, error {code}";
 }
 
-/// <summary>There was no room for a file, and nothing of it was written: to be asked for again once there is.</summary>
-/// <param name="message">Which file, and how much was asked for.</param>
+/// <summary>There was no room for a file, and nothing of it was written: to be tried again once there is.</summary>
+/// <param name="message">Which file, and how much was requested.</param>
 /// <param name="innerException">The cause, if it was an exception.</param>
 internal sealed class NoRoomException(string message, Exception? innerException = null)
     : IOException(message, innerException);

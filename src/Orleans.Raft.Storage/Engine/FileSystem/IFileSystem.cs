@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// All that the log asks of a disk. The physical one passes it on; the simulated one loses, tears, fills up, hangs and
+/// All that the log needs of a disk. The physical one passes it on; the simulated one loses, tears, fills up, hangs and
 /// lies on purpose. Every failure is an <see cref="IOException"/>.
 /// </summary>
 internal interface IFileSystem
@@ -37,7 +37,7 @@ internal interface IFileSystem
     (long Free, long Total) GetRoom(string directory);
 
     /// <summary>
-    /// Takes a lock that lives as long as the result and the process; throws if somebody else has it.
+    /// Takes a lock that lives as long as the result and the process; throws if another process or object has it.
     /// </summary>
     /// <param name="path">The lock file.</param>
     /// <param name="isOptional">True to go on without a lock where the file system has none.</param>
@@ -51,10 +51,12 @@ internal interface IFile : IDisposable
 
     long Length { get; }
 
-    /// <summary>Writes at an offset; may write less than asked. Use <see cref="FileExtensions.WriteAll"/>.</summary>
+    /// <summary>
+    /// Writes at an offset; may write less than requested. Use <see cref="FileExtensions.WriteAll"/>.
+    /// </summary>
     int Write(long offset, ReadOnlySpan<byte> bytes);
 
-    /// <summary>Reads at an offset; less than asked only at the end of the file.</summary>
+    /// <summary>Reads at an offset; less than requested only at the end of the file.</summary>
     int Read(long offset, Span<byte> into);
 
     /// <summary>

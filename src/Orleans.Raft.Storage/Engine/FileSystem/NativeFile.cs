@@ -17,31 +17,10 @@ internal static partial class NativeFile
         {
             // FlushFileBuffers on Windows, F_FULLFSYNC on macOS, where fdatasync promises nothing.
             RandomAccess.FlushToDisk(handle);
-            return;
         }
-
-        var taken = false;
-        try
+        else if (Call(fdatasync, handle) is var error and not 0)
         {
-            handle.DangerousAddRef(ref taken);
-            var descriptor = (int)handle.DangerousGetHandle();
-            while (fdatasync(descriptor) != 0)
-            {
-                // Interrupted before it did anything; any other error is final, because the kernel may have dropped the
-                // dirty pages.
-                var error = Marshal.GetLastPInvokeError();
-                if (error != InterruptedSystemCall)
-                {
-                    throw Failure("fdatasync", path, error);
-                }
-            }
-        }
-        finally
-        {
-            if (taken)
-            {
-                handle.DangerousRelease();
-            }
+            throw Failure("fdatasync", path, error);
         }
     }
 
@@ -50,25 +29,10 @@ internal static partial class NativeFile
     /// </summary>
     public static void Extend(SafeFileHandle handle, string path, long length)
     {
-        if (OperatingSystem.IsLinux())
+        var error = OperatingSystem.IsLinux() ? posix_fallocate(handle, 0, length) : 0;
+        if (DiskError.KindOf(error) == DiskErrorKind.NoRoom)
         {
-            var taken = false;
-            try
-            {
-                handle.DangerousAddRef(ref taken);
-                var error = posix_fallocate((int)handle.DangerousGetHandle(), 0, length);
-                if (DiskError.KindOf(error) == DiskErrorKind.NoRoom)
-                {
-                    throw new NoRoomException(Text($"posix_fallocate of {length} bytes", path, error));
-                }
-            }
-            finally
-            {
-                if (taken)
-                {
-                    handle.DangerousRelease();
-                }
-            }
+            throw new NoRoomException(Text($"posix_fallocate of {length} bytes", path, error));
         }
 
         // Also where the file system can't take room in advance, or the call was interrupted: the length is what
@@ -94,28 +58,7 @@ internal static partial class NativeFile
             return 0;
         }
 
-        var taken = false;
-        try
-        {
-            handle.DangerousAddRef(ref taken);
-            while (flock((int)handle.DangerousGetHandle(), LockExclusive | LockWithoutWaiting) != 0)
-            {
-                var error = Marshal.GetLastPInvokeError();
-                if (error != InterruptedSystemCall)
-                {
-                    return error;
-                }
-            }
-
-            return 0;
-        }
-        finally
-        {
-            if (taken)
-            {
-                handle.DangerousRelease();
-            }
-        }
+        return Call(static file => flock(file, LockExclusive | LockWithoutWaiting), handle);
     }
 
     public static void SyncDirectory(string path)
@@ -132,29 +75,32 @@ internal static partial class NativeFile
             throw Failure("open of directory", path, Marshal.GetLastPInvokeError());
         }
 
-        try
+        using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
+        if (Call(fsync, handle) is var error and not 0)
         {
-            while (fsync(descriptor) != 0)
-            {
-                var error = Marshal.GetLastPInvokeError();
-                if (error != InterruptedSystemCall)
-                {
-                    throw Failure("fsync of directory", path, error);
-                }
-            }
+            throw Failure("fsync of directory", path, error);
+        }
 
-            if (OperatingSystem.IsMacOS())
+        if (OperatingSystem.IsMacOS())
+        {
+            // There fsync leaves what it wrote in the drive's cache; this is F_FULLFSYNC, where the volume has it.
+            RandomAccess.FlushToDisk(handle);
+        }
+    }
+
+    // Returns 0, or the error. A call that was interrupted before it did anything is repeated; any other error is final,
+    // because after a failed sync the kernel may have dropped the dirty pages.
+    private static int Call(Func<SafeFileHandle, int> call, SafeFileHandle handle)
+    {
+        while (call(handle) != 0)
+        {
+            if (Marshal.GetLastPInvokeError() is var error and not InterruptedSystemCall)
             {
-                // There fsync leaves what it wrote in the drive's cache; this is F_FULLFSYNC, where the volume has it.
-                using var handle = new SafeFileHandle(descriptor, ownsHandle: false);
-                RandomAccess.FlushToDisk(handle);
+                return error;
             }
         }
-        finally
-        {
-            // A descriptor that was only synced has nothing left to fail with.
-            _ = close(descriptor);
-        }
+
+        return 0;
     }
 
     private static IOException Failure(string call, string path, int error) => new(Text(call, path, error));
@@ -163,20 +109,17 @@ internal static partial class NativeFile
         $"{path}: {call} failed: {Marshal.GetPInvokeErrorMessage(error)} (errno {error}).";
 
     [LibraryImport("libc", SetLastError = true)]
-    private static partial int fdatasync(int descriptor);
+    private static partial int fdatasync(SafeFileHandle file);
 
     [LibraryImport("libc", SetLastError = true)]
-    private static partial int fsync(int descriptor);
+    private static partial int fsync(SafeFileHandle file);
 
     [LibraryImport("libc", SetLastError = true)]
-    private static partial int flock(int descriptor, int operation);
+    private static partial int flock(SafeFileHandle file, int operation);
 
     [LibraryImport("libc")]
-    private static partial int posix_fallocate(int descriptor, long offset, long length);
+    private static partial int posix_fallocate(SafeFileHandle file, long offset, long length);
 
     [LibraryImport("libc", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int open(string path, int flags);
-
-    [LibraryImport("libc", SetLastError = true)]
-    private static partial int close(int descriptor);
 }

@@ -74,7 +74,7 @@ internal sealed class PhysicalFileSystem : IFileSystem
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            // Not every volume tells, a network share on Windows for one. The next write then finds out.
+            // Not every volume reports it, a network share on Windows for one. The next write then finds out.
             return (long.MaxValue, long.MaxValue);
         }
     }
@@ -93,8 +93,8 @@ internal sealed class PhysicalFileSystem : IFileSystem
 
         try
         {
-            // .NET takes the same lock, but not where a switch of the runtime forbids it, and it does not tell when the
-            // file system refused.
+            // .NET takes the same lock, but not where a switch of the runtime forbids it, and it does not report when
+            // the file system refused.
             CheckLock(path, NativeFile.TryLock(handle), isOptional);
             return handle;
         }
@@ -111,7 +111,7 @@ internal sealed class PhysicalFileSystem : IFileSystem
     /// <param name="isOptional">True to go on where the file system has no locks.</param>
     internal static void CheckLock(string path, int error, bool isOptional)
     {
-        // The file is open for writing and the call is right, so whatever else it says is the file system's own.
+        // The file is open for writing and the call is right, so any other error is the file system's own.
         var kind = DiskError.KindOf(error) is DiskErrorKind.Locked ? DiskErrorKind.Locked : DiskErrorKind.NoLocks;
         if (error != 0 && !(isOptional && kind == DiskErrorKind.NoLocks))
         {

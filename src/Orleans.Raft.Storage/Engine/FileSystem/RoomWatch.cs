@@ -33,7 +33,7 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
     /// <summary>The files that were needed could be made.</summary>
     public void OnMade() => _refusal = null;
 
-    /// <summary>Asks the system how much there is.</summary>
+    /// <summary>Reads the free space from the system.</summary>
     public void Look()
     {
         var (free, total) = files.GetRoom(directory);

@@ -11,7 +11,7 @@ internal enum BatchFlags : uint
     /// <summary>First of its segment: begins with the state of all groups.</summary>
     Carry = 1,
 
-    /// <summary>Holds no records; says that everything before is durable.</summary>
+    /// <summary>Holds no records; marks everything before as durable.</summary>
     Mark = 2,
 
     /// <summary>A mark written by a clean close.</summary>

@@ -4,7 +4,7 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// What a segment says about entries, without the entries: 32 bytes as they stand in its index file. Hard states,
+/// A segment's metadata of an entry: 32 bytes as they stand in its index file. Hard states,
 /// configurations and the like are not in it, because the next segment begins with all of them.
 /// </summary>
 [StructLayout(LayoutKind.Sequential, Pack = 1)]

@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>What a record of the log says. The numbers are on disk.</summary>
+/// <summary>Kind of a record in the log. The numbers are on disk.</summary>
 internal enum RecordKind : byte
 {
     None = 0,
@@ -21,7 +21,7 @@ internal enum RecordKind : byte
     /// <summary>Entries up to term/index dropped.</summary>
     Compact = 5,
 
-    /// <summary>The group is gone; index is the replica whose number is remembered.</summary>
+    /// <summary>The group is gone; index is the replica whose number is kept.</summary>
     RemoveGroup = 6,
 
     Metadata = 7,
@@ -56,7 +56,7 @@ internal readonly record struct RecordHeader(
 {
     public const int Size = 32;
 
-    /// <summary>No payload is longer, so that a length that was damaged is recognized before it is believed.</summary>
+    /// <summary>No payload is longer, so that a length that was damaged is recognized before it is used.</summary>
     public const int MaxPayload = 1 << 29;
 
     /// <summary>Size of the whole record.</summary>

@@ -9,7 +9,6 @@ namespace Orleans.Raft.Storage.Engine;
 internal static class RecordPayload
 {
     public const int VoteSize = 8;
-    public const int RangeSize = 16;
 
     public static int SizeOf(ConfState state) =>
         17

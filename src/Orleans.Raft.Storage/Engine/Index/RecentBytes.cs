@@ -15,7 +15,7 @@ internal sealed class RecentBytes(long limit)
     // What an entry costs beside its payload, so that empty ones are bounded too.
     private const int Overhead = 64;
 
-    // Far more than arrive at the same time. Of a message that is forgotten too early the rest counts as another one.
+    // Far more than arrive at the same time. Of a message that is dropped too early the rest counts as another one.
     private const int MaxMessages = 1024;
 
     private readonly RingDeque<(WalGroup Group, long UpTo, long Bytes)> _queue = new();

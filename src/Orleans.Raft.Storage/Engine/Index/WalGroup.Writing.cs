@@ -42,7 +42,7 @@ internal sealed partial class WalGroup
     }
 
     /// <summary>
-    /// Notes that an entry stands somewhere else now. An index that is not live any more is left alone.
+    /// Notes that an entry stands somewhere else now. An index that is not live any more is left as it is.
     /// </summary>
     public void Move(in LogSlot slot, long index)
     {
@@ -74,7 +74,7 @@ internal sealed partial class WalGroup
         }
 
         Invariant.Holds(count <= _slots.Count, $"{Id} compacts to {position} a log that ends at {Last}");
-        // The log's own term counts, whatever the caller believes. Recovery may not know the entry's place yet;
+        // The log's own term counts, not the caller's. Recovery may not know the entry's place yet;
         // then the record must do.
         ref readonly var last = ref _slots[(int)count - 1];
         var compacted = last.Segment is null ? position : new EntryId(last.Term, position.Index);
@@ -88,23 +88,14 @@ internal sealed partial class WalGroup
         _compacted = compacted;
     }
 
-    public void SetHardState(HardState hardState)
-    {
-        _hardState = hardState;
-    }
+    public void SetHardState(HardState hardState) => _hardState = hardState;
 
-    public void SetConfState(ConfState confState)
-    {
-        _confState = confState;
-    }
+    public void SetConfState(ConfState confState) => _confState = confState;
 
-    public void SetMetadata(ReadOnlyMemory<byte> metadata)
-    {
-        Metadata = metadata;
-    }
+    public void SetMetadata(ReadOnlyMemory<byte> metadata) => Metadata = metadata;
 
     /// <summary>
-    /// Recovery: the range as a segment's carried state says it. Places that older segments did not tell stay open.
+    /// Recovery: the range by a segment's carried state. Places that are in no older segment stay open.
     /// </summary>
     public void SetRange(EntryId compacted, long last)
     {
@@ -113,7 +104,7 @@ internal sealed partial class WalGroup
             TruncateFrom(First);
         }
 
-        // Entries below the range died by a compaction, entries above it by a truncation, in segments that are
+        // Entries below the range were removed by a compaction, entries above it by a truncation, in segments that are
         // gone.
         while (_slots.Count > 0 && First <= compacted.Index)
         {
@@ -124,7 +115,7 @@ internal sealed partial class WalGroup
 
         Invariant.Holds(
             _slots.Count == 0 || _compacted.Index == compacted.Index,
-            $"{Id} starts at {First}, carried state says {compacted}"
+            $"{Id} starts at {First}, by its carried state {compacted}"
         );
         _compacted = compacted;
         TruncateFrom(last + 1);
@@ -134,7 +125,7 @@ internal sealed partial class WalGroup
         }
     }
 
-    /// <summary>Recovery: the first index whose place no segment told, or 0.</summary>
+    /// <summary>Recovery: the first index whose place is in no segment, or 0.</summary>
     public long FindHole()
     {
         for (var i = 0; i < _slots.Count; i++)
@@ -149,21 +140,14 @@ internal sealed partial class WalGroup
     }
 
     /// <summary>Lets go of all entries: the group is removed.</summary>
-    public void Clear()
-    {
-        TruncateFrom(First);
-    }
+    public void Clear() => TruncateFrom(First);
 
-    /// <summary>Forgets the payloads up to an index; they are read from the disk from now on.</summary>
+    /// <inheritdoc/>
     public void Forget(long index)
     {
-        // Most are forgotten long since, with their entries; and nobody else changes what is looked at here.
-        if (index > Last - _recent.Count)
+        using (Change())
         {
-            using (Change())
-            {
-                _recent.PopFront((int)Math.Min(index - (Last - _recent.Count), _recent.Count));
-            }
+            _recent.PopFront((int)Math.Clamp(index - (Last - _recent.Count), 0, _recent.Count));
         }
     }
 

@@ -6,7 +6,10 @@ namespace Orleans.Raft.Storage.Engine;
 /// A group's part of the log: where each live entry stands, the latest entries themselves, and the group's state.
 /// Changed by the writer thread (by recovery before there is one), read from anywhere.
 /// </summary>
-internal sealed partial class WalGroup : ILogReader, ISizedLog
+internal sealed partial class WalGroup(object home, uint number, RaftGroupId id, long generation)
+    : ILogReader,
+        ISizedLog,
+        ICachedLog
 {
     private readonly Lock _lock = new();
     private readonly RingDeque<LogSlot> _slots = new();
@@ -21,32 +24,23 @@ internal sealed partial class WalGroup : ILogReader, ISizedLog
     // Of the records of all entries whose places are known.
     private long _bytes;
 
-    public WalGroup(object home, uint number, RaftGroupId id, long generation)
-    {
-        Home = home;
-        Number = number;
-        Id = id;
-        Generation = generation;
-        Planned = new LogRange(1, 0);
-    }
-
     /// <summary>The log that this is a part of.</summary>
-    public object Home { get; }
+    public object Home { get; } = home;
 
     /// <summary>
     /// Name of the group in the log's records; unlike <see cref="Id"/> never used again after a removal.
     /// </summary>
-    public uint Number { get; }
+    public uint Number { get; } = number;
 
     /// <summary>Default for a group of which recovery has not met the name yet.</summary>
-    public RaftGroupId Id { get; set; }
+    public RaftGroupId Id { get; set; } = id;
 
-    public long Generation { get; set; }
+    public long Generation { get; set; } = generation;
 
     public ReadOnlyMemory<byte> Metadata { get; private set; }
 
     /// <summary>Writer only: the range as it will be when everything written so far is durable.</summary>
-    public LogRange Planned { get; set; }
+    public LogRange Planned { get; set; } = new LogRange(1, 0);
 
     /// <summary>Writer only: number of the latest opening.</summary>
     public long Owner { get; set; }

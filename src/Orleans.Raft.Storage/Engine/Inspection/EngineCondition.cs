@@ -21,7 +21,7 @@ public enum EngineCondition
     Corrupt = 2,
 
     /// <summary>
-    /// It can't be said: no such directory, in use, written by a newer version, or the disk gives errors.
+    /// It is unknown: no such directory, in use, written by a newer version, or the disk gives errors.
     /// </summary>
     Unreadable = 3,
 }

@@ -33,34 +33,24 @@ public static class EngineInspector
         ArgumentException.ThrowIfNullOrEmpty(directory);
         var paths = new WalPaths(Path.GetFullPath(directory));
         using var held = Hold(paths);
-        using var log = LogInspection.Open(paths);
+        using var log = new LogInspection(paths);
         log.Recover();
         return log.ReadEntries(group);
     }
 
     private static EngineReport Inspect(WalPaths paths, Findings findings)
     {
-        var report = new EngineReport { Directory = paths.Directory };
-        LogInspection? opened = null;
-        if (!findings.Try(() => opened = LogInspection.Open(paths)) || opened is null)
-        {
-            return report;
-        }
-
-        using var log = opened;
-        report = log.Describe(report, findings);
+        using var log = new LogInspection(paths);
+        var report = log.Describe(new EngineReport { Directory = paths.Directory }, findings);
         if (!Directory.Exists(paths.StateDirectory))
         {
-            if (
-                report
-                    .Groups.Where(static group => group.CompactedIndex > 0)
-                    .Select(static group => group.Group)
-                    .ToList() is
-                { Count: > 0 } begun
-            )
+            var begun = report
+                .Groups.Where(static group => group.CompactedIndex > 0)
+                .Select(static group => group.Group);
+            if (begun.Any())
             {
                 findings.Notes.Add(
-                    $"{paths.StateDirectory}: no such directory. A clustering voter has none; replicas that kept rows "
+                    $"{paths.StateDirectory}: no such directory. A clustering voter of the first release has none; replicas that kept rows "
                         + $"in it can't start, their logs begin later: {string.Join(", ", begun)}."
                 );
             }
@@ -101,7 +91,7 @@ public static class EngineInspector
 
         try
         {
-            // A copy may lack the file; then nobody can have it open.
+            // A copy may lack the file; then no process can have it open.
             return File.Exists(paths.Lock)
                 ? File.OpenHandle(paths.Lock, FileMode.Open, FileAccess.Read, FileShare.None)
                 : null;

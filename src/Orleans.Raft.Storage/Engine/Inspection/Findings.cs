@@ -23,28 +23,21 @@ internal sealed class Findings
         }
     }
 
-    /// <summary>Does a step; what it meets is noted. False if it did not come to its end.</summary>
-    public bool Try(Action step)
+    /// <summary>Does a step; what it meets is noted.</summary>
+    public void Try(Action step)
     {
         try
         {
             step();
-            return true;
         }
-        catch (CorruptionException e)
+        catch (Exception e) when (e is CorruptionException or InvariantViolationException)
         {
-            Add(EngineCondition.Corrupt, e.Message);
-        }
-        catch (InvariantViolationException e)
-        {
-            // Every batch is whole and what they say together makes no sense.
+            // With a broken invariant every batch is whole and what they say together makes no sense.
             Add(EngineCondition.Corrupt, e.Message);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             Add(EngineCondition.Unreadable, e.Message);
         }
-
-        return false;
     }
 }

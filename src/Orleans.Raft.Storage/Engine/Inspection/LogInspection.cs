@@ -1,5 +1,3 @@
-using Orleans.Raft.Core;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
@@ -13,48 +11,28 @@ internal sealed class LogInspection : IDisposable
     private readonly List<Segment> _segments = [];
     private WalRecovery? _recovery;
 
-    private LogInspection(WalPaths paths, IdentityFile identity, Manifest manifest)
+    /// <summary>Reads identity and manifest.</summary>
+    public LogInspection(WalPaths paths)
     {
         _paths = paths;
-        _identity = identity;
-        _manifest = manifest;
+        _identity = IdentityFile.Read(Files, paths.Identity);
+        _manifest = Manifest.ReadFor(Files, paths.Manifest, _identity.StoreId);
     }
 
     private static PhysicalFileSystem Files => PhysicalFileSystem.Instance;
 
-    public static LogInspection Open(WalPaths paths)
-    {
-        var identity = IdentityFile.Read(Files, paths.Identity);
-        return new LogInspection(paths, identity, Manifest.ReadFor(Files, paths.Manifest, identity.StoreId));
-    }
-
     /// <summary>Reads every byte of every segment.</summary>
     public void Recover()
     {
-        foreach (var listed in _manifest.Segments)
-        {
-            var path = _paths.Segment(listed.Segment);
-            if (!Files.FileExists(path))
-            {
-                throw new CorruptionException(
-                    path,
-                    0,
-                    $"segment {listed.Segment}, which {_paths.Manifest} lists",
-                    "no such file"
-                );
-            }
-
-            var file = Files.Open(path, readOnly: true);
-            _segments.Add(new Segment(file, listed.Segment, file.Length));
-        }
-
-        new SegmentFiles(Files, _paths).RefuseIfUsed(_manifest, _identity.StoreId);
+        var files = new SegmentFiles(Files, _paths);
+        files.OpenListed(_manifest, _segments, readOnly: true);
+        files.RefuseIfUsed(_manifest, _identity.StoreId);
         var recovery = new WalRecovery(Files, _paths, _manifest, _segments, new WalReplay(this));
         recovery.Run(useIndexes: false);
         _recovery = recovery;
     }
 
-    /// <summary>Adds everything that can be said about the log.</summary>
+    /// <summary>Adds all findings about the log.</summary>
     public EngineReport Describe(EngineReport report, Findings findings)
     {
         report = report with
@@ -76,26 +54,16 @@ internal sealed class LogInspection : IDisposable
             findings.Add(EngineCondition.TornTail, cut);
         }
 
+        var removed = recovery.Replay.Removed.SelectMany(pair => pair.Value.Select(replica => $"{pair.Key} {replica}"));
         return report with
         {
             LastSequence = recovery.LastSequence,
             IsCleanlyClosed = recovery.IsCleanlyClosed,
             Groups =
             [
-                .. recovery
-                    .Replay.Groups.Select(Describe)
-                    .OrderBy(static group => group.Group.Name, StringComparer.Ordinal)
-                    .ThenBy(static group => group.Group.Index),
+                .. recovery.Replay.Groups.Select(Describe).OrderBy(static group => group.Group, RaftGroupId.Order),
             ],
-            RemovedReplicas =
-            [
-                .. recovery
-                    .Replay.Removed.SelectMany(
-                        static pair => pair.Value,
-                        static (pair, replica) => $"{pair.Key} {replica}"
-                    )
-                    .Order(StringComparer.Ordinal),
-            ],
+            RemovedReplicas = [.. removed.Order(StringComparer.Ordinal)],
         };
     }
 
@@ -107,17 +75,8 @@ internal sealed class LogInspection : IDisposable
         for (var index = group.FirstIndex; group.TryGetSlot(index, out var slot); index++)
         {
             var payload = group.ReadRecord(in slot, index).AsSpan(RecordHeader.Size);
-            entries.Add(
-                new EntryReport(
-                    slot.Term,
-                    index,
-                    slot.Type.ToString(),
-                    slot.PayloadLength,
-                    Path.GetFileName(slot.Segment!.File.Path),
-                    slot.Offset,
-                    Crc32C.Of(payload)
-                )
-            );
+            var (type, file) = (slot.Type.ToString(), Path.GetFileName(slot.Segment!.File.Path));
+            entries.Add(new(slot.Term, index, type, slot.PayloadLength, file, slot.Offset, Crc32C.Of(payload)));
         }
 
         return entries;
@@ -128,11 +87,6 @@ internal sealed class LogInspection : IDisposable
     private static GroupReport Describe(WalGroup group)
     {
         var (hardState, confState) = group.InitialState;
-        var live = 0L;
-        for (var index = group.FirstIndex; group.TryGetSlot(index, out var slot); index++)
-        {
-            live += slot.RecordSize;
-        }
 
         return new GroupReport(group.Id, group.Number, group.Generation)
         {
@@ -144,7 +98,7 @@ internal sealed class LogInspection : IDisposable
             Vote = hardState.Vote.Value,
             Committed = hardState.Commit,
             Configuration = confState.ToString(),
-            LiveBytes = live,
+            LiveBytes = group.Bytes,
             MetadataBytes = group.Metadata.Length,
         };
     }
@@ -234,8 +188,7 @@ internal sealed class LogInspection : IDisposable
 
         findings.Add(
             EngineCondition.Corrupt,
-            $"{path}: expected what the segment says, found something else. Delete the file: the next opening makes "
-                + $"it again."
+            $"{path}: does not match the segment. Delete the file: the next opening makes " + $"it again."
         );
         return "wrong";
     }

@@ -1,5 +1,4 @@
 using RocksDbSharp;
-using IOException = System.IO.IOException;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -27,24 +26,16 @@ internal static class StateInspection
             var owner = database.Get(StateKeys.Owner);
             if (owner is null ? !RocksStateStore.IsUnused(database, tables) : new Guid(owner) != storeId)
             {
-                findings.Add(
-                    EngineCondition.Corrupt,
-                    new CorruptionException(
-                        path,
-                        0,
-                        $"the state of store {storeId:N}",
-                        owner is null ? "no mark of a store" : $"that of store {new Guid(owner):N}"
-                    ).Message
-                );
+                var found = owner is null ? "no mark of a store" : $"that of store {new Guid(owner):N}";
+                var damage = new CorruptionException(path, 0, $"the state of store {storeId:N}", found);
+                findings.Add(EngineCondition.Corrupt, damage.Message);
             }
 
             return Read(database, path, groups, findings);
         }
         catch (RocksDbException e)
         {
-            throw e.Message.StartsWith("Corruption", StringComparison.Ordinal)
-                ? new CorruptionException(path, 0, "the database as it was written", e.Message)
-                : new IOException($"{path}: the database: {e.Message}", e);
+            throw RocksStateStore.NotOpened(path, e);
         }
     }
 
@@ -77,7 +68,7 @@ internal static class StateInspection
             }
         }
 
-        // An iterator that meets a damaged block ends as if there were no more rows; only this call tells.
+        // An iterator that meets a damaged block ends as if there were no more rows; only this call reports it.
         Native.Instance.rocksdb_iter_get_error(iterator.Handle);
         Note(generations, groups, findings);
         return [.. generations.Values];

@@ -24,7 +24,7 @@ internal sealed class PendingGeneration
         }
     }
 
-    /// <summary>Forgets and hides all rows, those in the database included; likewise.</summary>
+    /// <summary>Drops and hides all rows, those in the database included; likewise.</summary>
     public long Delete()
     {
         lock (_gate)
@@ -41,8 +41,8 @@ internal sealed class PendingGeneration
     }
 
     /// <summary>
-    /// True if the answer is here: the row's value, a copy, or null for one that is deleted. False if the database has
-    /// it.
+    /// True if the answer is here: the row's value, no copy, or null for one that is deleted. False if the database
+    /// has it.
     /// </summary>
     public bool TryGet(ReadOnlySpan<byte> key, out byte[]? value)
     {
@@ -59,8 +59,7 @@ internal sealed class PendingGeneration
                 return false;
             }
 
-            var isHere = rows.TryGet(key, out var kept);
-            value = kept?.AsSpan().ToArray();
+            var isHere = rows.TryGet(key, out value);
             return isHere || rows.HidesStored;
         }
     }
@@ -81,7 +80,7 @@ internal sealed class PendingGeneration
         }
     }
 
-    /// <summary>Whether the changes leave anything of the generation; null where the database says it all.</summary>
+    /// <summary>Whether the changes leave anything of the generation; null where the database has the answer.</summary>
     public bool? Remains
     {
         get

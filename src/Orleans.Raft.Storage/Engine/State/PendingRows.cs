@@ -27,7 +27,7 @@ internal sealed class PendingRows
     public long Add(StateBatch batch)
     {
         var bytes = 0L;
-        foreach (var (key, value) in batch.Rows)
+        foreach (var (key, value) in batch.Changes)
         {
             bytes += key.Length + (value?.Length ?? 0) + Overhead;
             if (value is not null)

@@ -47,7 +47,7 @@ internal static class RocksManifest
             var end = at + HeaderSize + length;
             if (HeaderSize + length > left || end > bytes.Length || !IsIntact(bytes[at..end]))
             {
-                // Damaged, or torn by a crash: RocksDB tells these apart.
+                // Damaged, or torn by a crash: RocksDB distinguishes these.
                 return;
             }
 

@@ -5,7 +5,7 @@ using IOException = System.IO.IOException;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>The thread that writes: a stalled database stalls it and nobody else.</summary>
+/// <summary>The thread that writes: a stalled database stalls only this thread.</summary>
 internal sealed partial class RocksStateStore
 {
     // Longer keys are put together on the heap.
@@ -94,8 +94,8 @@ internal sealed partial class RocksStateStore
             }
             catch (RocksDbException e) when (e.Message.StartsWith("Result incomplete", StringComparison.Ordinal))
             {
-                // Memtables or files are waiting to be flushed or compacted. Nothing was written; whoever waits for
-                // this write applies no more meanwhile.
+                // Memtables or files are waiting to be flushed or compacted. Nothing was written; a replica that waits
+                // for this write applies no more meanwhile.
                 var refused = Stopwatch.GetTimestamp();
                 stall ??= new Stall(this);
                 do
@@ -168,7 +168,7 @@ internal sealed partial class RocksStateStore
 
         public void ThrowIfStuck()
         {
-            if (Stopwatch.GetElapsedTime(_period) <= store.StallPatience)
+            if (Stopwatch.GetElapsedTime(_period) <= store.StallTimeout)
             {
                 return;
             }

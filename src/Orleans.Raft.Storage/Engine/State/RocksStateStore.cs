@@ -8,18 +8,15 @@ namespace Orleans.Raft.Storage.Engine;
 /// The state store on RocksDB: one database, one column family (so that rows and applied record are flushed together,
 /// docs/safety.md#applied-index), without a log of its own.
 /// </summary>
-internal sealed partial class RocksStateStore : IStateStore
+internal sealed partial class RocksStateStore : IStateStore, ISharedRows
 {
     // Reads what is in files only: without a log of its own, that is what a crash leaves.
     private const int PersistedTier = 2;
 
-    private static readonly TimeSpan ClosePatience = TimeSpan.FromSeconds(30);
-
-    /// <summary>For tests, which change its options and read its figures.</summary>
-    internal RocksDb Database => _database;
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>How long writes wait for a database whose files can't be merged.</summary>
-    internal TimeSpan StallPatience { get; set; } = TimeSpan.FromSeconds(10);
+    internal TimeSpan StallTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     private readonly string _path;
     private readonly RocksHandles _handles;
@@ -56,36 +53,29 @@ internal sealed partial class RocksStateStore : IStateStore
             // First what is not in the database yet: what gets there meanwhile is met there.
             var pending = _overlay.Generations.ToDictionary(pair => pair.Key, pair => pair.Value.Remains);
             SortedSet<long> generations = [.. pending.Where(pair => pair.Value is true).Select(pair => pair.Key)];
-            _gate.Enter();
-            try
+            using var use = _gate.Enter();
+            using var iterator = _database.NewIterator();
+            for (
+                iterator.Seek(StateKeys.FirstApplied);
+                iterator.Valid() && StateKeys.TryReadApplied(iterator.GetKeySpan(), out var generation);
+                iterator.Next()
+            )
             {
-                using var iterator = _database.NewIterator();
-                for (
-                    iterator.Seek(StateKeys.FirstApplied);
-                    iterator.Valid() && StateKeys.TryReadApplied(iterator.GetKeySpan(), out var generation);
-                    iterator.Next()
-                )
-                {
-                    generations.Add(generation);
-                }
-
-                // The next search forgets what this one met.
-                ThrowIfDamaged(iterator);
-                for (
-                    iterator.Seek(StateKeys.FirstRow(0));
-                    iterator.Valid() && StateKeys.TryReadRow(iterator.GetKeySpan(), out var generation);
-                    iterator.Seek(StateKeys.FirstRow(generation + 1))
-                )
-                {
-                    generations.Add(generation);
-                }
-
-                ThrowIfDamaged(iterator);
+                generations.Add(generation);
             }
-            finally
+
+            // The next search clears this one's error.
+            ThrowIfDamaged(iterator);
+            for (
+                iterator.Seek(StateKeys.FirstRow(0));
+                iterator.Valid() && StateKeys.TryReadRow(iterator.GetKeySpan(), out var generation);
+                iterator.Seek(StateKeys.FirstRow(generation + 1))
+            )
             {
-                _gate.Leave();
+                generations.Add(generation);
             }
+
+            ThrowIfDamaged(iterator);
 
             generations.RemoveWhere(generation => pending.GetValueOrDefault(generation) is false);
             return generations;
@@ -99,38 +89,25 @@ internal sealed partial class RocksStateStore : IStateStore
         var tables = CheckFiles(path);
         PhysicalFileSystem.Instance.CreateDirectory(path);
         var handles = new RocksHandles(options);
+        RocksDb? database = null;
         try
         {
-            var database = RocksDb.Open(handles.Options, path);
-            var store = new RocksStateStore(
-                path,
-                handles,
-                database,
-                new RoomWatch(PhysicalFileSystem.Instance, path, options.ReserveBytes)
-            );
-            try
-            {
-                store.CheckOwner(storeId, isNew, tables);
-            }
-            catch
-            {
-                database.Dispose();
-                throw;
-            }
-
+            database = RocksDb.Open(handles.Options, path);
+            var room = new RoomWatch(PhysicalFileSystem.Instance, path, options.ReserveBytes);
+            var store = new RocksStateStore(path, handles, database, room);
+            store.CheckOwner(storeId, isNew, tables);
             store._writer.Start();
             return store;
         }
-        catch (RocksDbException e)
+        catch (Exception e)
         {
+            database?.Dispose();
             handles.Dispose();
-            throw e.Message.StartsWith("Corruption", StringComparison.Ordinal)
-                ? Unreadable(path, "the database", e)
-                : new IOException($"{path}: the database: {e.Message}", e);
-        }
-        catch
-        {
-            handles.Dispose();
+            if (e is RocksDbException refusal)
+            {
+                throw NotOpened(path, refusal);
+            }
+
             throw;
         }
     }
@@ -144,30 +121,29 @@ internal sealed partial class RocksStateStore : IStateStore
 
     public byte[]? Get(long generation, ReadOnlySpan<byte> key) =>
         _overlay.Find(generation) is { } pending && pending.TryGet(key, out var value)
+            ? value?.AsSpan().ToArray()
+            : Get(generation, key, null);
+
+    public byte[]? Peek(long generation, ReadOnlySpan<byte> key) =>
+        _overlay.Find(generation) is { } pending && pending.TryGet(key, out var value)
             ? value
             : Get(generation, key, null);
 
     public IStateView OpenView(long generation)
     {
-        _gate.Enter();
-        PendingRows? pending = null;
-        if (_overlay.Find(generation)?.Capture(_database, out var snapshot) is { } captured)
-        {
-            pending = captured;
-        }
-        else
-        {
-            snapshot = _database.CreateSnapshot();
-        }
+        var use = _gate.Enter();
+        Snapshot? snapshot = null;
+        var pending = _overlay.Find(generation)?.Capture(_database, out snapshot);
+        snapshot ??= _database.CreateSnapshot();
 
         try
         {
-            return new RocksView(this, generation, snapshot, pending);
+            return new RocksView(this, generation, snapshot, pending, use);
         }
         catch
         {
             snapshot.Dispose();
-            _gate.Leave();
+            use.Dispose();
             throw;
         }
     }
@@ -211,16 +187,16 @@ internal sealed partial class RocksStateStore : IStateStore
         LogStoreException? unflushed = null;
         try
         {
-            await _stopped.Task.WaitAsync(ClosePatience).ConfigureAwait(false);
+            await _stopped.Task.WaitAsync(CloseTimeout).ConfigureAwait(false);
             if (_failure is null)
             {
-                await FlushAsync(CancellationToken.None).AsTask().WaitAsync(ClosePatience).ConfigureAwait(false);
+                await FlushAsync(CancellationToken.None).AsTask().WaitAsync(CloseTimeout).ConfigureAwait(false);
             }
         }
         catch (TimeoutException e)
         {
             throw new IOException(
-                $"{_path}: the state store could not be closed within {ClosePatience}: the disk does not answer. What "
+                $"{_path}: the state store could not be closed within {CloseTimeout}: the disk does not answer. What "
                     + $"was not flushed is applied again from the log after a restart.",
                 e
             );
@@ -231,12 +207,13 @@ internal sealed partial class RocksStateStore : IStateStore
             unflushed = e;
         }
 
-        var left = await Task.Run(() => _gate.Close(ClosePatience)).ConfigureAwait(false);
+        var left = await Task.Run(() => _gate.Close(CloseTimeout)).ConfigureAwait(false);
         if (left > 0)
         {
-            // Closing under somebody's feet would kill the process. It is flushed, so leaving it open loses nothing.
+            // Closing the database during a read would kill the process. It is flushed, so leaving it open loses
+            // nothing.
             throw new IOException(
-                $"{_path}: {left} views or reads of the state store are still open after {ClosePatience}; it stays "
+                $"{_path}: {left} views or reads of the state store are still open after {CloseTimeout}; it stays "
                     + $"open until the process ends."
             );
         }
@@ -249,9 +226,15 @@ internal sealed partial class RocksStateStore : IStateStore
         }
     }
 
-    // Also where the disk gives nothing at all: whoever asked for it can ask another replica.
+    // Also where the disk gives nothing at all: the caller can read from another replica.
     private static CorruptionException Unreadable(string path, string what, RocksDbException e) =>
         new(path, 0, $"{what} as it was written", e.Message);
+
+    /// <summary>Why a database can't be opened: damage, or anything else.</summary>
+    internal static IOException NotOpened(string path, RocksDbException e) =>
+        e.Message.StartsWith("Corruption", StringComparison.Ordinal)
+            ? Unreadable(path, "the database", e)
+            : new IOException($"{path}: the database: {e.Message}", e);
 
     private LogStoreException Refusal =>
         Volatile.Read(ref _failure)
@@ -259,7 +242,7 @@ internal sealed partial class RocksStateStore : IStateStore
 
     private AppliedState ReadApplied(long generation, ReadOptions? options)
     {
-        _gate.Enter();
+        using var use = _gate.Enter();
         try
         {
             return AppliedCodec.Decode(_path, _database.Get(StateKeys.Applied(generation), null, options));
@@ -267,10 +250,6 @@ internal sealed partial class RocksStateStore : IStateStore
         catch (RocksDbException e)
         {
             throw Unreadable(_path, $"applied record of generation {generation}", e);
-        }
-        finally
-        {
-            _gate.Leave();
         }
     }
 
@@ -281,7 +260,7 @@ internal sealed partial class RocksStateStore : IStateStore
                 ? stackalloc byte[StateKeys.PrefixSize + key.Length]
                 : new byte[StateKeys.PrefixSize + key.Length];
         StateKeys.WriteRow(whole, generation, key);
-        _gate.Enter();
+        using var use = _gate.Enter();
         try
         {
             return _database.Get(whole, null, options);
@@ -290,38 +269,27 @@ internal sealed partial class RocksStateStore : IStateStore
         {
             throw Unreadable(_path, $"row {Convert.ToHexString(key)} of generation {generation}", e);
         }
-        finally
-        {
-            _gate.Leave();
-        }
     }
 
     private void Flush()
     {
-        _gate.Enter();
-        try
+        using var use = _gate.Enter();
+        while (true)
         {
-            while (true)
+            try
             {
-                try
-                {
-                    _database.Flush(_handles.FlushOptions);
-                    return;
-                }
-                catch (RocksDbException e) when (MayGetRoom(e))
-                {
-                    // The next flush writes another file, from memory.
-                    Thread.Sleep(RoomPause);
-                }
-                catch (RocksDbException e)
-                {
-                    throw Fail(e);
-                }
+                _database.Flush(_handles.FlushOptions);
+                return;
             }
-        }
-        finally
-        {
-            _gate.Leave();
+            catch (RocksDbException e) when (MayGetRoom(e))
+            {
+                // The next flush writes another file, from memory.
+                Thread.Sleep(RoomPause);
+            }
+            catch (RocksDbException e)
+            {
+                throw Fail(e);
+            }
         }
     }
 
@@ -399,7 +367,7 @@ internal sealed partial class RocksStateStore : IStateStore
     }
 
     /// <summary>
-    /// An iterator that meets a damaged block ends as if there were no more rows; only this call tells.
+    /// An iterator that meets a damaged block ends as if there were no more rows; only this call reports it.
     /// </summary>
     private void ThrowIfDamaged(Iterator iterator)
     {

@@ -11,18 +11,27 @@ internal sealed partial class RocksStateStore
         private readonly long _generation;
         private readonly Snapshot _snapshot;
         private readonly ReadOptions _options;
+        private readonly UseGate.Use _use;
 
         // What was not in the database yet at that moment; null for nothing.
         private readonly PendingRows? _pending;
+        private ReadOptions? _onceOptions;
         private int _isDisposed;
 
-        public RocksView(RocksStateStore store, long generation, Snapshot snapshot, PendingRows? pending)
+        public RocksView(
+            RocksStateStore store,
+            long generation,
+            Snapshot snapshot,
+            PendingRows? pending,
+            UseGate.Use use
+        )
         {
             _store = store;
             _generation = generation;
             _snapshot = snapshot;
             _options = new ReadOptions().SetSnapshot(snapshot);
             _pending = pending;
+            _use = use;
             Applied = pending?.Applied
                 ?? (pending is { HidesStored: true } ? AppliedState.None : store.ReadApplied(generation, _options));
         }
@@ -51,30 +60,28 @@ internal sealed partial class RocksStateStore
             var prefix = StateKeys.FirstRow(_generation);
             var first = new byte[StateKeys.PrefixSize + from.Length];
             StateKeys.WriteRow(first, _generation, from.Span);
-            _store._gate.Enter();
-            try
-            {
-                using var iterator = _store._database.NewIterator(null, _options);
-                for (iterator.Seek(first); iterator.Valid(); iterator.Next())
-                {
-                    var key = iterator.Key();
-                    if (
-                        !key.AsSpan().StartsWith(prefix)
-                        || (!to.IsEmpty && key.AsSpan(StateKeys.PrefixSize).SequenceCompareTo(to.Span) >= 0)
-                    )
-                    {
-                        break;
-                    }
+            using var use = _store._gate.Enter();
 
-                    yield return new StateRow(key[StateKeys.PrefixSize..], iterator.Value());
+            // Snapshots and checksums read everything once, and would push what others need out of the cache.
+            var options = from.IsEmpty
+                ? _onceOptions ??= new ReadOptions().SetSnapshot(_snapshot).SetFillCache(false)
+                : _options;
+            using var iterator = _store._database.NewIterator(null, options);
+            for (iterator.Seek(first); iterator.Valid(); iterator.Next())
+            {
+                var key = iterator.Key();
+                if (
+                    !key.AsSpan().StartsWith(prefix)
+                    || (!to.IsEmpty && key.AsSpan(StateKeys.PrefixSize).SequenceCompareTo(to.Span) >= 0)
+                )
+                {
+                    break;
                 }
 
-                _store.ThrowIfDamaged(iterator);
+                yield return new StateRow(key[StateKeys.PrefixSize..], iterator.Value());
             }
-            finally
-            {
-                _store._gate.Leave();
-            }
+
+            _store.ThrowIfDamaged(iterator);
         }
 
         public void Dispose()
@@ -83,7 +90,7 @@ internal sealed partial class RocksStateStore
             {
                 // Before the database, always: the other order kills the process.
                 _snapshot.Dispose();
-                _store._gate.Leave();
+                _use.Dispose();
             }
         }
     }

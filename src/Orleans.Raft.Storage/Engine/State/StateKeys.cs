@@ -19,20 +19,10 @@ internal static class StateKeys
     /// <summary>First key of the applied records.</summary>
     public static ReadOnlySpan<byte> FirstApplied => [AppliedKind];
 
-    public static byte[] Applied(long generation)
-    {
-        var key = new byte[PrefixSize];
-        Write(key, AppliedKind, generation);
-        return key;
-    }
+    public static byte[] Applied(long generation) => Prefix(AppliedKind, generation);
 
     /// <summary>First key that a generation's rows can have.</summary>
-    public static byte[] FirstRow(long generation)
-    {
-        var key = new byte[PrefixSize];
-        Write(key, RowKind, generation);
-        return key;
-    }
+    public static byte[] FirstRow(long generation) => Prefix(RowKind, generation);
 
     public static void WriteRow(Span<byte> into, long generation, ReadOnlySpan<byte> key)
     {
@@ -54,6 +44,13 @@ internal static class StateKeys
         var isOne = key.Length >= PrefixSize && key[0] == RowKind;
         generation = isOne ? BinaryPrimitives.ReadInt64BigEndian(key[1..]) : 0;
         return isOne;
+    }
+
+    private static byte[] Prefix(byte kind, long generation)
+    {
+        var key = new byte[PrefixSize];
+        Write(key, kind, generation);
+        return key;
     }
 
     private static void Write(Span<byte> into, byte kind, long generation)

@@ -40,15 +40,14 @@ internal sealed class StateOverlay
     /// <summary>
     /// Makes a batch visible. False once the overlay is closed; the task completes when more may be written.
     /// </summary>
-    public bool TryAdd(StateBatch batch, out ValueTask room) =>
-        TryChange(batch.Generation, pending => pending.Add(batch), out room);
+    public bool TryAdd(StateBatch batch, out ValueTask room) => TryChange(batch.Generation, batch, out room);
 
     /// <summary>Hides all that a generation holds. False once the overlay is closed.</summary>
-    public bool TryDelete(long generation, out ValueTask room) =>
-        TryChange(generation, static pending => pending.Delete(), out room);
+    public bool TryDelete(long generation, out ValueTask room) => TryChange(generation, batch: null, out room);
 
     /// <summary>What waits of a generation; null if nothing does.</summary>
-    public PendingGeneration? Find(long generation) => _generations.GetValueOrDefault(generation);
+    public PendingGeneration? Find(long generation) =>
+        _generations.TryGetValue(generation, out var pending) ? pending : null;
 
     /// <summary>All generations of which something waits.</summary>
     public IEnumerable<KeyValuePair<long, PendingGeneration>> Generations => _generations;
@@ -173,7 +172,7 @@ internal sealed class StateOverlay
         }
     }
 
-    /// <summary>The database takes nothing more: all that wait are told why.</summary>
+    /// <summary>The database takes nothing more: all waiting calls fail with the reason.</summary>
     public void Abort(Exception failure)
     {
         lock (_signal)
@@ -186,7 +185,8 @@ internal sealed class StateOverlay
         }
     }
 
-    private bool TryChange(long generation, Func<PendingGeneration, long> change, out ValueTask room)
+    // Without a batch the generation is deleted.
+    private bool TryChange(long generation, StateBatch? batch, out ValueTask room)
     {
         room = ValueTask.CompletedTask;
         if (IsClosed)
@@ -198,7 +198,8 @@ internal sealed class StateOverlay
         do
         {
             // One that is being removed takes nothing more.
-            bytes = change(_generations.GetOrAdd(generation, static _ => new PendingGeneration()));
+            var pending = _generations.GetOrAdd(generation, static _ => new PendingGeneration());
+            bytes = batch is null ? pending.Delete() : pending.Add(batch);
         } while (bytes < 0);
 
         lock (_signal)

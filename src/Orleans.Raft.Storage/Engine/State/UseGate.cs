@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Counts who is inside the database. Native code does not check: a read after the database was closed kills the
-/// process.
+/// Counts the calls that are inside the database. Native code does not check: a read after the database was closed
+/// kills the process.
 /// </summary>
 internal sealed class UseGate(string what)
 {
@@ -10,7 +10,8 @@ internal sealed class UseGate(string what)
     private int _users;
     private bool _isClosed;
 
-    public void Enter()
+    /// <summary>Admits a call, which leaves by disposing the result, once.</summary>
+    public Use Enter()
     {
         lock (_lock)
         {
@@ -20,10 +21,11 @@ internal sealed class UseGate(string what)
             }
 
             _users++;
+            return new Use(this);
         }
     }
 
-    public void Leave()
+    private void Leave()
     {
         lock (_lock)
         {
@@ -32,15 +34,17 @@ internal sealed class UseGate(string what)
         }
     }
 
-    /// <summary>Lets nobody in any more and waits until all have left; the number of those who stayed.</summary>
-    public int Close(TimeSpan patience)
+    /// <summary>
+    /// Admits no more calls and waits until all have left; returns the number of those that have not.
+    /// </summary>
+    public int Close(TimeSpan timeout)
     {
-        var until = Environment.TickCount64 + (long)patience.TotalMilliseconds;
+        var until = Environment.TickCount64 + (long)timeout.TotalMilliseconds;
         lock (_lock)
         {
             _isClosed = true;
             for (
-                var left = patience;
+                var left = timeout;
                 _users > 0 && left > TimeSpan.Zero;
                 left = TimeSpan.FromMilliseconds(until - Environment.TickCount64)
             )
@@ -50,5 +54,10 @@ internal sealed class UseGate(string what)
 
             return _users;
         }
+    }
+
+    public readonly struct Use(UseGate gate) : IDisposable
+    {
+        public void Dispose() => gate.Leave();
     }
 }

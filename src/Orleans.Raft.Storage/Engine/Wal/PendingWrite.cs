@@ -2,11 +2,11 @@ using System.Threading.Tasks.Sources;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>A write in the queue and the task of whoever waits for it. Pooled: a write allocates nothing.</summary>
+/// <summary>A write in the queue and the task of its caller. Pooled: a write allocates nothing.</summary>
 /// <param name="home">The queue that takes it back, or null for one that is used once.</param>
 internal sealed class PendingWrite(WriteQueue? home = null) : IValueTaskSource, IValueTaskSource<GroupLog>
 {
-    // Asynchronous continuations: what waits for a write does not run on the writer thread, unless it says that it only
+    // Asynchronous continuations: what waits for a write does not run on the writer thread, unless its caller only
     // hands it on.
     private ManualResetValueTaskSourceCore<GroupLog?> _completion = new() { RunContinuationsAsynchronously = true };
     private WriteBatch? _batch;

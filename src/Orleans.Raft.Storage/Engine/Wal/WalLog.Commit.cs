@@ -11,7 +11,7 @@ internal sealed partial class WalLog
     /// </summary>
     /// <param name="writes">The writes, in order; gets those that are taken from the queue.</param>
     /// <param name="finished">
-    /// Called for each as soon as it is durable and readers see it: whoever waits for the first goes on while the last
+    /// Called for each as soon as it is durable and readers see it: the caller of the first goes on while the last
     /// is still being shown. It may be in use again afterwards.
     /// </param>
     /// <param name="queue">Where more come from while the first are planned, or null.</param>
@@ -80,7 +80,7 @@ internal sealed partial class WalLog
             bytes += write.RecordBytes;
         }
 
-        // Not asked twice: the keeper may have let go of segments since, and then the second answer may be to move
+        // Not evaluated twice: the keeper may have released segments since, and then the second answer may be to move
         // entries to where those that are still to come belong.
         if (writes[0].Move is null && bytes > room)
         {
@@ -98,8 +98,8 @@ internal sealed partial class WalLog
     }
 
     /// <summary>
-    /// Before a batch that would let the directory grow beyond its bound: takes away what is dead and moves what is
-    /// live. Usually the keeper has done that.
+    /// Before a batch that would let the directory grow beyond its bound: removes segments without live entries and
+    /// moves what is live. Usually the keeper has done that.
     /// </summary>
     private void MakeRoom(int bytes)
     {

@@ -3,7 +3,7 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// What a sync batch says: operations as records before the write, their effect on the groups after it.
+/// The content of a sync batch: operations as records before the write, their effect on the groups after it.
 /// </summary>
 internal sealed partial class WalLog
 {

@@ -31,7 +31,7 @@ internal sealed partial class WalLog : IDisposable
     private int _start;
     private int _carryCount;
 
-    // Entries died, so a segment may hold nothing any more.
+    // Entries were removed, so a segment may hold nothing any more.
     private bool _mayHaveFreed;
 
     // Entries that were to be moved and can't be read. Their groups may not need them any more.
@@ -49,7 +49,7 @@ internal sealed partial class WalLog : IDisposable
         _mover = new SegmentMover(this, CommitMove);
         _storeTag = TagOf(identity.StoreId);
 
-        // The counter is durable before the log opens, so no other life hands out the same numbers.
+        // The counter is durable before the log opens, so no other incarnation hands out the same numbers.
         _lastGeneration = identity.OpenCounter << 32;
     }
 
@@ -80,7 +80,7 @@ internal sealed partial class WalLog : IDisposable
         }
     }
 
-    /// <summary>Remembers an entry that keeps its segment. From any thread.</summary>
+    /// <summary>Notes an entry that keeps its segment. From any thread.</summary>
     public void NoteUnreadable(WalGroup group, long index) =>
         ImmutableInterlocked.Update(ref _unreadable, static (known, entry) => known.Add(entry), (group, index));
 

@@ -113,7 +113,7 @@ internal sealed partial class WalLogStore
         }
         catch (LogStoreException)
         {
-            // The writer says so to everybody.
+            // The writer reports it to all callers.
             return false;
         }
     }

@@ -11,7 +11,6 @@ internal sealed partial class WalLogStore : ILogStore
     private readonly WalLog _log;
     private readonly IDisposable _directoryLock;
     private readonly RaftEngineOptions _options;
-    private readonly TimeProvider _time;
     private readonly string? _cutTail;
     private readonly WriteQueue _queue;
     private readonly Thread _writer;
@@ -44,7 +43,6 @@ internal sealed partial class WalLogStore : ILogStore
         _log = log;
         _directoryLock = directoryLock;
         _options = options;
-        _time = time;
         _cutTail = cutTail;
         _room = room;
         // What doesn't fit a segment's end leaves it unused, so sync batches are small beside segments.
@@ -66,7 +64,7 @@ internal sealed partial class WalLogStore : ILogStore
     public bool IsFull => _queue.IsFull || _room.IsShort;
 
     /// <summary>How long closing waits for the disk.</summary>
-    internal TimeSpan ClosePatience { get; set; } = TimeSpan.FromSeconds(30);
+    internal TimeSpan CloseTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Opens a directory; recovery runs on the caller's thread.</summary>
     public static WalLogStore Open(
@@ -79,7 +77,7 @@ internal sealed partial class WalLogStore : ILogStore
         options.Validate();
         var opener = new WalOpener(files, settings.Directory, options);
         var (log, directoryLock) = opener.Open(settings.ServiceId, settings.SiloName);
-        // What recovery found is told to everybody from now on, so a mark follows as after any write.
+        // Callers rely on what recovery found from now on, so a mark follows as after any write.
         var room = new RoomWatch(files, settings.Directory, options.ReserveBytes);
         room.Look();
         var store = new WalLogStore(log, directoryLock, options, time, opener.CutTail, room)
@@ -146,22 +144,22 @@ internal sealed partial class WalLogStore : ILogStore
     }
 
     /// <summary>
-    /// Writes what is queued and a closing mark, then lets the directory go. A disk that hangs keeps nobody longer than
-    /// <see cref="ClosePatience"/>.
+    /// Writes what is queued and a closing mark, then releases the directory. A disk that hangs delays the caller no
+    /// longer than <see cref="CloseTimeout"/>.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
         _queue.Close();
         try
         {
-            await _stopped.Task.WaitAsync(ClosePatience).ConfigureAwait(false);
+            await _stopped.Task.WaitAsync(CloseTimeout).ConfigureAwait(false);
         }
         catch (TimeoutException e)
         {
             // The writer thread is inside a call that does not return. What it has not taken yet will never be written;
             // what it has is unknown.
             var failure = new LogStoreException(
-                $"The log of store {Identity} could not be closed within {ClosePatience}: the disk does not answer "
+                $"The log of store {Identity} could not be closed within {CloseTimeout}: the disk does not answer "
                     + $"after batch {_log.Sequence}. "
                     + "The directory stays locked until the process ends.",
                 e

@@ -1,18 +1,9 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>Opens a data directory: lock, identity, recovery (docs/safety.md#openings, #sync-batches).</summary>
-internal sealed class WalOpener
+internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineOptions options)
 {
-    private readonly IFileSystem _files;
-    private readonly WalPaths _paths;
-    private readonly RaftEngineOptions _options;
-
-    public WalOpener(IFileSystem files, string directory, RaftEngineOptions options)
-    {
-        _files = files;
-        _paths = new WalPaths(directory);
-        _options = options;
-    }
+    private readonly WalPaths _paths = new WalPaths(directory);
 
     /// <summary>What was cut off the end, or null.</summary>
     public string? CutTail { get; private set; }
@@ -25,12 +16,12 @@ internal sealed class WalOpener
     /// </summary>
     public (WalLog Log, IDisposable Lock) Open(string serviceId, string siloName)
     {
-        _files.CreateDirectory(_paths.LogDirectory);
-        _files.SyncDirectory(_paths.Directory);
-        var held = _files.Lock(_paths.Lock, _options.AcceptMissingLocks);
+        files.CreateDirectory(_paths.LogDirectory);
+        files.SyncDirectory(_paths.Directory);
+        var held = files.Lock(_paths.Lock, options.AcceptMissingLocks);
         try
         {
-            var log = _files.FileExists(_paths.Identity) ? Recover(serviceId, siloName) : Create(serviceId, siloName);
+            var log = files.FileExists(_paths.Identity) ? Recover(serviceId, siloName) : Create(serviceId, siloName);
             return (log, held);
         }
         catch (NoRoomException refusal)
@@ -49,18 +40,18 @@ internal sealed class WalOpener
     {
         RefuseWhatHoldsData();
         var identity = new IdentityFile(Guid.NewGuid(), 1, serviceId, siloName);
-        var segments = new SegmentStore(new SegmentFiles(_files, _paths), identity.StoreId, _options.SegmentBytes);
+        var segments = new SegmentStore(new SegmentFiles(files, _paths), identity.StoreId, options.SegmentBytes);
         segments.Begin();
 
         // Last: a directory with an identity has a log, so a log that is missing later was lost.
-        identity.Write(_files, _paths.Identity);
-        return new WalLog(new StoreIdentity(identity.StoreId, identity.OpenCounter), segments, _options.CacheBytes);
+        identity.Write(files, _paths.Identity);
+        return new WalLog(new StoreIdentity(identity.StoreId, identity.OpenCounter), segments, options.CacheBytes);
     }
 
     /// <summary>A directory without identity is new, or its making was interrupted: then it holds no batch.</summary>
     private void RefuseWhatHoldsData()
     {
-        foreach (var name in _files.ListFiles(_paths.LogDirectory))
+        foreach (var name in files.ListFiles(_paths.LogDirectory))
         {
             if (!name.EndsWith(".wal", StringComparison.Ordinal))
             {
@@ -68,7 +59,7 @@ internal sealed class WalOpener
             }
 
             var path = _paths.InLog(name);
-            var bytes = _files.ReadAll(path);
+            var bytes = files.ReadAll(path);
             if (
                 bytes.Length > SegmentHeader.Size
                 && BatchHeader.TryRead(bytes.AsSpan(SegmentHeader.Size), out var batch)
@@ -86,12 +77,13 @@ internal sealed class WalOpener
 
     private WalLog Recover(string serviceId, string siloName)
     {
-        var identity = IdentityFile.Read(_files, _paths.Identity);
+        var identity = IdentityFile.Read(files, _paths.Identity);
         identity.CheckOwner(_paths.Identity, serviceId, siloName);
-        var manifest = Manifest.ReadFor(_files, _paths.Manifest, identity.StoreId);
-        var segments = OpenSegments(manifest);
+        var manifest = Manifest.ReadFor(files, _paths.Manifest, identity.StoreId);
+        List<Segment> segments = [];
         try
         {
+            new SegmentFiles(files, _paths).OpenListed(manifest, segments, readOnly: false);
             return Recover(identity, manifest, segments);
         }
         catch
@@ -101,32 +93,8 @@ internal sealed class WalOpener
         }
     }
 
-    private List<Segment> OpenSegments(Manifest manifest)
-    {
-        var segments = new List<Segment>();
-        foreach (var listed in manifest.Segments)
-        {
-            var path = _paths.Segment(listed.Segment);
-            if (!_files.FileExists(path))
-            {
-                segments.ForEach(static segment => segment.Dispose());
-                throw new CorruptionException(
-                    path,
-                    0,
-                    $"segment {listed.Segment}, which {_paths.Manifest} lists",
-                    "no such file"
-                );
-            }
-
-            var file = _files.Open(path);
-            segments.Add(new Segment(file, listed.Segment, file.Length));
-        }
-
-        return segments;
-    }
-
     /// <summary>
-    /// What was read may be in the page cache only: it becomes durable before anybody is told of it. Only the last
+    /// What was read may be in the page cache only: it becomes durable before it is returned. Only the last
     /// batch can be in doubt. It is written again, because after an fsync that failed the cache keeps the bytes and
     /// takes them for clean: another fsync would succeed without writing them.
     /// </summary>
@@ -148,34 +116,34 @@ internal sealed class WalOpener
 
         if (recovery is { CutTail: not null, Ready: { } ready })
         {
-            // What was cut may stand there, and every opening would tell of it until the segment is used.
+            // What was cut may stand there, and every opening would report it until the segment is used.
             ready.File.WriteAll(SegmentHeader.Size, new byte[BatchHeader.Alignment]);
             ready.File.SyncData();
         }
 
         // The same holds for the list: its name may have been given in the cache only. And it must not call a segment
-        // sealed that is written on, because the batch that once began the next one was cut: an opening would believe
+        // sealed that is written on, because the batch that once began the next one was cut: an opening would rely on
         // its index and miss what comes now.
         var last = recovery.Used[^1].Id;
         var entries = manifest.Segments.Select(listed =>
             listed.Segment < last ? listed : new ManifestEntry(listed.Segment, 0, 0, 0, 0)
         );
-        new Manifest(manifest.StoreId, [.. entries]).Write(_files, _paths.Manifest);
+        new Manifest(manifest.StoreId, [.. entries]).Write(files, _paths.Manifest);
     }
 
     private WalLog Recover(IdentityFile identity, Manifest manifest, List<Segment> segments)
     {
-        // Raised before anything else happens in this life, so that no two lives have one number.
+        // Raised before anything else happens in this incarnation, so that no two incarnations have one number.
         identity = identity with { OpenCounter = identity.OpenCounter + 1 };
-        identity.Write(_files, _paths.Identity);
+        identity.Write(files, _paths.Identity);
 
-        var files = new SegmentFiles(_files, _paths);
-        var store = new SegmentStore(files, identity.StoreId, _options.SegmentBytes);
-        var log = new WalLog(new StoreIdentity(identity.StoreId, identity.OpenCounter), store, _options.CacheBytes);
-        var recovery = new WalRecovery(_files, _paths, manifest, segments, new WalReplay(log));
+        var segmentFiles = new SegmentFiles(files, _paths);
+        var store = new SegmentStore(segmentFiles, identity.StoreId, options.SegmentBytes);
+        var log = new WalLog(new StoreIdentity(identity.StoreId, identity.OpenCounter), store, options.CacheBytes);
+        var recovery = new WalRecovery(files, _paths, manifest, segments, new WalReplay(log));
         recovery.Run(useIndexes: true);
-        files.RefuseIfUsed(manifest, identity.StoreId);
-        files.CleanUp(manifest, _options.SegmentBytes);
+        segmentFiles.RefuseIfUsed(manifest, identity.StoreId);
+        segmentFiles.CleanUp(manifest, options.SegmentBytes);
         CutTail = recovery.CutTail;
 
         MakeDurable(recovery, manifest);

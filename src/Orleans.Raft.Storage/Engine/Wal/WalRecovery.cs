@@ -5,34 +5,20 @@ namespace Orleans.Raft.Storage.Engine;
 /// log if no whole batch with a later sequence exists anywhere, since then it was never acknowledged; else it is
 /// corruption, and nothing is cut.
 /// </summary>
-internal sealed class WalRecovery
+internal sealed class WalRecovery(
+    IFileSystem files,
+    WalPaths paths,
+    Manifest manifest,
+    IReadOnlyList<Segment> segments,
+    WalReplay replay
+)
 {
-    private readonly IFileSystem _files;
-    private readonly WalPaths _paths;
-    private readonly Guid _storeId;
-    private readonly Manifest _manifest;
-    private readonly IReadOnlyList<Segment> _segments;
+    private readonly Guid _storeId = manifest.StoreId;
 
     // The first batch of a segment after the last one that holds a whole batch, half written.
     private SegmentReader? _torn;
 
-    public WalRecovery(
-        IFileSystem files,
-        WalPaths paths,
-        Manifest manifest,
-        IReadOnlyList<Segment> segments,
-        WalReplay replay
-    )
-    {
-        _files = files;
-        _paths = paths;
-        _storeId = manifest.StoreId;
-        _manifest = manifest;
-        _segments = segments;
-        Replay = replay;
-    }
-
-    public WalReplay Replay { get; }
+    public WalReplay Replay { get; } = replay;
 
     /// <summary>Sequence of the last whole batch.</summary>
     public long LastSequence { get; private set; }
@@ -43,7 +29,7 @@ internal sealed class WalRecovery
     /// <summary>Where the last whole batch stands; null in a log without one.</summary>
     public (Segment Segment, int Offset, int Size)? LastBatch { get; private set; }
 
-    /// <summary>True if the last batch says that everything before it is durable.</summary>
+    /// <summary>True if the last batch marks everything before it as durable.</summary>
     public bool IsMarked { get; private set; }
 
     /// <summary>True if the last batch is the mark of a clean close.</summary>
@@ -63,21 +49,21 @@ internal sealed class WalRecovery
     public void Run(bool useIndexes)
     {
         var last = FindLast();
-        var next = _manifest.Segments[0].FirstSequence;
+        var next = manifest.Segments[0].FirstSequence;
         SegmentReader? end = null;
-        for (var i = 0; i < _segments.Count; i++)
+        for (var i = 0; i < segments.Count; i++)
         {
-            // An index tells about entries only; the rest comes from the state that the next segment begins with.
+            // An index has entries only; the rest comes from the state that the next segment begins with.
             if (useIndexes && i < last && TryUseIndex(i, ref next))
             {
-                Used.Add(_segments[i]);
+                Used.Add(segments[i]);
                 continue;
             }
 
-            var reader = new SegmentReader(_segments[i], _storeId);
+            var reader = new SegmentReader(segments[i], _storeId);
             next = i == 0 && next == 0 ? FindFirst(reader) : next;
             ReadSegment(reader, ref next);
-            if (_segments[i].FirstSequence == 0 && end is not null)
+            if (segments[i].FirstSequence == 0 && end is not null)
             {
                 // Made ready and not used yet, unless what it holds proves that something before it is missing.
                 RefuseIfLater(end, reader, next);
@@ -87,8 +73,8 @@ internal sealed class WalRecovery
             }
 
             RefuseIfLater(reader, reader, next);
-            RefuseIfShort(reader, _manifest.Segments[i], next);
-            Used.Add(_segments[i]);
+            RefuseIfShort(reader, manifest.Segments[i], next);
+            Used.Add(segments[i]);
             end = reader;
         }
 
@@ -139,7 +125,7 @@ internal sealed class WalRecovery
             throw new CorruptionException(
                 reader.Segment.File.Path,
                 reader.Offset,
-                $"batch {next}, because the manifest says that the segment ends with batch {listed.LastSequence}",
+                $"batch {next}, because by the manifest the segment ends with batch {listed.LastSequence}",
                 reader.Problem ?? "something else"
             );
         }
@@ -152,11 +138,11 @@ internal sealed class WalRecovery
     /// </summary>
     private int FindLast()
     {
-        for (var i = _segments.Count - 1; i > 0; i--)
+        for (var i = segments.Count - 1; i > 0; i--)
         {
             if (
-                SegmentReader.TryReadFirst(_segments[i], _storeId, out var header, out _)
-                && header.Sequence > _manifest.Segments[i - 1].LastSequence
+                SegmentReader.TryReadFirst(segments[i], _storeId, out var header, out _)
+                && header.Sequence > manifest.Segments[i - 1].LastSequence
             )
             {
                 return i;
@@ -168,13 +154,13 @@ internal sealed class WalRecovery
 
     private bool TryUseIndex(int i, ref long next)
     {
-        var (segment, listed) = (_segments[i], _manifest.Segments[i]);
+        var (segment, listed) = (segments[i], manifest.Segments[i]);
         if (
             !listed.IsSealed
             || (next != 0 && listed.FirstSequence != next)
             || IndexFile.TryRead(
-                _files,
-                _paths.Index(segment.Id),
+                files,
+                paths.Index(segment.Id),
                 segment.Id,
                 WalLog.TagOf(_storeId),
                 listed.IndexChecksum
@@ -242,16 +228,16 @@ internal sealed class WalRecovery
         // Batches can't skip a segment, so an empty one in the middle was left by an opening that found it too small.
         if (i < last)
         {
-            Used.Add(_segments[i]);
+            Used.Add(segments[i]);
         }
         else if (Ready is null)
         {
-            Ready = _segments[i];
+            Ready = segments[i];
         }
         else
         {
             // A crash between taking one and writing to it; this one is made again when its turn comes.
-            _segments[i].Dispose();
+            segments[i].Dispose();
         }
     }
 
@@ -274,9 +260,9 @@ internal sealed class WalRecovery
             if (hole != 0 || group.Id.IsDefault)
             {
                 throw new CorruptionException(
-                    _segments[0].File.Path,
+                    segments[0].File.Path,
                     0,
-                    $"entry {hole} of {group} in one of the segments {_segments[0].Id}..{_segments[^1].Id}",
+                    $"entry {hole} of {group} in one of the segments {segments[0].Id}..{segments[^1].Id}",
                     "no such record"
                 );
             }

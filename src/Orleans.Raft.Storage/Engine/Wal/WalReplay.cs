@@ -24,7 +24,7 @@ internal sealed class WalReplay(object home)
     /// <param name="offset">Offset of its records.</param>
     /// <param name="header">Its head.</param>
     /// <param name="body">Its records, checked.</param>
-    /// <param name="items">Gets what the batch says about entries, for the segment's index.</param>
+    /// <param name="items">Gets the metadata of the batch's entries, for the segment's index.</param>
     public void Apply(
         Segment segment,
         int offset,
@@ -36,40 +36,10 @@ internal sealed class WalReplay(object home)
         var position = ApplyCarry(segment, offset, in header, body);
         for (var i = header.CarryCount; i < header.RecordCount; i++)
         {
-            var record = Read(segment, offset, body, position);
-            Apply(
-                segment,
-                offset + position,
-                in record,
-                body.Slice(position + RecordHeader.Size, record.PayloadLength)
-            );
-            if (
-                record.Kind
-                is RecordKind.Entry
-                    or RecordKind.MovedEntry
-                    or RecordKind.Reset
-                    or RecordKind.Compact
-                    or RecordKind.RemoveGroup
-            )
+            if (ApplyNext(segment, offset, body, ref position) is { } item)
             {
-                var isEntry = record.Kind is RecordKind.Entry or RecordKind.MovedEntry;
-                // As the writer notes it, so that an index can be compared with its segment.
-                var index = record.Kind == RecordKind.RemoveGroup ? 0 : record.Index;
-                items.Add(
-                    new IndexItem(
-                        record.Kind,
-                        record.EntryType,
-                        0,
-                        record.Group,
-                        record.Term,
-                        index,
-                        isEntry ? offset + position : 0,
-                        isEntry ? record.PayloadLength : 0
-                    )
-                );
+                items.Add(item);
             }
-
-            position += record.RecordSize;
         }
     }
 
@@ -87,14 +57,7 @@ internal sealed class WalReplay(object home)
         var position = 0;
         for (var i = 0; i < header.CarryCount; i++)
         {
-            var record = Read(segment, offset, body, position);
-            Apply(
-                segment,
-                offset + position,
-                in record,
-                body.Slice(position + RecordHeader.Size, record.PayloadLength)
-            );
-            position += record.RecordSize;
+            ApplyNext(segment, offset, body, ref position);
         }
 
         foreach (var number in _groups.Keys)
@@ -109,7 +72,7 @@ internal sealed class WalReplay(object home)
     }
 
     /// <summary>
-    /// Applies what a sealed segment's index says. Hard states and the like come with the next segment's carried state.
+    /// Applies a sealed segment's index. Hard states and the like come with the next segment's carried state.
     /// </summary>
     public void Apply(Segment segment, ReadOnlySpan<IndexItem> items)
     {
@@ -145,27 +108,34 @@ internal sealed class WalReplay(object home)
         }
     }
 
-    private static RecordHeader Read(Segment segment, int offset, ReadOnlySpan<byte> body, int position) =>
-        RecordHeader.TryRead(body[position..], out var record, out var problem)
-            ? record
-            : throw new CorruptionException(segment.File.Path, offset + position, "a record", problem);
+    // Applies the record at a position of a batch's body and moves behind it. Returns its item as the writer notes it,
+    // so that an index can be compared with its segment; null for a record that no index has.
+    private IndexItem? ApplyNext(Segment segment, int bodyOffset, ReadOnlySpan<byte> body, ref int position)
+    {
+        var offset = bodyOffset + position;
+        if (!RecordHeader.TryRead(body[position..], out var record, out var problem))
+        {
+            throw new CorruptionException(segment.File.Path, offset, "a record", problem);
+        }
 
-    private void Apply(Segment segment, int offset, in RecordHeader record, ReadOnlySpan<byte> payload)
+        var (kind, type, group, term, index, length) = record;
+        var item = new IndexItem(kind, type, 0, group, term, index, offset, length);
+        Apply(segment, in item, body.Slice(position + RecordHeader.Size, length));
+        position += record.RecordSize;
+        return kind is RecordKind.Entry or RecordKind.MovedEntry ? item
+            : kind is RecordKind.Reset or RecordKind.Compact ? item with { Offset = 0, PayloadLength = 0 }
+            : kind is RecordKind.RemoveGroup ? item with { Index = 0, Offset = 0, PayloadLength = 0 }
+            : null;
+    }
+
+    private void Apply(Segment segment, in IndexItem record, ReadOnlySpan<byte> payload)
     {
         LastGroupNumber = Math.Max(LastGroupNumber, record.Group);
         switch (record.Kind)
         {
-            case RecordKind.Entry:
-                var type = (EntryType)record.EntryType;
-                Find(record.Group)
-                    .Append(new LogSlot(record.Term, type, segment, offset, record.PayloadLength), record.Index);
-                break;
-            case RecordKind.MovedEntry:
-                Find(record.Group)
-                    .Move(
-                        new LogSlot(record.Term, (EntryType)record.EntryType, segment, offset, record.PayloadLength),
-                        record.Index
-                    );
+            case RecordKind.Entry or RecordKind.MovedEntry or RecordKind.Compact:
+                // Of these an index has all that counts.
+                Apply(segment, [record]);
                 break;
             case RecordKind.HardState:
                 var vote = new ReplicaId(BinaryPrimitives.ReadInt64LittleEndian(payload));
@@ -177,9 +147,6 @@ internal sealed class WalReplay(object home)
             case RecordKind.Reset:
                 var (generation, confState) = RecordPayload.ReadReset(payload);
                 Find(record.Group).Reset(new EntryId(record.Term, record.Index), confState, generation);
-                break;
-            case RecordKind.Compact:
-                Find(record.Group).Compact(new EntryId(record.Term, record.Index));
                 break;
             case RecordKind.Metadata:
                 Find(record.Group).SetMetadata(payload.ToArray());
@@ -202,7 +169,7 @@ internal sealed class WalReplay(object home)
             default:
                 throw new CorruptionException(
                     segment.File.Path,
-                    offset,
+                    record.Offset,
                     "a record of a known kind",
                     $"kind {(int)record.Kind}"
                 );
@@ -210,7 +177,7 @@ internal sealed class WalReplay(object home)
     }
 
     /// <summary>
-    /// Finds a group that only older records name; a carried state that follows tells who it is, or that it is gone.
+    /// Finds a group that only older records name; a carried state that follows has its name, or shows that it is gone.
     /// </summary>
     private WalGroup Find(uint number)
     {
@@ -222,7 +189,7 @@ internal sealed class WalReplay(object home)
         return group;
     }
 
-    private void Create(RecordHeader record, RaftGroupId id)
+    private void Create(in IndexItem record, RaftGroupId id)
     {
         var group = Find(record.Group);
         group.Id = id;

@@ -5,12 +5,12 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// Writes that wait for the writer thread. Its bound is one of admission: a write that is handed in anyway, a vote for
-/// instance, is taken, and the one who hands it in does not wait (docs/safety.md#back-pressure).
+/// instance, is taken, and its caller does not wait (docs/safety.md#back-pressure).
 /// </summary>
 /// <param name="maxBytes">From how many bytes on it is full.</param>
 /// <param name="maxBatch">Bytes of a sync batch at most, unless its first write is larger.</param>
 /// <param name="maxBatchWhileMoving">The same while live entries are moved.</param>
-/// <param name="time">Tells how long writes have waited.</param>
+/// <param name="time">Measures how long writes have waited.</param>
 internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileMoving, TimeProvider time)
 {
     // Planning so many takes as long as a few of those that follow need to arrive.
@@ -18,16 +18,16 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
 
     private const int MaxPooled = 4096;
 
-    // Longer than a thread pool takes to wake those who waited, shorter than an fsync.
-    private static readonly TimeSpan GatherPatience = TimeSpan.FromMicroseconds(60);
+    // Longer than a thread pool takes to resume the callers that waited, shorter than an fsync.
+    private static readonly TimeSpan ArrivalTimeout = TimeSpan.FromMicroseconds(60);
 
     // While one after the other comes, the wait goes on; no longer than the fsync that it saves.
     private static readonly TimeSpan GatherLimit = TimeSpan.FromMicroseconds(250);
 
-    // Whoever waited for the last sync batch writes again within this, or not soon.
+    // A caller that waited for the last sync batch writes again within this, or not soon.
     private static readonly TimeSpan AwakeLimit = TimeSpan.FromMicroseconds(100);
 
-    // The write that this thread waited for last: whoever writes again at once takes it without a lock.
+    // The write that this thread waited for last: a thread that writes again at once takes it without a lock.
     [ThreadStatic]
     private static PendingWrite? _atHand;
 
@@ -45,13 +45,13 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     private bool _wasMove;
     private volatile bool _isMoving;
 
-    // How many writes wait, for a writer that gathers without keeping those who come from the lock.
+    // How many writes wait, for a writer that gathers without keeping callers from the lock.
     private int _waitingCount;
 
     // Writer only: how many writes the sync batch has, and what may still be spent on it in bytes and in waiting.
     private int _takenCount;
     private long _room;
-    private TimeSpan _patience;
+    private TimeSpan _gatherTime;
 
     // Writer only: how many writes the last sync batch had, when it was done, and whether the next came soon.
     private int _lastCount;
@@ -108,7 +108,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
         }
     }
 
-    /// <summary>Takes back a write that nobody waits for any more.</summary>
+    /// <summary>Takes back a write whose caller has its result.</summary>
     public void Return(PendingWrite write)
     {
         if (_atHand?.Home != this)
@@ -161,7 +161,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     /// Writer: waits for writes and takes the first of those that are pending, up to a size. More are on their way where
     /// the last sync batch had more: <see cref="TryTakeMore"/>. False once the queue is closed and empty.
     /// </summary>
-    /// <param name="into">Gets the writes. A move is taken alone: nothing else may change its groups in its sync
+    /// <param name="into">Gets the writes. A move is taken by itself: nothing else may change its groups in its sync
     /// batch.</param>
     /// <param name="idleAfter">How long to wait.</param>
     /// <param name="isIdle">True if nothing came in that time.</param>
@@ -200,14 +200,14 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
             }
         }
 
-        _patience = GatherLimit;
+        _gatherTime = GatherLimit;
         Gather(Math.Min(_lastCount, PartCount));
         lock (_lock)
         {
             ThrowIfFaulted();
             if (_waiting.Count == 0)
             {
-                // Whoever closes has given up on a disk that hung, and on all that waited.
+                // The store was closed while the disk hung, and all waiting writes were given up.
                 return false;
             }
 
@@ -220,8 +220,8 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     }
 
     /// <summary>
-    /// Writer: takes what has come since, for the same sync batch. Those who waited for the last one write again soon:
-    /// whoever is first would otherwise have an fsync of its own, and all others the next one. False when none comes any
+    /// Writer: takes what has come since, for the same sync batch. The callers that waited for the last one write again
+    /// soon: the first would otherwise have an fsync of its own, and all others the next one. False when none comes any
     /// more, or no more fits.
     /// </summary>
     public bool TryTakeMore(List<PendingWrite> into)
@@ -239,7 +239,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
             var before = into.Count;
             Take_NeedsLock(into);
 
-            // Who comes later is no reason to let these wait.
+            // Later writes are no reason to let these wait.
             _room = missing <= 0 ? 0 : _room;
             return into.Count > before;
         }
@@ -366,8 +366,8 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
             seen < count
             && !Volatile.Read(ref _isClosed)
             && Volatile.Read(ref _fault) is null
-            && Stopwatch.GetElapsedTime(arrived) < GatherPatience
-            && Stopwatch.GetElapsedTime(start) < _patience
+            && Stopwatch.GetElapsedTime(arrived) < ArrivalTimeout
+            && Stopwatch.GetElapsedTime(start) < _gatherTime
         )
         {
             Thread.Yield();
@@ -379,7 +379,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
             }
         }
 
-        _patience -= Stopwatch.GetElapsedTime(start);
+        _gatherTime -= Stopwatch.GetElapsedTime(start);
     }
 
     private void ThrowIfFaulted()

@@ -2,7 +2,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// What a replica keeps of a grain state in a named grain storage. Serialized by that storage's own serializer, so it
-/// has a constructor without parameters and members to set. Grain and state name are for whoever looks into the
+/// has a constructor without parameters and members to set. Grain and state name are for people who look into the
 /// database; the key is what counts.
 /// </summary>
 [GenerateSerializer]
@@ -36,9 +36,7 @@ internal sealed class BackedPayload
     public bool Matches(in GrainRecord record) =>
         Payload is not null && ParsedVersion() == record.Version && GrainCommand.ChecksumOf(Payload) == record.Checksum;
 
-    /// <summary>Whether a later write of the same life of the group is here.</summary>
+    /// <summary>Whether a later write of the same incarnation of the group is here.</summary>
     public bool IsNewerThan(RecordVersion version) =>
-        ParsedVersion() is { } found
-        && found.Incarnation == version.Incarnation
-        && (found.Index, found.Offset).CompareTo((version.Index, version.Offset)) > 0;
+        ParsedVersion() is { } found && found.Incarnation == version.Incarnation && found.IsAfter(version);
 }

@@ -1,11 +1,11 @@
 using System.Buffers.Binary;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <content>
 /// Exports: a view shows the facts as of one index, while the storage has the newest payloads only. So what is
-/// overwritten while a view may still show it is first noted in the engine, for this replica alone, and forgotten with
+/// overwritten while a view may still show it is first noted in the engine, for this replica only, and dropped with
 /// the last view.
 /// </content>
 internal sealed partial class BackedStateMachine
@@ -51,7 +51,12 @@ internal sealed partial class BackedStateMachine
             var chunk = facts
                 .Page.Records.Skip(next)
                 .Take(CountThatFits(records.Count, bytes, query.PageBytes))
-                .Select(item => FillAsOfViewAsync(place, item));
+                .Select(async item =>
+                    item with
+                    {
+                        Record = await FillAsOfViewAsync(place, item).ConfigureAwait(false),
+                    }
+                );
             var filled = await Task.WhenAll(chunk).ConfigureAwait(false);
             next += filled.Length;
             foreach (var item in filled)
@@ -72,17 +77,9 @@ internal sealed partial class BackedStateMachine
         };
     }
 
-    private async Task<KeyedRecord> FillAsOfViewAsync(ReplicaPlace place, KeyedRecord item) =>
-        item.Record.IsComplete
-            ? item
-            : item with
-            {
-                Record = await FillAsOfViewAsync(place, item.Key, item.Record).ConfigureAwait(false),
-            };
-
     // A batch under way may overwrite without keeping, if it began before the announcement; so the view is opened when
     // that batch is a part of it.
-    private async Task<HeldView> HoldViewAsync(ReplicaPlace place)
+    private async Task<QueryView> HoldViewAsync(ReplicaPlace place)
     {
         var views = place.Rows.Views;
         views.Reserve();
@@ -98,7 +95,7 @@ internal sealed partial class BackedStateMachine
                 && !underWay.Rows.All(row => IsVisible(place, row.Key, row.Value))
             )
             {
-                await Task.Delay(VisiblePause, _time, _stopping.Token).ConfigureAwait(false);
+                await Task.Delay(VisiblePause, time, _stopping.Token).ConfigureAwait(false);
             }
 
             var view = place.Rows.HoldView();
@@ -116,22 +113,19 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    private static bool IsVisible(ReplicaPlace place, byte[] rowKey, in GrainRecord? decided)
-    {
-        var row = place.Rows.Get(rowKey);
-        return decided is { } record
-            ? row is not null
-                && RecordRow.Decode(row).Version is var version
-                && (version.Index, version.Offset).CompareTo((record.Version.Index, record.Version.Offset)) >= 0
-            : row is null;
-    }
+    private static bool IsVisible(ReplicaPlace place, byte[] rowKey, in GrainRecord? decided) =>
+        RecordAt(place, rowKey) is { } stored
+            ? decided is { } record && !record.Version.IsAfter(stored.Version)
+            : decided is null;
 
-    private async Task<GrainRecord> FillAsOfViewAsync(
-        ReplicaPlace place,
-        ReadOnlyMemory<byte> recordKey,
-        GrainRecord record
-    )
+    private async Task<GrainRecord> FillAsOfViewAsync(ReplicaPlace place, KeyedRecord item)
     {
+        var (recordKey, record) = item;
+        if (record.IsComplete)
+        {
+            return record;
+        }
+
         var key = BackingRows.KeyOf(place, _group, recordKey.Span);
         if (Kept(place, record) is { } early)
         {
@@ -150,7 +144,7 @@ internal sealed partial class BackedStateMachine
             return late;
         }
 
-        var fetched = await _others.FetchAsync(recordKey, _stopping.Token).ConfigureAwait(false);
+        var fetched = await others.FetchAsync(recordKey, _stopping.Token).ConfigureAwait(false);
         return fetched is { IsComplete: true } other && other.Version == record.Version
             ? record with
             {
@@ -181,7 +175,7 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    // Also what a process that died had kept, or another replica whose snapshot this is.
+    // Also what a crashed process had kept, or another replica whose snapshot this is.
     private async Task ForgetKeptAsync(ReplicaPlace place, byte[] prefix)
     {
         try
@@ -190,7 +184,7 @@ internal sealed partial class BackedStateMachine
         }
         catch (Exception exception) when (exception is LogStoreException or ObjectDisposedException)
         {
-            // The state store has stopped; the next start forgets it.
+            // The state store has stopped; the next start drops it.
         }
     }
 }

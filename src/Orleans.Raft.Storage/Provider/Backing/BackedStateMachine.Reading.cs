@@ -1,4 +1,4 @@
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -43,10 +43,7 @@ internal sealed partial class BackedStateMachine
 
         // Several at once: a page of small states has thousands, and one after the other they would take longer than a
         // read may.
-        using var all = place
-            .Rows.Scan(RecordRow.KeyOf(query.Key.Span))
-            .TakeWhile(row => RecordRow.IsRecord(row.Key))
-            .GetEnumerator();
+        using var all = RecordsFrom(place, RecordRow.KeyOf(query.Key.Span)).GetEnumerator();
         while (Next(all, CountThatFits(page.Count, bytes, query.PageBytes)) is { Count: > 0 } rows)
         {
             var records = await Task.WhenAll(rows.Select(row => FindListedAsync(place, row, query.Key)))
@@ -128,7 +125,7 @@ internal sealed partial class BackedStateMachine
 
             // Was it overtaken between the two reads? The engine's row is looked at before the batch under way, which
             // precedes it.
-            GrainRecord? now = place.Rows.Get(rowKey) is { } row ? RecordRow.Decode(row) : null;
+            var now = RecordAt(place, rowKey);
             if (now is not { Exists: true } present)
             {
                 return _place == place ? now : throw Replaced();
@@ -145,7 +142,7 @@ internal sealed partial class BackedStateMachine
     }
 
     // Where the engine has the payload too, a storage that can't be read is as good as one that has lost the row.
-    private async Task<BackedPayload?> TryReadAsync(Orleans.Runtime.GrainId key)
+    private async Task<BackedPayload?> TryReadAsync(GrainId key)
     {
         try
         {
@@ -153,16 +150,16 @@ internal sealed partial class BackedStateMachine
         }
         catch (StateElsewhereException exception)
         {
-            LogNotFetched(_logger, exception, _group, key);
+            LogNotFetched(exception, _group, key);
             return null;
         }
     }
 
-    private async Task<BackedPayload?> ReadAsync(Orleans.Runtime.GrainId key)
+    private async Task<BackedPayload?> ReadAsync(GrainId key)
     {
         try
         {
-            return await _backing.ReadAsync(key, _stopping.Token).ConfigureAwait(false);
+            return await backing.ReadAsync(key, _stopping.Token).ConfigureAwait(false);
         }
         catch (Exception exception)
         {
@@ -174,7 +171,7 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    // The rows are deleted, or about to be: that one is not there says nothing.
+    // The rows are deleted, or about to be: a missing one proves nothing.
     private StateElsewhereException Replaced() => new($"{_group}: a snapshot has replaced the rows meanwhile");
 
     private StateElsewhereException Elsewhere(
@@ -191,10 +188,10 @@ internal sealed partial class BackedStateMachine
         if (stored is null || !stored.IsNewerThan(record.Version))
         {
             // A newer row is no damage: it was written before a crash, and its entry is applied again in a moment.
-            _metrics.Mismatched(_group.Name);
-            LogMismatch(_logger, _group, key, record.Version, found);
+            metrics.Mismatched(_group.Name);
+            LogMismatch(_group, key, record.Version, found);
             var missed = _missed;
-            StartRebuild(place, isNews: !missed.ContainsKey(rowKey) && missed.Count < MaxMissed);
+            StartRebuild(place, isNewLoss: !missed.ContainsKey(rowKey) && missed.Count < MaxMissed);
         }
 
         return new StateElsewhereException($"{_group}: row {key} of version {record.Version} {found}");

@@ -1,20 +1,20 @@
 using System.Collections.Concurrent;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <content>
 /// Rebuilding: every payload that the engine's table names and the storage lacks is fetched from another replica, by
-/// version and checksum. So it ends after a snapshot, which carries the table alone, and after somebody has deleted
-/// rows or put old ones back.
+/// version and checksum. So it ends after a snapshot, which carries the table only, and after rows were deleted
+/// or restored from an old copy.
 /// </content>
 internal sealed partial class BackedStateMachine
 {
     private const int RowsAtOnce = 256;
 
     /// <summary>
-    /// A pause is so many times as long as the search before it, which asked the storage for every row: what nobody has
-    /// may be missing for ever.
+    /// A pause is so many times as long as the search before it, which read every row from the storage: what no replica
+    /// has may be missing for ever.
     /// </summary>
     private const int PausePerSearch = 10;
 
@@ -35,7 +35,7 @@ internal sealed partial class BackedStateMachine
         Nowhere,
 
         /// <summary>The other replicas did not answer.</summary>
-        Unheard,
+        Unanswered,
 
         /// <summary>The storage did not answer.</summary>
         Unread,
@@ -44,16 +44,16 @@ internal sealed partial class BackedStateMachine
     private static bool IsWhole(ReplicaPlace place) =>
         place.Rows.GetNote(WholeNote.Key) is { } note && WholeNote.IsWhole(note, place.Home, place.Generation);
 
-    // With news who waits for the next search begins it at once.
-    private void StartRebuild(ReplicaPlace place, bool isNews = true)
+    // After a new loss the next search begins at once.
+    private void StartRebuild(ReplicaPlace place, bool isNewLoss = true)
     {
         if (Interlocked.Exchange(ref _isRebuilding, 1) == 0)
         {
             _rebuilding = Task.Run(() => RebuildAsync(place));
         }
-        else if (isNews)
+        else if (isNewLoss)
         {
-            _hurry.TrySetResult();
+            _searchNow.TrySetResult();
         }
     }
 
@@ -92,21 +92,22 @@ internal sealed partial class BackedStateMachine
 
     private async Task RebuildWholeAsync(ReplicaPlace place)
     {
-        Distrust(place);
+        MarkUnverified(place);
         await place.Rows.NoteAsync(WholeNote.Key, WholeNote.Partial).ConfigureAwait(false);
         while (_place == place && await TryRebuildAsync(place).ConfigureAwait(false) is { } pause)
         {
-            if (await IsHurriedAsync(place, pause).ConfigureAwait(false))
+            if (await IsWokenAsync(place, pause).ConfigureAwait(false))
             {
-                Distrust(place);
+                MarkUnverified(place);
             }
         }
     }
 
-    // Where one payload is missing others may be as well: until all were looked for nobody may rely on this copy.
-    private void Distrust(ReplicaPlace place)
+    // Where one payload is missing others may be as well: until all were looked for this copy doesn't count as
+    // complete.
+    private void MarkUnverified(ReplicaPlace place)
     {
-        _inVainSince = _time.GetTimestamp();
+        _unansweredSince = time.GetTimestamp();
         if (!_keepsPayloads)
         {
             Interlocked.CompareExchange(ref _searched, null, place);
@@ -114,12 +115,12 @@ internal sealed partial class BackedStateMachine
     }
 
     // Waits for the next search; true where something has come up that the last one did not know.
-    private async Task<bool> IsHurriedAsync(ReplicaPlace place, TimeSpan pause)
+    private async Task<bool> IsWokenAsync(ReplicaPlace place, TimeSpan pause)
     {
-        var hurry = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var searchNow = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        // With a fence: who sets another place from here on hurries this one, a place from before is seen.
-        Interlocked.Exchange(ref _hurry, hurry);
+        // With a fence: a place that is set from here on ends the pause, one from before is seen.
+        Interlocked.Exchange(ref _searchNow, searchNow);
         if (_place != place)
         {
             return true;
@@ -127,7 +128,7 @@ internal sealed partial class BackedStateMachine
 
         try
         {
-            await hurry.Task.WaitAsync(pause, _time, _stopping.Token).ConfigureAwait(false);
+            await searchNow.Task.WaitAsync(pause, time, _stopping.Token).ConfigureAwait(false);
             return true;
         }
         catch (TimeoutException)
@@ -136,13 +137,11 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    // The note says what was so when the last process ended. A storage that was emptied or exchanged since then lacks
+    // The note is as of the end of the last process. A storage that was emptied or exchanged since then lacks
     // whatever is looked for.
     private async Task<bool> IsStillThereAsync(ReplicaPlace place)
     {
-        var some = place
-            .Rows.Scan(RecordRow.KeyOf(default))
-            .TakeWhile(row => RecordRow.IsRecord(row.Key))
+        var some = RecordsFrom(place, RecordRow.KeyOf(default))
             .Take(GrainPage.MaxRows)
             .Where(row => RecordRow.Decode(row.Value) is { Exists: true } record && !IsKeptHere(record))
             .Take(Parallelism)
@@ -164,8 +163,8 @@ internal sealed partial class BackedStateMachine
             }
             catch (Exception exception) when (!_stopping.IsCancellationRequested)
             {
-                LogNotChecked(_logger, exception, _group, RebuildPause);
-                await Task.Delay(RebuildPause, _time, _stopping.Token).ConfigureAwait(false);
+                LogNotChecked(exception, _group, RebuildPause);
+                await Task.Delay(RebuildPause, time, _stopping.Token).ConfigureAwait(false);
                 if (_place != place)
                 {
                     // A snapshot has replaced these rows; what it brought is looked for next.
@@ -178,12 +177,11 @@ internal sealed partial class BackedStateMachine
     /// <summary>The record as the engine has it, if the storage lacks its payload.</summary>
     private async Task<GrainRecord?> FindLackingAsync(ReplicaPlace place, byte[] rowKey)
     {
-        var stored = await _backing.ReadAsync(KeyOf(place, rowKey), _stopping.Token).ConfigureAwait(false);
+        var stored = await backing.ReadAsync(KeyOf(place, rowKey), _stopping.Token).ConfigureAwait(false);
 
         // Read after the storage: what was overtaken meanwhile is there by its own entry.
         return
-            place.Rows.Get(rowKey) is not { } row
-            || RecordRow.Decode(row) is not { Exists: true } record
+            RecordAt(place, rowKey) is not { Exists: true } record
             || IsKeptHere(record)
             || (stored is not null && (stored.Matches(record) || stored.IsNewerThan(record.Version)))
             ? null
@@ -192,15 +190,11 @@ internal sealed partial class BackedStateMachine
 
     // Once the batch under way is applied.
     private bool IsThere(ReplicaPlace place, byte[] rowKey) =>
-        _decided.TryGet(place, rowKey, out var decided)
-            ? decided is { Exists: true }
-            : place.Rows.Get(rowKey) is { } row && RecordRow.Decode(row).Exists;
+        (_decided.TryGet(place, rowKey, out var decided) ? decided : RecordAt(place, rowKey)) is { Exists: true };
 
     private static byte[][] RowsAfter(ReplicaPlace place, byte[] after) =>
         [
-            .. place
-                .Rows.Scan(after)
-                .TakeWhile(row => RecordRow.IsRecord(row.Key))
+            .. RecordsFrom(place, after)
                 .Select(row => row.Key)
                 .Where(key => !key.AsSpan().SequenceEqual(after))
                 .Take(RowsAtOnce),
@@ -212,18 +206,12 @@ internal sealed partial class BackedStateMachine
     // How long to wait before the next search; null where none is needed.
     private async Task<TimeSpan?> TryRebuildAsync(ReplicaPlace place)
     {
-        var started = _time.GetTimestamp();
-        var (rows, rebuilt, missing, unread, unheard) = (0, 0, 0, 0, 0);
+        var started = time.GetTimestamp();
+        var (rows, rebuilt, missing, unread, unanswered) = (0, 0, 0, 0, 0);
         var missed = new ConcurrentDictionary<byte[], bool>(KeyComparer.Instance);
         var after = RecordRow.KeyOf(default);
-        while (true)
+        while (RowsAfter(place, after) is { Length: > 0 } keys)
         {
-            var keys = RowsAfter(place, after);
-            if (keys.Length == 0)
-            {
-                break;
-            }
-
             await Parallel
                 .ForEachAsync(
                     keys,
@@ -238,13 +226,13 @@ internal sealed partial class BackedStateMachine
 
                         Interlocked.Add(ref rebuilt, found is Found.Fetched ? 1 : 0);
                         Interlocked.Add(ref unread, found is Found.Unread ? 1 : 0);
-                        Interlocked.Add(ref unheard, found is Found.Unheard ? 1 : 0);
+                        Interlocked.Add(ref unanswered, found is Found.Unanswered ? 1 : 0);
                     }
                 )
                 .ConfigureAwait(false);
             if (_place != place)
             {
-                // A snapshot has replaced these rows meanwhile, and who forgets them may have passed them before they
+                // A snapshot has replaced these rows meanwhile, and their deletion may have passed them before they
                 // were fetched.
                 await ClearAsync(place, keys, _stopping.Token).ConfigureAwait(false);
                 return null;
@@ -254,23 +242,24 @@ internal sealed partial class BackedStateMachine
             after = keys[^1];
         }
 
-        // What nobody has now is told, and looked for again; it does not make the silo useless. Where the storage did
-        // not answer, nobody knows yet; nor where the others did not, who may be starting as well.
-        _inVainSince = unheard == 0 || rebuilt > 0 ? _time.GetTimestamp() : _inVainSince;
-        var isSure = unread == 0 && (unheard == 0 || _time.GetElapsedTime(_inVainSince) >= OthersTime);
+        // A payload that no replica has is reported, and looked for again; the silo goes on without it. Where the
+        // storage did not answer, the outcome is open; so it is where the other replicas did not, which may be starting
+        // as well.
+        _unansweredSince = unanswered == 0 || rebuilt > 0 ? time.GetTimestamp() : _unansweredSince;
+        var isSure = unread == 0 && (unanswered == 0 || time.GetElapsedTime(_unansweredSince) >= OthersTime);
         _missed = missed;
         _searched = isSure ? place : _searched;
-        _metrics.Rebuilt(_group.Name, rebuilt);
+        metrics.Rebuilt(_group.Name, rebuilt);
         if (missing > 0)
         {
             // Where the storage or the others did not answer it may all be there in a moment.
-            var pause = isSure ? PauseAfter(_time.GetElapsedTime(started)) : RebuildPause;
-            LogMissing(_logger, _group, missing, pause);
+            var pause = isSure ? PauseAfter(time.GetElapsedTime(started)) : RebuildPause;
+            LogMissing(_group, missing, pause);
             return pause;
         }
 
         await place.Rows.NoteAsync(WholeNote.Key, WholeNote.Of(place.Home, place.Generation)).ConfigureAwait(false);
-        LogRebuilt(_logger, _group, rows, rebuilt);
+        LogRebuilt(_group, rows, rebuilt);
         return null;
     }
 
@@ -297,22 +286,20 @@ internal sealed partial class BackedStateMachine
             }
             else if (await FetchAsync(rowKey, written).ConfigureAwait(false) is { } whole)
             {
-                await _backing
+                await backing
                     .WriteAsync(key, written, PayloadOf(rowKey, whole), null, _stopping.Token)
                     .ConfigureAwait(false);
             }
             else
             {
                 // The others are ahead, and what makes this row superfluous comes by the log; or they lack it as well.
-                return place.Rows.Get(rowKey) is { } again && RecordRow.Decode(again).Version == written.Version
-                    ? Found.Nowhere
-                    : Found.There;
+                return RecordAt(place, rowKey)?.Version == written.Version ? Found.Nowhere : Found.There;
             }
 
             if (!IsThere(place, rowKey))
             {
                 // Removed meanwhile, by a batch that found nothing to remove in the storage.
-                await _backing
+                await backing
                     .ClearAsync(key, written.Version, overwritten => KeepAsync(place, overwritten), _stopping.Token)
                     .ConfigureAwait(false);
             }
@@ -321,15 +308,15 @@ internal sealed partial class BackedStateMachine
         }
         catch (Exception exception) when (!_stopping.IsCancellationRequested)
         {
-            LogNotFetched(_logger, exception, _group, key);
+            LogNotFetched(exception, _group, key);
 
-            // The others are heard to be unavailable also where none of them has the payload.
-            return exception is RaftUnavailableException ? Found.Unheard : Found.Unread;
+            // The other replicas count as unavailable also where none of them has the payload.
+            return exception is RaftUnavailableException ? Found.Unanswered : Found.Unread;
         }
     }
 
     private async Task<GrainRecord?> FetchAsync(byte[] rowKey, GrainRecord record) =>
-        await _others.FetchAsync(RecordRow.RecordKeyOf(rowKey), _stopping.Token).ConfigureAwait(false) is { } fetched
+        await others.FetchAsync(RecordRow.RecordKeyOf(rowKey), _stopping.Token).ConfigureAwait(false) is { } fetched
         && fetched.Version == record.Version
         && GrainCommand.ChecksumOf(fetched.Payload.Span) == record.Checksum
             ? record with

@@ -1,34 +1,38 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// The grain states of one group with their payloads in a named grain storage. Verdicts are
-/// <see cref="GrainStateMachine"/>'s, from the engine's rows alone; the storage gets what was decided, and what it
-/// gives back is believed only if version and checksum are those of the engine's row (docs/safety.md#verdicts,
+/// <see cref="GrainStateMachine"/>'s, from the engine's rows only; the storage gets what was decided, and what it
+/// returns counts only if version and checksum are those of the engine's row (docs/safety.md#verdicts,
 /// #backing-rows).
 /// </summary>
-internal sealed partial class BackedStateMachine : IProjectedStateMachine
+internal sealed partial class BackedStateMachine(
+    GroupOrigin origin,
+    BackingRows backing,
+    BackingMetrics metrics,
+    IPayloadSource others,
+    TimeProvider time,
+    ILogger logger,
+    bool keepsPayloads = false,
+    int largest = int.MaxValue
+) : IProjectedStateMachine
 {
     /// <summary>Rows of one replica that are on their way to the storage at once.</summary>
     private const int Parallelism = 16;
 
-    private readonly GrainStateMachine _machine;
-    private readonly RaftGroupId _group;
-    private readonly BackingRows _backing;
-    private readonly BackingMetrics _metrics;
-    private readonly IPayloadSource _others;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
+    private readonly GrainStateMachine _machine = new GrainStateMachine(origin);
+    private readonly RaftGroupId _group = origin.Id;
 
-    // Of a storage that dies with any silo the engine keeps the payloads as well; else every silo's loss would take
-    // some states from all replicas.
-    private readonly bool _keepsPayloads;
+    // For a storage whose rows are lost with any silo the engine keeps the payloads as well; else every silo's loss
+    // would take some states from all replicas.
+    private readonly bool _keepsPayloads = keepsPayloads;
 
     // What is larger never goes to the storage.
-    private readonly int _largest;
+    private readonly int _largest = largest;
     private readonly CancellationTokenSource _stopping = new();
 
     // What the batch under way has decided. Its rows are committed and already in the storage, or about to be, while
@@ -42,36 +46,14 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
     private int _isRebuilding;
     private volatile Task _rebuilding = Task.CompletedTask;
 
-    // What the last search did not find anywhere: who reads that again learns nothing new.
+    // What the last search did not find anywhere: another read of that finds nothing new.
     private volatile ConcurrentDictionary<byte[], bool> _missed = new(KeyComparer.Instance);
 
     // Since when the others have neither answered nor given anything.
-    private long _inVainSince;
+    private long _unansweredSince;
 
     // Ends the pause between two searches.
-    private TaskCompletionSource _hurry = new();
-
-    public BackedStateMachine(
-        GroupBirth birth,
-        BackingRows backing,
-        BackingMetrics metrics,
-        IPayloadSource others,
-        TimeProvider time,
-        ILogger logger,
-        bool keepsPayloads = false,
-        int largest = int.MaxValue
-    )
-    {
-        _largest = largest;
-        _keepsPayloads = keepsPayloads;
-        _machine = new GrainStateMachine(birth);
-        _group = birth.Id;
-        _backing = backing;
-        _metrics = metrics;
-        _others = others;
-        _time = time;
-        _logger = logger;
-    }
+    private TaskCompletionSource _searchNow = new();
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
@@ -100,7 +82,7 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
         RecordRow.IsRecord(key) ? RecordRow.Encode(RecordRow.Decode(value), withPayload: false) : value;
 
     /// <inheritdoc/>
-    public string? Refusal => _backing.Refusal;
+    public string? Refusal => backing.Refusal;
 
     /// <inheritdoc/>
     public void Attach(ReplicaPlace place)
@@ -133,7 +115,7 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
             );
         _decided = new DecidedBatch(place, decided);
 
-        // Who announces a view now sees this batch; who announced one before is seen by it.
+        // A view that is announced from now on sees this batch; one from before is seen by it.
         Interlocked.MemoryBarrier();
         var options = new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = _stopping.Token };
 
@@ -143,7 +125,7 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
             .ConfigureAwait(false);
         if (_place != place)
         {
-            // A snapshot has replaced these rows meanwhile, and what was there has been forgotten; so is this.
+            // A snapshot has replaced these rows meanwhile, and deleted what was there; so this is deleted, too.
             await ClearAsync(place, decided.Keys, _stopping.Token).ConfigureAwait(false);
         }
     }
@@ -174,7 +156,7 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The silo stops; rows of a generation that is no more stay behind, and nobody ever reads them.
+            // The silo stops; rows of a generation that is no more stay behind, and are never read.
         }
     }
 
@@ -190,36 +172,29 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
         Parallel.ForEachAsync(
             rowKeys,
             new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = cancellationToken },
-            (key, stopping) => new ValueTask(_backing.ClearAsync(KeyOf(place, key), null, null, stopping))
+            (key, stopping) => new ValueTask(backing.ClearAsync(KeyOf(place, key), null, null, stopping))
         );
 
     private Task ProjectAsync(ReplicaPlace place, byte[] rowKey, in GrainRecord? record)
     {
         Task Keep(BackedPayload overwritten) => KeepAsync(place, overwritten);
-        return record switch
-        {
-            { Exists: true } written when written.Payload.Length <= _largest => _backing.WriteAsync(
-                KeyOf(place, rowKey),
-                written,
-                PayloadOf(rowKey, written),
-                Keep,
-                _stopping.Token
-            ),
-            { } clearedOrKept => _backing.ClearAsync(
-                KeyOf(place, rowKey),
-                clearedOrKept.Version,
-                Keep,
-                _stopping.Token
-            ),
-            null => _backing.ClearAsync(KeyOf(place, rowKey), null, Keep, _stopping.Token),
-        };
+        var key = KeyOf(place, rowKey);
+        return record is { Exists: true } written && written.Payload.Length <= _largest
+            ? backing.WriteAsync(key, written, PayloadOf(rowKey, written), Keep, _stopping.Token)
+            : backing.ClearAsync(key, record?.Version, Keep, _stopping.Token);
     }
 
-    // Whatever the limit is now: the engine's row says whether its payload went to the storage.
+    // Whatever the limit is now: the engine's row has a flag for a payload in the storage.
     private bool IsKeptHere(in GrainRecord record) =>
         (!_keepsPayloads || record.Payload.Length > _largest) && !record.Payload.IsEmpty && record.IsComplete;
 
-    private Orleans.Runtime.GrainId KeyOf(ReplicaPlace place, byte[] rowKey) =>
+    private static IEnumerable<StateRow> RecordsFrom(ReplicaPlace place, byte[] rowKey) =>
+        place.Rows.Scan(rowKey).TakeWhile(row => RecordRow.IsRecord(row.Key));
+
+    private static GrainRecord? RecordAt(ReplicaPlace place, byte[] rowKey) =>
+        place.Rows.Get(rowKey) is { } row ? RecordRow.Decode(row) : null;
+
+    private GrainId KeyOf(ReplicaPlace place, byte[] rowKey) =>
         BackingRows.KeyOf(place, _group, RecordRow.RecordKeyOf(rowKey).Span);
 
     private static BackedPayload PayloadOf(byte[] rowKey, in GrainRecord record)
@@ -235,7 +210,7 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
         };
     }
 
-    /// <summary>What a batch decided, and of which place's rows: of another generation's it says nothing.</summary>
+    /// <summary>What a batch decided, and for which place's rows: it does not count for another generation's.</summary>
     private sealed record DecidedBatch(ReplicaPlace? Place, IReadOnlyDictionary<byte[], GrainRecord?> Rows)
     {
         public bool TryGet(ReplicaPlace place, byte[] rowKey, out GrainRecord? record)
@@ -251,13 +226,7 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
         Message = "{Group}: row {Key} of version {Version} in the backing storage {Found}. Nothing is answered from "
             + "it; this replica's rows are checked and fetched from the others"
     )]
-    private static partial void LogMismatch(
-        ILogger logger,
-        RaftGroupId group,
-        Orleans.Runtime.GrainId key,
-        RecordVersion version,
-        string found
-    );
+    private partial void LogMismatch(RaftGroupId group, GrainId key, RecordVersion version, string found);
 
     [LoggerMessage(
         EventId = 12,
@@ -265,7 +234,7 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
         Message = "{Group}: all {Rows} rows in the backing storage are there; {Rebuilt} were fetched from other "
             + "replicas"
     )]
-    private static partial void LogRebuilt(ILogger logger, RaftGroupId group, int rows, int rebuilt);
+    private partial void LogRebuilt(RaftGroupId group, int rows, int rebuilt);
 
     [LoggerMessage(
         EventId = 13,
@@ -273,25 +242,20 @@ internal sealed partial class BackedStateMachine : IProjectedStateMachine
         Message = "{Group}: {Missing} rows are missing in the backing storage and no other replica has them now; "
             + "tried again in {Pause}"
     )]
-    private static partial void LogMissing(ILogger logger, RaftGroupId group, int missing, TimeSpan pause);
+    private partial void LogMissing(RaftGroupId group, int missing, TimeSpan pause);
 
     [LoggerMessage(
         EventId = 15,
         Level = LogLevel.Warning,
-        Message = "{Group}: the backing storage can't be read, so nobody knows whether its rows are still there; "
+        Message = "{Group}: the backing storage can't be read, so it is unknown whether its rows are still there; "
             + "tried again in {Pause}"
     )]
-    private static partial void LogNotChecked(ILogger logger, Exception exception, RaftGroupId group, TimeSpan pause);
+    private partial void LogNotChecked(Exception exception, RaftGroupId group, TimeSpan pause);
 
     [LoggerMessage(
         EventId = 14,
         Level = LogLevel.Warning,
         Message = "{Group}: row {Key} could not be checked or fetched"
     )]
-    private static partial void LogNotFetched(
-        ILogger logger,
-        Exception exception,
-        RaftGroupId group,
-        Orleans.Runtime.GrainId key
-    );
+    private partial void LogNotFetched(Exception exception, RaftGroupId group, GrainId key);
 }

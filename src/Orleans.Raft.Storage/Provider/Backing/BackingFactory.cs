@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.Raft.Hosting;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -16,12 +15,12 @@ internal static class BackingFactory
         IServiceProvider services,
         string name,
         RaftGrainStorageOptions options,
-        GroupBirth birth
+        GroupOrigin origin
     )
     {
         if (options.BackingStorageName is not { } backing)
         {
-            return new GrainStateMachine(birth);
+            return new GrainStateMachine(origin);
         }
 
         var logger = services.GetRequiredService<ILogger<BackedStateMachine>>();
@@ -38,11 +37,11 @@ internal static class BackingFactory
         var others = new GroupPayloadSource(
             services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
             name,
-            birth,
+            origin,
             services.GetRequiredService<IRaftGroupFactory>()
         );
         return new BackedStateMachine(
-            birth,
+            origin,
             rows,
             metrics,
             others,

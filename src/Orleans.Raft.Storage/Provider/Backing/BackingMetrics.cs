@@ -1,5 +1,5 @@
 using System.Diagnostics.Metrics;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 

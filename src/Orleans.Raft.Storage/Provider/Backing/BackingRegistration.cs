@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Runtime;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -18,7 +17,7 @@ internal static class BackingRegistration
     /// <summary>Why it can't; null where it can.</summary>
     public static string? WhyNot(IServiceProvider services, string provider, string backing)
     {
-        if (string.Equals(provider, backing, StringComparison.Ordinal))
+        if (provider == backing)
         {
             return "that is this provider itself";
         }
@@ -39,19 +38,15 @@ internal static class BackingRegistration
             : null;
     }
 
-    /// <summary>True for Orleans' memory provider, whose rows die with any silo
+    /// <summary>True for Orleans' memory provider, whose rows are lost with any silo
     /// (docs/safety.md#backing-rows).</summary>
     public static bool IsInMemory(IServiceProvider services, string backing) =>
-        string.Equals(
-            services.GetRequiredKeyedService<IGrainStorage>(backing).GetType().FullName,
-            MemoryStorage,
-            StringComparison.Ordinal
-        );
+        services.GetRequiredKeyedService<IGrainStorage>(backing).GetType().FullName == MemoryStorage;
 
     private static bool IsRegistered<T>(IServiceProvider services, string name) =>
         services.GetRequiredService<IServiceProviderIsKeyedService>().IsKeyedService(typeof(T), name);
 
-    // The storage itself is asked in which stages it takes part; the answer is written down and nothing is run.
+    // The storage subscribes to a lifecycle that only records the stages and runs nothing.
     private static int StartStage(IGrainStorage storage)
     {
         var stages = new StageRecorder();

@@ -1,16 +1,14 @@
-using System.Globalization;
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
-using Orleans.Raft.Hosting;
-using Orleans.Runtime;
+using Orleans.Raft.Replication;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// A replica's payloads in a named grain storage: one row a state, under a key with store id, replica and generation,
-/// so that no life ever meets another's rows (docs/safety.md#backing-rows). Writing is idempotent: the highest version
-/// wins, whoever comes late.
+/// so that no incarnation ever meets another's rows (docs/safety.md#backing-rows). Writing is idempotent: the highest
+/// version wins, in whatever order they arrive.
 /// </summary>
 internal sealed partial class BackingRows(
     string backing,
@@ -38,22 +36,14 @@ internal sealed partial class BackingRows(
     public string? Refusal => _refused?.Reason;
 
     /// <summary>
-    /// Key of a state's row: fixed in length, since databases limit it. What a hash could confuse, version and checksum
-    /// tell apart.
+    /// Key of a state's row: fixed in length, since databases limit it. Version and checksum distinguish the rows
+    /// of states with equal hashes.
     /// </summary>
     public static GrainId KeyOf(ReplicaPlace place, RaftGroupId group, ReadOnlySpan<byte> recordKey)
     {
-        Span<byte> hash = stackalloc byte[32];
-        SHA256.HashData(recordKey, hash);
-        return GrainId.Create(
-            RowType,
-            IdSpan.Create(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{place.Home.Store:N}-{place.Home.Replica}-{place.Generation}-{group.Index}-{Convert.ToHexStringLower(hash)}"
-                )
-            )
-        );
+        var hash = Convert.ToHexStringLower(SHA256.HashData(recordKey));
+        var key = $"{place.Home.Store:N}-{place.Home.Replica}-{place.Generation}-{group.Index}-{hash}";
+        return GrainId.Create(RowType, IdSpan.Create(key));
     }
 
     /// <summary>Reads a row; null where there is none.</summary>
@@ -119,7 +109,7 @@ internal sealed partial class BackingRows(
             stopping
         );
 
-    // What a call that was given up still does is told apart like all that comes late.
+    // What a call that was given up still writes is handled like all late writes.
     private Task LimitAsync(Task call) => call.WaitAsync(CallLimit, time);
 
     private static Task KeepAsync(GrainState<BackedPayload> state, Func<BackedPayload, Task>? keep) =>
@@ -157,7 +147,7 @@ internal sealed partial class BackingRows(
             }
             catch (InconsistentStateException) when (!wasOvertaken)
             {
-                // Somebody of an earlier life was quicker; the next round sees what it left. If it does not, the
+                // A late write of an earlier incarnation was quicker; the next round sees its row. If it does not, the
                 // storage reads what is old, and needs time.
                 wasOvertaken = true;
                 stopping.ThrowIfCancellationRequested();
@@ -169,7 +159,7 @@ internal sealed partial class BackingRows(
                     ? "a removal"
                     : $"{payload.Payload?.Length} bytes of state '{payload.State}' of grain {payload.Grain}";
                 metrics.Failed(backing);
-                LogFailed(logger, exception, backing, key, what, time.GetElapsedTime(started));
+                LogFailed(exception, backing, key, what, time.GetElapsedTime(started));
                 _refused = new RefusedRow(key, $"'{backing}' does not take row {key}, {what}: {exception.Message}");
                 await Task.Delay(pause, time, stopping).ConfigureAwait(false);
                 pause = pause * 2 < LongestPause ? pause * 2 : LongestPause;
@@ -183,14 +173,7 @@ internal sealed partial class BackingRows(
         Message = "Backing storage '{Backing}' did not take row {Key}, {What}, tried for {Elapsed}; its group "
             + "waits for it"
     )]
-    private static partial void LogFailed(
-        ILogger logger,
-        Exception exception,
-        string backing,
-        GrainId key,
-        string what,
-        TimeSpan elapsed
-    );
+    private partial void LogFailed(Exception exception, string backing, GrainId key, string what, TimeSpan elapsed);
 
     private sealed record RefusedRow(GrainId Key, string Reason);
 }

@@ -9,24 +9,28 @@ internal interface IPayloadSource
     Task<GrainRecord?> FetchAsync(ReadOnlyMemory<byte> recordKey, CancellationToken cancellationToken);
 }
 
-/// <summary>Asks the other replicas of the group, linearizably.</summary>
-internal sealed class GroupPayloadSource(string serviceId, string provider, GroupBirth birth, IRaftGroupFactory factory)
-    : IPayloadSource
+/// <summary>Reads payloads from the other replicas of the group, linearizably.</summary>
+internal sealed class GroupPayloadSource(
+    string serviceId,
+    string provider,
+    GroupOrigin origin,
+    IRaftGroupFactory factory
+) : IPayloadSource
 {
     /// <inheritdoc/>
     public async Task<GrainRecord?> FetchAsync(ReadOnlyMemory<byte> recordKey, CancellationToken cancellationToken)
     {
         if (!RecordKey.TryParse(recordKey.Span, out var grain, out var state))
         {
-            throw new RaftException($"{birth.Id}: key {Convert.ToHexString(recordKey.Span)} is none of this format.");
+            throw new RaftException($"{origin.Id}: key {Convert.ToHexString(recordKey.Span)} is none of this format.");
         }
 
         var query = GrainQuery
-            .Get(GrainSlot.Of(serviceId, provider, grain, state), (ushort)birth.Groups, recordKey)
+            .Get(GrainSlot.Of(origin.SlotRule, serviceId, provider, grain, state), (ushort)origin.Groups, recordKey)
             .Encode();
-        var group = (RaftGroup)factory.GetGroup(birth.Id.Name, birth.Id.Index);
+        var group = (RaftGroup)factory.GetGroup(origin.Id.Name, origin.Id.Index);
         return GrainAnswer
-            .Decode(birth.Id, await group.ReadElsewhereAsync(query, cancellationToken).ConfigureAwait(false))
+            .Decode(origin.Id, await group.ReadElsewhereAsync(query, cancellationToken).ConfigureAwait(false))
             .Record;
     }
 }

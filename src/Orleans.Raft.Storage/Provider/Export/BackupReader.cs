@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Reads a backup front to back and believes nothing that its checksums don't confirm.</summary>
+/// <summary>Reads a backup front to back and accepts only what its checksums confirm.</summary>
 internal sealed class BackupReader(Stream source)
 {
     private readonly long _start = source.CanSeek ? source.Position : 0;
@@ -86,7 +86,7 @@ internal sealed class BackupReader(Stream source)
         var length = BinaryPrimitives.ReadInt32LittleEndian(prefix.AsSpan(1));
         if (length is < 0 or > BackupFormat.MaxContent)
         {
-            throw Wrong($"a block says that it has {length} bytes");
+            throw Wrong($"a block has a length of {length} bytes");
         }
 
         var block = new byte[prefix.Length + length + sizeof(ulong)];

@@ -13,9 +13,32 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
 
     private ulong _checksum;
 
-    /// <summary>Makes the stream ready and says what it has already.</summary>
+    /// <summary>Writes all that the stream lacks, and returns what the whole backup has.</summary>
+    /// <param name="pagesAfter">Exports the groups behind those that are done.</param>
+    /// <param name="progress">Reported to after each page.</param>
+    /// <param name="cancellationToken">Ends the backup in the middle.</param>
+    public async Task<RaftExportProgress> RunAsync(
+        Func<RaftExportProgress, CancellationToken, IAsyncEnumerable<RecordsPage>> pagesAfter,
+        IProgress<RaftExportProgress>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var done = await BeginAsync(cancellationToken);
+        await foreach (var page in pagesAfter(done, cancellationToken))
+        {
+            await AddAsync(page, cancellationToken);
+            done = page.Progress;
+            progress?.Report(done);
+        }
+
+        await WriteAsync(BackupBlockKind.End, [], cancellationToken);
+        await destination.FlushAsync(cancellationToken);
+        return done;
+    }
+
+    /// <summary>Prepares the stream and returns what it has already.</summary>
     /// <exception cref="InvalidDataException">It has something else.</exception>
-    public async Task<RaftExportProgress> BeginAsync(CancellationToken cancellationToken)
+    private async Task<RaftExportProgress> BeginAsync(CancellationToken cancellationToken)
     {
         if (destination.CanSeek && destination.Length > destination.Position)
         {
@@ -36,7 +59,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     }
 
     /// <summary>Adds a part of an export.</summary>
-    public async Task AddAsync(RecordsPage page, CancellationToken cancellationToken)
+    private async Task AddAsync(RecordsPage page, CancellationToken cancellationToken)
     {
         if (page.Records.Count > 0)
         {
@@ -54,13 +77,6 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
             await WriteAsync(BackupBlockKind.GroupEnd, content, cancellationToken);
             await destination.FlushAsync(cancellationToken);
         }
-    }
-
-    /// <summary>The backup is whole.</summary>
-    public async Task EndAsync(CancellationToken cancellationToken)
-    {
-        await WriteAsync(BackupBlockKind.End, [], cancellationToken);
-        await destination.FlushAsync(cancellationToken);
     }
 
     private static byte[] ContentOf(IReadOnlyList<RaftStateRecord> records)

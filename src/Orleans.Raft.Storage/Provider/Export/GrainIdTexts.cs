@@ -1,12 +1,9 @@
-using Orleans.Metadata;
-using Orleans.Runtime;
-
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// Undoes what text does to the id of a grain whose type has a slash: <see cref="GrainId.Parse(string)"/> cuts at the
 /// first one, so that a record made from the text of <c>office/note/7</c> belongs to grain <c>note/7</c> of a type
-/// <c>office</c>. The cluster's grain types tell where the cut belongs.
+/// <c>office</c>. The cluster's grain types show where the cut belongs.
 /// </summary>
 internal sealed class GrainIdTexts(IClusterManifestProvider? manifests)
 {
@@ -36,12 +33,12 @@ internal sealed class GrainIdTexts(IClusterManifestProvider? manifests)
     }
 
     // The type of a generic grain has its arguments behind the name that the manifest knows.
-    private bool IsKnown(string type) =>
-        manifests!.Current.AllGrainManifests.Any(manifest =>
-            manifest.Grains.ContainsKey(GrainType.Create(type))
-            || (
-                type.IndexOf('[') is var arguments and > 0
-                && manifest.Grains.ContainsKey(GrainType.Create(type[..arguments]))
-            )
+    private bool IsKnown(string type)
+    {
+        var exact = GrainType.Create(type);
+        var generic = type.IndexOf('[') is var arguments and > 0 ? GrainType.Create(type[..arguments]) : exact;
+        return manifests!.Current.AllGrainManifests.Any(manifest =>
+            manifest.Grains.ContainsKey(exact) || manifest.Grains.ContainsKey(generic)
         );
+    }
 }

@@ -1,5 +1,5 @@
 using Orleans.Raft.Core;
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -14,7 +14,7 @@ internal sealed class GroupExport(IReplicaReads group, int pageBytes) : IAsyncDi
     private bool _isOpen;
 
     /// <summary>The next page.</summary>
-    /// <exception cref="RaftException">The view is gone, with its replica, or because nobody read on for a while. The
+    /// <exception cref="RaftException">The view is gone, with its replica, or because it was not read for a while. The
     /// export must be begun anew.</exception>
     public async Task<ExportPage> NextAsync(CancellationToken cancellationToken)
     {
@@ -31,8 +31,8 @@ internal sealed class GroupExport(IReplicaReads group, int pageBytes) : IAsyncDi
         {
             _isOpen = false;
             throw new RaftException(
-                $"{group.Id}: replica {_replica} can't go on with the export that it began: it has stopped, or nobody "
-                    + $"read on for {HeldViews.IdleLimit}. "
+                $"{group.Id}: replica {_replica} can't go on with the export that it began: it has stopped, or the export "
+                    + $"was not read for {OpenViews.IdleLimit}. "
                     + "Begin the export anew; what it gave so far is of another index.",
                 exception
             );
@@ -58,7 +58,7 @@ internal sealed class GroupExport(IReplicaReads group, int pageBytes) : IAsyncDi
             }
             catch (RaftException)
             {
-                // All pages were read, or nobody wants more; a view that can't be closed now closes itself.
+                // All pages were read, or the export was given up; a view that can't be closed now closes itself.
             }
         }
     }

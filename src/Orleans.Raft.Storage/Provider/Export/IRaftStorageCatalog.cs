@@ -1,4 +1,3 @@
-using Orleans.Runtime;
 using Orleans.Storage;
 
 namespace Orleans.Raft;
@@ -21,11 +20,11 @@ public interface IRaftStorageCatalog
 
     /// <summary>
     /// Streams all existing states as of one index a group, with every write acknowledged before the group's first
-    /// state was asked for; what is written while the export goes on is not seen. Group after group, each sorted by
+    /// state was requested; what is written while the export goes on is not seen. Group after group, each sorted by
     /// grain type, state name and grain key. One page is held in memory; each group's view of its states stays open on
-    /// one replica until the group's last state is given, and is given up after a minute in which nobody reads on.
+    /// one replica until the group's last state is given, and is given up after a minute without a read.
     /// </summary>
-    /// <param name="progress">Told after each page; may be null.</param>
+    /// <param name="progress">Reported to after each page; may be null.</param>
     /// <param name="cancellationToken">Ends the export in the middle.</param>
     /// <exception cref="RaftException">A group could not answer, or the replica that held its view has stopped. Begin
     /// anew.</exception>
@@ -36,7 +35,7 @@ public interface IRaftStorageCatalog
 
     /// <summary>One state as it is stored, without its grain; null if there is none.</summary>
     /// <param name="grainId">Whose state.</param>
-    /// <param name="stateName">Name of the state, as the grain's <c>[PersistentState]</c> says it.</param>
+    /// <param name="stateName">Name of the state, as in the grain's <c>[PersistentState]</c>.</param>
     /// <param name="options">How fresh it must be.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="RaftException">The group could not answer.</exception>
@@ -54,9 +53,9 @@ public interface IRaftStorageCatalog
     /// </summary>
     /// <typeparam name="T">Type of the state, as the grain declares it.</typeparam>
     /// <param name="source">The other grain storage: a keyed service under its provider's name.</param>
-    /// <param name="stateName">Name of the state, as the grain's <c>[PersistentState]</c> says it.</param>
+    /// <param name="stateName">Name of the state, as in the grain's <c>[PersistentState]</c>.</param>
     /// <param name="grains">Whose states.</param>
-    /// <param name="progress">Told after each state; may be null.</param>
+    /// <param name="progress">Reported to after each state; may be null.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
     /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
     Task<RaftImportProgress> ImportAsync<T>(
@@ -72,7 +71,7 @@ public interface IRaftStorageCatalog
     /// cluster. A state that exists here is kept, one that was cleared is restored.
     /// </summary>
     /// <param name="records">The records.</param>
-    /// <param name="progress">Told after each state; may be null.</param>
+    /// <param name="progress">Reported to after each state; may be null.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
     /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
     Task<RaftImportProgress> ImportAsync(
@@ -87,7 +86,7 @@ public interface IRaftStorageCatalog
     /// </summary>
     /// <param name="records">The records.</param>
     /// <param name="mode">What happens to states that exist here or were cleared.</param>
-    /// <param name="progress">Told after each state; may be null.</param>
+    /// <param name="progress">Reported to after each state; may be null.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
     /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
     Task<RaftImportProgress> ImportAsync(
@@ -103,7 +102,7 @@ public interface IRaftStorageCatalog
     /// once more, and it goes on after the last group that is whole.
     /// </summary>
     /// <param name="destination">Takes the backup. It is not closed.</param>
-    /// <param name="progress">Told after each page; may be null.</param>
+    /// <param name="progress">Reported to after each page; may be null.</param>
     /// <param name="cancellationToken">Ends the backup in the middle.</param>
     /// <returns>What the whole backup has.</returns>
     /// <exception cref="RaftException">A group could not answer. Call it again.</exception>
@@ -122,9 +121,9 @@ public interface IRaftStorageCatalog
     /// </summary>
     /// <param name="source">The backup.</param>
     /// <param name="mode">What happens to states that exist here or were cleared.</param>
-    /// <param name="progress">Told after each state; may be null.</param>
+    /// <param name="progress">Reported to after each state; may be null.</param>
     /// <param name="cancellationToken">Ends it in the middle.</param>
-    /// <exception cref="InvalidDataException">It is no backup, is damaged or ends too early; the message says where.
+    /// <exception cref="InvalidDataException">It is no backup, is damaged or ends too early; the message has the place.
     /// Of a stream that can't seek, the states before that place are written.</exception>
     /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
     Task<RaftImportProgress> RestoreAsync(

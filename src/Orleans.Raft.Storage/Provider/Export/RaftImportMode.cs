@@ -16,8 +16,8 @@ public enum RaftImportMode
     KeepCleared,
 
     /// <summary>
-    /// Writes all states, also over those that exist. A grain that is active meanwhile learns of it at its next write,
-    /// by an <see cref="Orleans.Storage.InconsistentStateException"/>.
+    /// Writes all states, also over those that exist. A grain that is active meanwhile gets an error at its next write,
+    /// an <see cref="Orleans.Storage.InconsistentStateException"/>.
     /// </summary>
     Replace,
 }

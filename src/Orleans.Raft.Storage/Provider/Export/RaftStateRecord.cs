@@ -1,5 +1,4 @@
 using Orleans.Raft.Storage.Provider;
-using Orleans.Runtime;
 
 namespace Orleans.Raft;
 
@@ -32,14 +31,8 @@ public sealed class RaftStateRecord
         SerializerMark mark
     )
     {
-        (GrainId, StateName, ETag, Payload, _serializers, Mark) = (
-            grainId,
-            stateName,
-            etag,
-            payload,
-            serializers,
-            mark
-        );
+        (GrainId, StateName, ETag, Payload) = (grainId, stateName, etag, payload);
+        (_serializers, Mark) = (serializers, mark);
     }
 
     internal RaftStateRecord(GrainId grainId, string stateName, SerializerMark mark, ReadOnlyMemory<byte> payload)

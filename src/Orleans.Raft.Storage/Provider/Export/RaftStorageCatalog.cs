@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
-using Orleans.Raft.Hosting;
-using Orleans.Runtime;
+using Orleans.Raft.Replication;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -20,6 +19,10 @@ internal sealed class RaftStorageCatalog(
     /// </summary>
     internal const int PageBytes = 256 * 1024;
 
+    private static readonly Comparer<KeyedRecord> KeyOrder = Comparer<KeyedRecord>.Create(
+        static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span)
+    );
+
     /// <inheritdoc/>
     public async IAsyncEnumerable<RaftStateRecord> ReadAllAsync(
         RaftReadOptions options,
@@ -27,24 +30,22 @@ internal sealed class RaftStorageCatalog(
     )
     {
         var groups = await router.GroupsAsync(cancellationToken);
-        var cursors = groups.Select(group => new GroupCursor(group, options)).ToArray();
-        var heads = new PriorityQueue<GroupCursor, ReadOnlyMemory<byte>>(KeyOrder.Instance);
-        await Task.WhenAll(cursors.Select(cursor => cursor.FillAsync(cancellationToken)));
-        foreach (var cursor in cursors.Where(cursor => cursor.HasCurrent))
+        var cursors = groups
+            .Select(group => GrainPage.ListAsync(group, PageBytes, options, cancellationToken).GetAsyncEnumerator())
+            .ToArray();
+        var hasFirst = await Task.WhenAll(cursors.Select(cursor => cursor.MoveNextAsync().AsTask()));
+        var firsts = Enumerable.Range(0, groups.Count).Where(i => hasFirst[i]).Select(i => (i, cursors[i].Current));
+        var heads = new PriorityQueue<int, KeyedRecord>(firsts, KeyOrder);
+        while (heads.TryDequeue(out var i, out var head))
         {
-            heads.Enqueue(cursor, cursor.Current.Key);
-        }
-
-        while (heads.TryDequeue(out var cursor, out _))
-        {
-            if (await ToRecordAsync(cursor.Group, cursor.Current, options, cancellationToken) is { } record)
+            if (await ToRecordAsync(groups[i].Id, head, options, cancellationToken) is { } record)
             {
                 yield return record;
             }
 
-            if (await cursor.MoveNextAsync(cancellationToken))
+            if (await cursors[i].MoveNextAsync())
             {
-                heads.Enqueue(cursor, cursor.Current.Key);
+                heads.Enqueue(i, cursors[i].Current);
             }
         }
     }
@@ -76,16 +77,7 @@ internal sealed class RaftStorageCatalog(
         ArgumentNullException.ThrowIfNull(destination);
         var groups = await router.GroupsAsync(cancellationToken);
         var backup = new BackupWriter(destination, provider, groups.Count, time);
-        var done = await backup.BeginAsync(cancellationToken);
-        await foreach (var page in ExportPagesAsync(done, cancellationToken))
-        {
-            await backup.AddAsync(page, cancellationToken);
-            done = page.Progress;
-            progress?.Report(done);
-        }
-
-        await backup.EndAsync(cancellationToken);
-        return done;
+        return await backup.RunAsync(ExportPagesAsync, progress, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -99,12 +91,8 @@ internal sealed class RaftStorageCatalog(
         ArgumentNullException.ThrowIfNull(source);
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
-        return await ImportAsync(
-            backup.ReadAsync(areReminders: false, cancellationToken),
-            mode,
-            progress,
-            cancellationToken
-        );
+        var records = backup.ReadAsync(areReminders: false, cancellationToken);
+        return await ImportAsync(records, mode, progress, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -116,26 +104,9 @@ internal sealed class RaftStorageCatalog(
     )
     {
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
-        var group = location.Group;
-        var bytes = await group.ReadAsync(
-            GrainQuery.Get(location.Slot, location.Groups, location.Key).Encode(),
-            options,
-            cancellationToken
-        );
-        var answer = GrainAnswer.Decode(group.Id, bytes);
-        return answer switch
-        {
-            { Verdict: not GrainVerdict.Read } => throw new RaftException(
-                $"Group {group.Id} answered {answer.Verdict} to a read of {grainId}, state '{stateName}'."
-            ),
-            { Record: { Exists: true } record } => await ToRecordAsync(
-                group.Id,
-                new KeyedRecord(location.Key, record),
-                options,
-                cancellationToken
-            ),
-            _ => null,
-        };
+        return await router.ReadAsync(location, options, cancellationToken) is { Exists: true } record
+            ? await ToRecordAsync(location.Group.Id, new KeyedRecord(location.Key, record), options, cancellationToken)
+            : null;
     }
 
     /// <inheritdoc/>
@@ -153,23 +124,21 @@ internal sealed class RaftStorageCatalog(
         var writer = await serializers.ChooseAsync(cancellationToken);
 
         // A copy that is run again must not bring back what the grains here have cleared since.
-        return await new StateImport(router, maxStateSize, RaftImportMode.KeepCleared, progress).RunAsync(
-            grains,
-            async (grain, stopping) =>
+        var import = new StateImport(router, maxStateSize, RaftImportMode.KeepCleared);
+        return await ImportRun.RunAsync(grains, CopyAsync, progress, cancellationToken);
+
+        async Task<ImportOutcome> CopyAsync(GrainId grain, CancellationToken stopping)
+        {
+            var state = new GrainState<T>();
+            await source.ReadStateAsync(stateName, grain, state, stopping);
+            if (!state.RecordExists)
             {
-                var state = new GrainState<T>();
-                await source.ReadStateAsync(stateName, grain, state, stopping);
-                return state.RecordExists
-                    ? new ImportedState(
-                        grain,
-                        stateName,
-                        writer.Mark,
-                        writer.Serializer.Serialize(state.State).ToMemory()
-                    )
-                    : null;
-            },
-            cancellationToken
-        );
+                return ImportOutcome.Absent;
+            }
+
+            var payload = writer.Serializer.Serialize(state.State).ToMemory();
+            return await import.WriteAsync(new RaftStateRecord(grain, stateName, writer.Mark, payload), stopping);
+        }
     }
 
     /// <inheritdoc/>
@@ -188,29 +157,25 @@ internal sealed class RaftStorageCatalog(
     )
     {
         ArgumentNullException.ThrowIfNull(records);
-        if (!Enum.IsDefined(mode))
-        {
-            throw new ArgumentOutOfRangeException(nameof(mode), mode, "That is no import mode.");
-        }
-
+        ImportRun.RequireDefined(mode);
         var writer = await serializers.ChooseAsync(cancellationToken);
-        return await new StateImport(router, maxStateSize, mode, progress).RunAsync(
-            records,
-            (record, _) => ValueTask.FromResult(ToImported(record, writer)),
-            cancellationToken
-        );
+        var import = new StateImport(router, maxStateSize, mode);
+        return await ImportRun.RunAsync(records, WriteAsync, progress, cancellationToken);
+
+        async Task<ImportOutcome> WriteAsync(RaftStateRecord record, CancellationToken stopping) =>
+            ToImported(record, writer) is { } state ? await import.WriteAsync(state, stopping) : ImportOutcome.Absent;
     }
 
-    private ImportedState? ToImported(RaftStateRecord record, StateSerializer writer) =>
+    private RaftStateRecord? ToImported(RaftStateRecord record, StateSerializer writer) =>
         FamilyNotes.IsNote(record.GrainId) ? null
         : record.Mark.IsNone
-            ? new ImportedState(
+            ? new RaftStateRecord(
                 texts.Restore(record.GrainId),
                 record.StateName,
                 serializers.MarkOf(writer, record.Payload),
                 record.Payload
             )
-        : new ImportedState(record.GrainId, record.StateName, record.Mark, record.Payload);
+        : record;
 
     // Group after group, from one on; each as of one index.
     private async IAsyncEnumerable<RecordsPage> ExportPagesAsync(
@@ -287,48 +252,5 @@ internal sealed class RaftStorageCatalog(
         }
 
         return new RaftStateRecord(grainId, stateName, record.Version.ToString(), record.Payload, serializers, mark);
-    }
-
-    private sealed class KeyOrder : IComparer<ReadOnlyMemory<byte>>
-    {
-        public static KeyOrder Instance { get; } = new();
-
-        public int Compare(ReadOnlyMemory<byte> x, ReadOnlyMemory<byte> y) => x.Span.SequenceCompareTo(y.Span);
-    }
-
-    private sealed class GroupCursor(IRaftGroup group, RaftReadOptions options)
-    {
-        private GrainPage _page = new([], IsLast: false);
-        private int _next;
-
-        public RaftGroupId Group => group.Id;
-
-        public bool HasCurrent => _next < _page.Records.Count;
-
-        public KeyedRecord Current => _page.Records[_next];
-
-        public async Task<bool> MoveNextAsync(CancellationToken cancellationToken)
-        {
-            _next++;
-            if (!HasCurrent)
-            {
-                await FillAsync(cancellationToken);
-            }
-
-            return HasCurrent;
-        }
-
-        public async Task FillAsync(CancellationToken cancellationToken)
-        {
-            while (!HasCurrent && !_page.IsLast)
-            {
-                var bytes = await group.ReadAsync(
-                    GrainQuery.List(_page.End, PageBytes).Encode(),
-                    options,
-                    cancellationToken
-                );
-                (_page, _next) = (GrainPage.Decode(group.Id, bytes), 0);
-            }
-        }
     }
 }

@@ -3,14 +3,14 @@ using System.Buffers.Binary;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Takes a message apart. Reading beyond the end gives zeros and sets <see cref="IsBroken"/>, which is asked once at
+/// Takes a message apart. Reading beyond the end gives zeros and sets <see cref="IsBroken"/>, which is checked once at
 /// the end: on a replica an exception in the middle of a command would stop the group.
 /// </summary>
 internal struct ByteReader(ReadOnlyMemory<byte> source)
 {
     private ReadOnlyMemory<byte> _rest = source;
 
-    /// <summary>True once something was asked for that is not there.</summary>
+    /// <summary>True once a read went beyond the end.</summary>
     public bool IsBroken { get; private set; }
 
     /// <summary>True when nothing is left and nothing was missing.</summary>
@@ -42,6 +42,9 @@ internal struct ByteReader(ReadOnlyMemory<byte> source)
 
     /// <summary>A four-byte length, then that many bytes; a slice of the source.</summary>
     public ReadOnlyMemory<byte> Bytes() => Take(Int32());
+
+    /// <summary>As many bytes; a slice of the source.</summary>
+    public ReadOnlyMemory<byte> Bytes(int count) => Take(count);
 
     private ReadOnlyMemory<byte> Take(int count)
     {

@@ -9,9 +9,6 @@ internal ref struct ByteWriter(Span<byte> destination)
 {
     private Span<byte> _rest = destination;
 
-    /// <summary>True when the computed size was the written one.</summary>
-    public readonly bool IsFull => _rest.IsEmpty;
-
     public void Byte(byte value) => Take(1)[0] = value;
 
     public void UInt16(ushort value) => BinaryPrimitives.WriteUInt16LittleEndian(Take(sizeof(ushort)), value);
@@ -26,7 +23,7 @@ internal ref struct ByteWriter(Span<byte> destination)
 
     public void Operation(OperationId value) => value.WriteTo(Take(OperationId.Size));
 
-    /// <summary>The bytes alone; what ends a message needs no length.</summary>
+    /// <summary>Writes the bytes without their length; the last field of a message needs none.</summary>
     public void Rest(ReadOnlySpan<byte> value) => value.CopyTo(Take(value.Length));
 
     /// <summary>A four-byte length, then the bytes.</summary>

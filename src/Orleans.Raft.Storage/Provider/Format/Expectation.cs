@@ -14,7 +14,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// <param name="Version">Holds when the record has this version.</param>
 /// <param name="Operations">Holds when the record was written by one of these, oldest first.</param>
 /// <param name="Deletes">Which of the operations remove the record, the first being the lowest bit. Only for the ETag's
-/// owner: what a group is sent says no more than that absence holds.</param>
+/// owner: a group gets no more than the fact that absence is accepted.</param>
 internal readonly record struct Expectation(
     bool AcceptsAbsence,
     RecordVersion? Version,
@@ -23,7 +23,7 @@ internal readonly record struct Expectation(
 )
 {
     /// <summary>
-    /// How many lost operations are remembered. Beyond, the oldest is forgotten: the price is a conflict that a read
+    /// How many lost operations are kept. Beyond, the oldest is dropped: the price is a conflict that a read
     /// resolves, never an overwritten value.
     /// </summary>
     public const int MaxOperations = 8;
@@ -33,7 +33,7 @@ internal readonly record struct Expectation(
     /// <summary>There must be no record.</summary>
     public static Expectation Absent { get; } = new(true, null, []);
 
-    /// <summary>Holds for nothing: what a text that we never issued says about our records.</summary>
+    /// <summary>Matches no record: the meaning of an ETag that the provider never issued.</summary>
     public static Expectation Never { get; } = new(false, null, []);
 
     /// <summary>The record must have exactly this version.</summary>
@@ -45,6 +45,11 @@ internal readonly record struct Expectation(
         if (string.IsNullOrEmpty(etag))
         {
             return Absent;
+        }
+
+        if (RecordVersion.TryParse(etag, out var plain))
+        {
+            return Exactly(plain);
         }
 
         var parts = etag.Split('?', '!');

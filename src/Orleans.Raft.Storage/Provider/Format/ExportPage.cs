@@ -1,4 +1,4 @@
-using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -15,8 +15,8 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
 {
     private const int HeaderSize = 2 + 16 + sizeof(long) + sizeof(int);
 
-    /// <summary>Reads a page of a view; whoever keeps payloads elsewhere fills them in.</summary>
-    public static ExportPage Read(HeldView view, in GrainQuery query)
+    /// <summary>Reads a page of a view; payloads that are kept elsewhere are filled in afterwards.</summary>
+    public static ExportPage Read(QueryView view, in GrainQuery query)
     {
         var records = new List<KeyedRecord>();
         var (after, limit) = (query.Key, query.PageBytes);

@@ -18,10 +18,7 @@ internal enum GrainVerdict : byte
     /// <summary>Answer to a read: the record, if any.</summary>
     Read = 5,
 
-    /// <summary>
-    /// The group does not own the slot, or its provider has another number of groups than the sender thinks. Nothing
-    /// changed.
-    /// </summary>
+    /// <summary>The group does not own the slot: another one does. Nothing changed.</summary>
     NotOwned = 6,
 }
 
@@ -32,7 +29,7 @@ internal enum GrainVerdict : byte
 /// </summary>
 /// <param name="Verdict">What was decided.</param>
 /// <param name="Groups">Number of groups of the provider, as the answering group knows it.</param>
-/// <param name="Record">The record that the verdict speaks of; its payload only for a read.</param>
+/// <param name="Record">The record that the verdict is about; its payload only for a read.</param>
 internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups, GrainRecord? Record)
 {
     private const byte RecordFlag = 1;
@@ -43,16 +40,8 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
     public byte[] Encode()
     {
         var withPayload = Verdict is GrainVerdict.Read;
-        var bytes = new byte[
-            HeaderSize
-                + (
-                    Record is { } sized
-                        ? RecordVersion.Size
-                            + OperationId.Size
-                            + (withPayload ? sizeof(ulong) + sized.Payload.Length : 0)
-                        : 0
-                )
-        ];
+        var payloadSize = withPayload && Record is { } read ? sizeof(ulong) + read.Payload.Length : 0;
+        var bytes = new byte[HeaderSize + (Record is null ? 0 : RecordVersion.Size + OperationId.Size) + payloadSize];
         var writer = new ByteWriter(bytes);
         writer.Byte(GrainCommand.Format);
         writer.Byte((byte)Verdict);
@@ -85,14 +74,8 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         if ((flags & RecordFlag) != 0)
         {
             var (version, operation) = (reader.Version(), reader.Operation());
-            var isRead = verdict is GrainVerdict.Read;
-            record = new GrainRecord(
-                version,
-                operation,
-                (flags & ExistsFlag) != 0,
-                isRead ? reader.UInt64() : 0,
-                isRead ? reader.Rest() : default
-            );
+            var (checksum, payload) = verdict is GrainVerdict.Read ? (reader.UInt64(), reader.Rest()) : default;
+            record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, payload);
         }
 
         if (

@@ -9,11 +9,11 @@ internal enum GrainCommandKind : byte
     /// <summary>Stores a state.</summary>
     Write = 1,
 
-    /// <summary>Clears a state and remembers that it was, under a new ETag.</summary>
+    /// <summary>Clears a state and keeps a record of that, under a new ETag.</summary>
     Clear = 2,
 
     /// <summary>
-    /// Clears a state and forgets the record. The choice travels with the command: an option may differ between silos,
+    /// Clears a state and removes the record. The choice travels with the command: an option may differ between silos,
     /// a verdict may not.
     /// </summary>
     Delete = 3,
@@ -23,10 +23,15 @@ internal enum GrainCommandKind : byte
 /// A write or clear, as proposed. Format 1, little-endian: format byte, kind byte, slot (2), groups (2), operation
 /// (16), expectation flags (bit 0 absence, bit 1 version, bits 4 to 7 number of operations), version (20, if any),
 /// operations (16 each), key (4 + n), and for a write checksum (8) and payload.
+/// <para>
+/// Format 2 (from <see cref="Wire.FeatureLevels.SlotsOfGrains"/> on) has the length of its optional parts in the place of
+/// groups, and the parts after the key; see <see cref="CommandParts"/>.
+/// </para>
 /// </summary>
 /// <param name="Kind">What it does.</param>
 /// <param name="Slot">Slot of the key.</param>
-/// <param name="Groups">Number of groups by which the sender found this one.</param>
+/// <param name="Groups">Number of groups by which the sender found this one; 0 in format 2, where owning the slot is
+/// enough.</param>
 /// <param name="Operation">Which operation of which provider it is.</param>
 /// <param name="Expectation">What the stored record must be.</param>
 /// <param name="Key">See <see cref="RecordKey"/>.</param>
@@ -43,8 +48,11 @@ internal readonly record struct GrainCommand(
     ReadOnlyMemory<byte> Payload
 )
 {
-    /// <summary>The format that this code writes.</summary>
+    /// <summary>The first format, which queries, answers and the group's facts have too.</summary>
     public const byte Format = 1;
+
+    /// <summary>The format with optional parts.</summary>
+    public const byte FormatWithParts = 2;
 
     private const byte AbsenceFlag = 1;
     private const byte VersionFlag = 2;
@@ -53,6 +61,19 @@ internal readonly record struct GrainCommand(
 
     /// <summary>XXH64 of a payload.</summary>
     public static ulong ChecksumOf(ReadOnlySpan<byte> payload) => XxHash64.HashToUInt64(payload);
+
+    /// <summary>A write that expects no record.</summary>
+    public static GrainCommand FirstWrite(StateLocation at, OperationId id, ReadOnlyMemory<byte> payload) =>
+        new(
+            GrainCommandKind.Write,
+            at.Slot,
+            at.Groups,
+            id,
+            Expectation.Absent,
+            at.Key,
+            ChecksumOf(payload.Span),
+            payload
+        );
 
     /// <summary>Encodes the command.</summary>
     public byte[] Encode()
@@ -66,7 +87,7 @@ internal readonly record struct GrainCommand(
             + (Kind is GrainCommandKind.Write ? sizeof(ulong) + Payload.Length : 0);
         var bytes = new byte[size];
         var writer = new ByteWriter(bytes);
-        writer.Byte(Format);
+        writer.Byte(Groups == 0 ? FormatWithParts : Format);
         writer.Byte((byte)Kind);
         writer.UInt16(Slot);
         writer.UInt16(Groups);
@@ -99,8 +120,9 @@ internal readonly record struct GrainCommand(
     }
 
     /// <summary>
-    /// Decodes a command of format 1; key and payload are slices of <paramref name="bytes"/>. False if it is not one.
+    /// Decodes a command; key and payload are slices of <paramref name="bytes"/>. False if it is not one.
     /// </summary>
+    /// <exception cref="NotSupportedException">It has a part that has to be known, and is not.</exception>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out GrainCommand command)
     {
         var reader = new ByteReader(bytes);
@@ -110,15 +132,21 @@ internal readonly record struct GrainCommand(
         var operation = reader.Operation();
         var expectation = ReadExpectation(ref reader);
         var key = reader.Bytes();
+        var parts = ReadOnlyMemory<byte>.Empty;
+        if (format == FormatWithParts)
+        {
+            (parts, groups) = (reader.Bytes(groups), 0);
+        }
+
         var isWrite = kind is GrainCommandKind.Write;
         var checksum = isWrite ? reader.UInt64() : 0;
         var payload = isWrite ? reader.Rest() : default;
         command = new GrainCommand(kind, slot, groups, operation, expectation, key, checksum, payload);
         return reader.IsAtEnd
-            && format == Format
+            && (format == FormatWithParts ? CommandParts.AreWhole(parts) : format == Format && groups > 0)
             && kind is >= GrainCommandKind.Write and <= GrainCommandKind.Delete
             && slot < GrainSlot.Count
-            && groups is > 0 and <= GrainSlot.Count
+            && groups <= GrainSlot.Count
             && !key.IsEmpty
             && (!isWrite || checksum == ChecksumOf(payload.Span));
     }

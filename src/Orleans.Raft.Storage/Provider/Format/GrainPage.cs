@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>A record with its key.</summary>
@@ -24,6 +26,26 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
 
     /// <summary>The key after which the next page begins.</summary>
     public ReadOnlyMemory<byte> End => !Passed.IsEmpty || Records.Count == 0 ? Passed : Records[^1].Key;
+
+    /// <summary>A group's records in the order of their keys; a page is read when the one before is used up.</summary>
+    public static async IAsyncEnumerable<KeyedRecord> ListAsync(
+        IRaftGroup group,
+        int pageBytes,
+        RaftReadOptions options,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        var page = new GrainPage([], IsLast: false);
+        while (!page.IsLast)
+        {
+            var query = GrainQuery.List(page.End, pageBytes).Encode();
+            page = Decode(group.Id, await group.ReadAsync(query, options, cancellationToken));
+            foreach (var record in page.Records)
+            {
+                yield return record;
+            }
+        }
+    }
 
     /// <summary>Encodes the page.</summary>
     public byte[] Encode()
@@ -61,12 +83,8 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
         for (var i = 0; i < count && !reader.IsBroken; i++)
         {
             var key = reader.Bytes();
-            records.Add(
-                new KeyedRecord(
-                    key,
-                    new GrainRecord(reader.Version(), reader.Operation(), true, reader.UInt64(), reader.Bytes())
-                )
-            );
+            var record = new GrainRecord(reader.Version(), reader.Operation(), true, reader.UInt64(), reader.Bytes());
+            records.Add(new KeyedRecord(key, record));
         }
 
         var passed = reader.Rest();

@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>What a query asks for.</summary>
+/// <summary>Kind of a query.</summary>
 internal enum GrainQueryKind : byte
 {
     /// <summary>One record.</summary>
@@ -20,9 +20,10 @@ internal enum GrainQueryKind : byte
 /// A query. Format 1, little-endian: format byte, kind byte; for one record slot (2), groups (2) and key; for a page
 /// its limit in bytes (4), for one of an export its view (16), and the key after which it begins (empty: the first).
 /// </summary>
-/// <param name="Kind">What it asks for.</param>
+/// <param name="Kind">What it reads.</param>
 /// <param name="Slot">Slot of the key; only for one record.</param>
-/// <param name="Groups">Number of groups by which the sender found this one; only for one record.</param>
+/// <param name="Groups">Number of groups by which the sender found this one; only for one record. Silos of earlier releases
+/// compare it.</param>
 /// <param name="PageBytes">Bytes of payload after which a page ends; it holds one record at least. None closes the
 /// view.</param>
 /// <param name="Key">The record's key, or the key after which the page begins.</param>
@@ -38,15 +39,15 @@ internal readonly record struct GrainQuery(
 {
     private const int ViewSize = 16;
 
-    /// <summary>Asks for one record.</summary>
+    /// <summary>Reads one record.</summary>
     public static GrainQuery Get(ushort slot, ushort groups, ReadOnlyMemory<byte> key) =>
         new(GrainQueryKind.Get, slot, groups, 0, key);
 
-    /// <summary>Asks for the page after a key.</summary>
+    /// <summary>Reads the page after a key.</summary>
     public static GrainQuery List(ReadOnlyMemory<byte> after, int pageBytes) =>
         new(GrainQueryKind.List, 0, 0, pageBytes, after);
 
-    /// <summary>Asks for the page after a key in a view, or to close that.</summary>
+    /// <summary>Reads the page after a key in a view, or closes the view.</summary>
     public static GrainQuery Export(Guid view, ReadOnlyMemory<byte> after, int pageBytes) =>
         new(GrainQueryKind.Export, 0, 0, pageBytes, after, view);
 

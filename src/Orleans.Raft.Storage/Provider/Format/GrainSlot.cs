@@ -2,14 +2,13 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Text;
-using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// The slot of a grain state: XXH64 (seed 0) over service id, provider name, grain type, grain key and state name, each
-/// as UTF-8 or raw bytes after its length as four little-endian bytes; the slot is the low 12 bits. Golden-tested; a
-/// change would make every stored state disappear.
+/// The slot of a grain state: XXH64 (seed 0) over service id, provider name, grain type, grain key and, where the
+/// family's <see cref="SlotRule"/> includes it, state name, each as UTF-8 or raw bytes after its length as four
+/// little-endian bytes; the slot is the low 12 bits. Golden-tested; a change would make every stored state disappear.
 /// </summary>
 internal static class GrainSlot
 {
@@ -17,18 +16,33 @@ internal static class GrainSlot
     public const int Count = 4096;
 
     /// <summary>The slot, 0 to 4,095.</summary>
-    public static ushort Of(string serviceId, string providerName, GrainId grainId, string stateName) =>
-        (ushort)(Hash(serviceId, providerName, grainId, stateName) % Count);
+    public static ushort Of(SlotRule rule, string serviceId, string providerName, GrainId grainId, string stateName)
+    {
+        var hashedName = rule switch
+        {
+            SlotRule.State => stateName,
+            SlotRule.Grain => null,
+            _ => throw new NotSupportedException(
+                $"The groups of provider {providerName} have slots by rule {(int)rule}, which a newer release made. "
+                    + "Upgrade this silo."
+            ),
+        };
+        return (ushort)(Hash(serviceId, providerName, grainId, hashedName) % Count);
+    }
 
-    /// <summary>The whole hash.</summary>
-    public static ulong Hash(string serviceId, string providerName, GrainId grainId, string stateName)
+    /// <summary>The whole hash; without a name it is the grain's.</summary>
+    public static ulong Hash(string serviceId, string providerName, GrainId grainId, string? stateName)
     {
         var hash = new XxHash64();
         Append(hash, serviceId);
         Append(hash, providerName);
         Append(hash, grainId.Type.AsSpan());
         Append(hash, grainId.Key.AsSpan());
-        Append(hash, stateName);
+        if (stateName is not null)
+        {
+            Append(hash, stateName);
+        }
+
         return hash.GetCurrentHashAsUInt64();
     }
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.IO.Hashing;
-using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -12,30 +11,39 @@ internal readonly record struct SlotRange(ushort First, ushort Last)
 }
 
 /// <summary>
-/// What a group knows of itself; a part of its replicated state from its first command on, so that slots can move
+/// A group's constants and its slots; a part of its replicated state from its first command on, so that slots can move
 /// between groups later: a command carries its slot and is refused where the group does not own it
 /// (docs/safety.md#finding-groups). Format 1, little-endian: format byte, incarnation (8), number of the family's
-/// groups (2), number of ranges (2), ranges (2 + 2 each).
+/// groups (2), number of ranges (2), ranges (2 + 2 each). Format 2 has the family's <see cref="SlotRule"/> (1) after them:
+/// a release that doesn't know the rule, and would look for states in other groups, refuses the facts.
 /// </summary>
-/// <param name="Incarnation">The group's life as its ETags name it.</param>
+/// <param name="Incarnation">The group's incarnation as its ETags name it.</param>
 /// <param name="Groups">Number of groups of the provider, for its senders to know.</param>
 /// <param name="Slots">Slots that the group owns.</param>
 internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArray<SlotRange> Slots)
 {
+    private const byte FormatWithRule = 2;
     private const int HeaderSize = 1 + sizeof(ulong) + (2 * sizeof(ushort));
 
+    /// <summary>How slots follow from grains.</summary>
+    public SlotRule Rule { get; init; }
+
     /// <summary>
-    /// The facts at the group's birth: its share of the slots, and a life that no other birth of any cluster has.
+    /// The facts at the group's creation: its share of the slots, and an incarnation that no other group of any cluster
+    /// has.
     /// </summary>
-    public static GroupFacts AtBirth(GroupBirth birth)
+    public static GroupFacts Initial(GroupOrigin origin)
     {
-        var first = (birth.Id.Index * GrainSlot.Count + birth.Groups - 1) / birth.Groups;
-        var next = ((birth.Id.Index + 1) * GrainSlot.Count + birth.Groups - 1) / birth.Groups;
+        var first = (origin.Id.Index * GrainSlot.Count + origin.Groups - 1) / origin.Groups;
+        var next = ((origin.Id.Index + 1) * GrainSlot.Count + origin.Groups - 1) / origin.Groups;
         return new GroupFacts(
-            IncarnationOf(birth),
-            (ushort)birth.Groups,
+            IncarnationOf(origin),
+            (ushort)origin.Groups,
             [new SlotRange((ushort)first, (ushort)(next - 1))]
-        );
+        )
+        {
+            Rule = origin.SlotRule,
+        };
     }
 
     /// <summary>Whether the group owns a slot.</summary>
@@ -55,9 +63,10 @@ internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArr
     /// <summary>Encodes the facts.</summary>
     public byte[] Encode()
     {
-        var bytes = new byte[HeaderSize + (Slots.Length * 2 * sizeof(ushort))];
+        var hasRule = Rule is not SlotRule.State;
+        var bytes = new byte[HeaderSize + (Slots.Length * 2 * sizeof(ushort)) + (hasRule ? 1 : 0)];
         var writer = new ByteWriter(bytes);
-        writer.Byte(GrainCommand.Format);
+        writer.Byte(hasRule ? FormatWithRule : GrainCommand.Format);
         writer.UInt64(Incarnation);
         writer.UInt16(Groups);
         writer.UInt16((ushort)Slots.Length);
@@ -65,6 +74,11 @@ internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArr
         {
             writer.UInt16(range.First);
             writer.UInt16(range.Last);
+        }
+
+        if (hasRule)
+        {
+            writer.Byte((byte)Rule);
         }
 
         return bytes;
@@ -83,20 +97,21 @@ internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArr
             slots.Add(new SlotRange(reader.UInt16(), reader.UInt16()));
         }
 
-        return format == GrainCommand.Format && reader.IsAtEnd
-            ? new GroupFacts(incarnation, groups, slots.ToImmutable())
+        var rule = format == FormatWithRule ? (SlotRule)reader.Byte() : SlotRule.State;
+        return format is GrainCommand.Format or FormatWithRule && rule <= SlotRule.Grain && reader.IsAtEnd
+            ? new GroupFacts(incarnation, groups, slots.ToImmutable()) { Rule = rule }
             : throw new NotSupportedException(
-                $"The group's facts have {bytes.Length} bytes and format {format}; this release reads format "
-                    + $"{GrainCommand.Format}. Upgrade this silo."
+                $"The group's facts have {bytes.Length} bytes and format {format}; this release reads formats "
+                    + $"up to {FormatWithRule}. Upgrade this silo."
             );
     }
 
-    // Entry numbers repeat when a cluster is born again, random numbers don't.
-    private static ulong IncarnationOf(GroupBirth birth)
+    // Entry numbers repeat when a cluster is bootstrapped again, random numbers don't.
+    private static ulong IncarnationOf(GroupOrigin origin)
     {
         Span<byte> bytes = stackalloc byte[16 + sizeof(long)];
-        birth.Cluster.TryWriteBytes(bytes);
-        System.Buffers.Binary.BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], birth.Incarnation);
+        origin.Cluster.TryWriteBytes(bytes);
+        System.Buffers.Binary.BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], origin.Incarnation);
         return XxHash64.HashToUInt64(bytes);
     }
 }

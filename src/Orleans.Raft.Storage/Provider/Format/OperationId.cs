@@ -4,9 +4,9 @@ using System.Globalization;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Names one storage operation, so that a record tells who wrote it: after an unknown outcome the same grain's next
-/// write is accepted on top of its own lost predecessor (docs/safety.md#unknown-outcome). Retries are not its business;
-/// the group's sessions answer those (docs/safety.md#sessions).
+/// Names one storage operation, so that a record shows which one wrote it: after an unknown outcome the same grain's
+/// next write is accepted on top of its own lost predecessor (docs/safety.md#unknown-outcome). It is not for retries;
+/// the group's sessions answer these (docs/safety.md#sessions).
 /// </summary>
 /// <param name="Process">Random number drawn when the provider was created; never a name, since a name comes back after
 /// a restart.</param>

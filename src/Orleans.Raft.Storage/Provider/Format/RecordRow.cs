@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Rows of a group in the silo's state store. Key: a byte that says what it is, then for a record its
+/// Rows of a group in the silo's state store. Key: a byte for the kind of row, then for a record its
 /// <see cref="RecordKey"/>. A record's row, format 1, little-endian: format byte, flags byte (bit 0 exists, bit 1 the
 /// payload is here), version (20), operation (16), checksum (8), payload.
 /// </summary>
@@ -16,13 +16,7 @@ internal static class RecordRow
     public static readonly byte[] FactsKey = [0];
 
     /// <summary>Key of a record's row.</summary>
-    public static byte[] KeyOf(ReadOnlySpan<byte> recordKey)
-    {
-        var key = new byte[recordKey.Length + 1];
-        key[0] = RecordPrefix;
-        recordKey.CopyTo(key.AsSpan(1));
-        return key;
-    }
+    public static byte[] KeyOf(ReadOnlySpan<byte> recordKey) => [RecordPrefix, .. recordKey];
 
     /// <summary>Whether a row is a record's.</summary>
     public static bool IsRecord(ReadOnlySpan<byte> rowKey) => rowKey[0] == RecordPrefix;

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Globalization;
 
@@ -8,7 +9,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// counter, since a counter depends on verdicts and equal numbers would come to mean different values
 /// (docs/safety.md#verdicts). Its text is the ETag: <c>500.3-00c0ffee00c0ffee</c>.
 /// </summary>
-/// <param name="Incarnation">Number of the group's life; a group born again, or one that took a slot over, has
+/// <param name="Incarnation">The group's incarnation; a group that was created again, or one that took a slot over, has
 /// another.</param>
 /// <param name="Index">Index of the entry.</param>
 /// <param name="Offset">Number of the command within the entry.</param>
@@ -17,9 +18,14 @@ internal readonly record struct RecordVersion(ulong Incarnation, long Index, int
     /// <summary>Bytes of <see cref="WriteTo"/>.</summary>
     public const int Size = sizeof(ulong) + sizeof(long) + sizeof(int);
 
+    private static readonly SearchValues<char> Characters = SearchValues.Create("0123456789abcdef.-");
+
     /// <inheritdoc/>
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"{Index}.{Offset}-{Incarnation:x16}");
+
+    /// <summary>True when the log has this version's command after the other one's.</summary>
+    public bool IsAfter(RecordVersion other) => (Index, Offset).CompareTo((other.Index, other.Offset)) > 0;
 
     /// <summary>Reads exactly what <see cref="ToString"/> prints; any other text is no version of ours.</summary>
     public static bool TryParse(ReadOnlySpan<char> text, out RecordVersion version)
@@ -47,7 +53,9 @@ internal readonly record struct RecordVersion(ulong Incarnation, long Index, int
         version = new RecordVersion(incarnation, index, offset);
 
         // "007.3-…" and upper case digits would be second names of one version.
-        return text.SequenceEqual(version.ToString());
+        return (text[0] != '0' || dot == 1)
+            && (text[dot + 1] != '0' || dash == dot + 2)
+            && !text.ContainsAnyExcept(Characters);
     }
 
     /// <summary>Writes <see cref="Size"/> bytes, little-endian.</summary>

@@ -30,13 +30,7 @@ internal readonly record struct SerializerMark(uint Value)
             OrleansGrainStorageSerializer => Binary,
             JsonGrainStorageSerializer => new SerializerMark(2),
             SystemTextJsonGrainStorageSerializer => new SerializerMark(3),
-            _ => new SerializerMark(
-                FirstOfNames
-                    + (uint)(
-                        XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(NameOf(serializer)))
-                        % ((1u << Bits) - FirstOfNames)
-                    )
-            ),
+            _ => OfName(NameOf(serializer)),
         };
 
     /// <summary>The name by which a serializer is known again.</summary>
@@ -53,4 +47,7 @@ internal readonly record struct SerializerMark(uint Value)
             3 => nameof(SystemTextJsonGrainStorageSerializer),
             _ => $"a serializer with mark {Value:x5}",
         };
+
+    private static SerializerMark OfName(string name) =>
+        new(FirstOfNames + (uint)(XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(name)) % ((1u << Bits) - FirstOfNames)));
 }

@@ -2,14 +2,13 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
-using Orleans.Runtime;
 using Orleans.Runtime.Placement;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Finds the silo of the leader that this silo believes in; a wrong guess costs a hop and nothing else, so nobody is
-/// asked and nobody is waited for.
+/// Finds the silo of the last known leader; a wrong guess costs a hop and nothing else, so no silo is
+/// called and nothing is waited for.
 /// </summary>
 internal sealed class RaftPlacementDirector(RaftHost host, SiloDirectory silos, IOptions<ClusterOptions> cluster)
     : IPlacementDirector
@@ -33,11 +32,7 @@ internal sealed class RaftPlacementDirector(RaftHost host, SiloDirectory silos, 
 
     private async Task<SiloAddress?> LeaderSiloAsync(RaftPlacement placement, GrainId grain)
     {
-        if (
-            !host.KnownFamilies.Any(family =>
-                string.Equals(family.Name, placement.ProviderName, StringComparison.Ordinal)
-            )
-        )
+        if (!host.Finder.TryGet(placement.ProviderName, out _))
         {
             return null;
         }

@@ -1,5 +1,4 @@
 using Orleans.Metadata;
-using Orleans.Runtime;
 using Orleans.Runtime.Placement;
 
 namespace Orleans.Raft.Storage.Provider;

@@ -1,4 +1,5 @@
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -7,31 +8,28 @@ namespace Orleans.Raft.Storage.Provider;
 /// commands before it left them, so every replica comes to the same one and two commands of one entry cannot both win
 /// (docs/safety.md#verdicts, #overlay).
 /// </summary>
-internal sealed class GrainStateMachine(GroupBirth birth) : IStoredStateMachine
+internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachine
 {
-    private readonly GroupFacts _birth = GroupFacts.AtBirth(birth);
-
-    // As last read from rows, since no command changes them. Queries read them on other threads.
-    private volatile KnownFacts? _known;
+    private readonly StoredFacts _facts = new(origin);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
     {
-        if (command.IsEmpty || command.Span[0] > GrainCommand.Format)
+        if (command.IsEmpty || command.Span[0] > GrainCommand.FormatWithParts)
         {
             // Skipping what a newer release wrote would make this replica differ from those that understand it: it must
             // stop instead.
             throw new NotSupportedException(
                 $"The command at {position} has {command.Length} bytes and format "
                     + $"{(command.IsEmpty ? 0 : command.Span[0])}; "
-                    + $"this release reads formats up to {GrainCommand.Format}. Upgrade this silo."
+                    + $"this release reads formats up to {GrainCommand.FormatWithParts}. Upgrade this silo."
             );
         }
 
         return (
             GrainCommand.TryDecode(command, out var decoded)
                 ? Decide(rows, position, decoded)
-                : new GrainAnswer(GrainVerdict.Malformed, _birth.Groups, null)
+                : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null)
         ).Encode();
     }
 
@@ -44,13 +42,13 @@ internal sealed class GrainStateMachine(GroupBirth birth) : IStoredStateMachine
                 GrainQueryKind.List => List(rows, decoded).Encode(),
                 GrainQueryKind.Export => Export((GenerationRows)rows, decoded).Encode(),
             }
-            : new GrainAnswer(GrainVerdict.Malformed, _birth.Groups, null).Encode();
+            : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null).Encode();
 
-    /// <summary>The record that a query asks for, as the rows have it.</summary>
+    /// <summary>The record that a query reads, as the rows have it.</summary>
     public GrainAnswer Get(IStateReader rows, in GrainQuery query)
     {
-        var facts = FactsOf(rows);
-        if (!facts.Owns(query.Slot) || query.Groups != facts.Groups)
+        var facts = _facts.Of(rows);
+        if (!facts.Owns(query.Slot))
         {
             return new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);
         }
@@ -64,8 +62,10 @@ internal sealed class GrainStateMachine(GroupBirth birth) : IStoredStateMachine
 
     private GrainAnswer Decide(IStateRows rows, CommandPosition position, in GrainCommand command)
     {
-        var facts = FactsOf(rows);
-        if (!facts.Owns(command.Slot) || command.Groups != facts.Groups)
+        var facts = _facts.Of(rows);
+
+        // Format 1 names the number of groups, and its verdicts must stay what they were: logs are applied again.
+        if (!facts.Owns(command.Slot) || (command.Groups != 0 && command.Groups != facts.Groups))
         {
             return new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);
         }
@@ -92,44 +92,6 @@ internal sealed class GrainStateMachine(GroupBirth birth) : IStoredStateMachine
         );
         rows.Put(key, RecordRow.Encode(written));
         return new GrainAnswer(written.Exists ? GrainVerdict.Written : GrainVerdict.Cleared, facts.Groups, written);
-    }
-
-    private GroupFacts FactsOf(IStateRows rows)
-    {
-        if (Known((rows as IRowsOfGeneration)?.Generation) is { } known)
-        {
-            return known;
-        }
-
-        var row = rows.Get(RecordRow.FactsKey);
-        if (row is null)
-        {
-            // The first command makes them a part of the state.
-            rows.Put(RecordRow.FactsKey, _birth.Encode());
-        }
-
-        return Learn((rows as IRowsOfGeneration)?.Generation, row is null ? _birth : GroupFacts.Decode(row));
-    }
-
-    private GroupFacts FactsOf(IStateReader rows)
-    {
-        var generation = (rows as IRowsOfGeneration)?.Generation;
-        return Known(generation) is { } known ? known
-            : rows.Get(RecordRow.FactsKey) is { } row ? Learn(generation, GroupFacts.Decode(row))
-            : _birth;
-    }
-
-    private GroupFacts? Known(long? generation) =>
-        _known is { } known && known.Generation == generation ? known.Facts : null;
-
-    private GroupFacts Learn(long? generation, GroupFacts facts)
-    {
-        if (generation is { } number)
-        {
-            _known = new KnownFacts(number, facts);
-        }
-
-        return facts;
     }
 
     private static ExportPage Export(GenerationRows rows, in GrainQuery query)
@@ -177,6 +139,4 @@ internal sealed class GrainStateMachine(GroupBirth birth) : IStoredStateMachine
 
         return new GrainPage(page, IsLast: true);
     }
-
-    private sealed record KnownFacts(long Generation, GroupFacts Facts);
 }

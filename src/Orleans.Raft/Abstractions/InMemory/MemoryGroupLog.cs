@@ -6,14 +6,11 @@ namespace Orleans.Raft;
 internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogReader, ISizedLog
 {
     private readonly Lock _lock = new();
-    private readonly List<Entry> _entries = [];
-    private EntryId _compacted;
-    private HardState _hardState;
-    private ConfState _confState = ConfState.Empty;
+    private readonly MemoryLogStorage _log = new();
     private ReadOnlyMemory<byte> _metadata;
     private long _generation = generation;
 
-    // Asked for with every tick, so not added up anew.
+    // Read with every tick, so not added up anew.
     private long _bytes;
 
     public RaftGroupId Group { get; } = group;
@@ -38,7 +35,7 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
         {
             lock (_lock)
             {
-                return _compacted.Index + 1;
+                return _log.FirstIndex;
             }
         }
     }
@@ -49,7 +46,7 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
         {
             lock (_lock)
             {
-                return _compacted.Index + _entries.Count;
+                return _log.LastIndex;
             }
         }
     }
@@ -60,7 +57,7 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
         {
             lock (_lock)
             {
-                return new InitialState(_hardState, _confState);
+                return _log.InitialState;
             }
         }
     }
@@ -75,12 +72,7 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
     {
         lock (_lock)
         {
-            var position = index - _compacted.Index;
-            term =
-                position == 0 ? _compacted.Term
-                : position > 0 && position <= _entries.Count ? _entries[(int)position - 1].Term
-                : 0;
-            return position >= 0 && position <= _entries.Count;
+            return _log.TryGetTerm(index, out term);
         }
     }
 
@@ -88,26 +80,9 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
     {
         lock (_lock)
         {
-            if (low <= _compacted.Index)
-            {
-                return false;
-            }
-
-            var bytes = 0L;
-            var end = Math.Min(high, _compacted.Index + _entries.Count + 1);
-            for (var index = low; index < end; index++)
-            {
-                var entry = _entries[(int)(index - _compacted.Index) - 1];
-                bytes += EntrySize.Of(in entry);
-                if (index > low && bytes > maxBytes)
-                {
-                    break;
-                }
-
-                into.Add(entry);
-            }
-
-            return true;
+            // A write may have shortened the log since the caller read its end.
+            var end = Math.Min(high, _log.LastIndex + 1);
+            return low < end ? _log.TryRead(low, end, maxBytes, into) : low >= _log.FirstIndex;
         }
     }
 
@@ -115,13 +90,13 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
     {
         lock (_lock)
         {
-            var count = _entries.Count;
-            while (count > 0 && (bytes -= _entries[count - 1].Data.Length) >= 0)
+            var count = _log.Entries.Length;
+            while (count > 0 && (bytes -= _log.Entries[count - 1].Data.Length) >= 0)
             {
                 count--;
             }
 
-            return _compacted.Index + count + 1;
+            return _log.FirstIndex + count;
         }
     }
 
@@ -139,53 +114,34 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
             switch (operation.Kind)
             {
                 case LogOperationKind.Append:
-                    var keep = (int)(operation.Entries![0].Index - _compacted.Index) - 1;
-                    Remove(keep, _entries.Count - keep);
-                    _entries.AddRange(operation.Entries.Select(static entry => PayloadMemory.Detach(in entry)));
-                    _bytes += operation.Entries.Sum(static entry => (long)entry.Data.Length);
+                    var kept = (int)(operation.Entries![0].Index - _log.FirstIndex);
+                    _bytes -= EntrySize.PayloadOf(_log.Entries[kept..]);
+                    _log.Append(operation.Entries);
+                    _bytes += EntrySize.PayloadOf(_log.Entries[kept..]);
                     break;
                 case LogOperationKind.HardState:
-                    _hardState = operation.HardState;
+                    _log.SetHardState(operation.HardState);
                     break;
                 case LogOperationKind.ConfState:
-                    _confState = operation.ConfState!;
+                    _log.SetConfState(operation.ConfState!);
                     break;
                 case LogOperationKind.Metadata:
                     _metadata = operation.Data.ToArray();
                     break;
                 case LogOperationKind.Reset:
-                    Remove(0, _entries.Count);
-                    _compacted = operation.Position;
-                    _confState = operation.ConfState!;
+                    _log.ResetTo(operation.Position, operation.ConfState!);
+                    _bytes = 0;
                     _generation = operation.Generation == 0 ? _generation : operation.Generation;
                     break;
                 case LogOperationKind.Compact:
-                    Compact(operation.Position);
+                    // The log's own term counts, not the caller's.
+                    var dropped = (int)Math.Max(0, operation.Position.Index + 1 - _log.FirstIndex);
+                    _bytes -= EntrySize.PayloadOf(_log.Entries[..dropped]);
+                    _log.CompactTo(operation.Position.Index);
                     break;
                 case LogOperationKind.RemoveGroup:
                     break;
             }
         }
-    }
-
-    private void Compact(EntryId position)
-    {
-        if (position.Index > _compacted.Index)
-        {
-            // The log's own term counts, whatever the caller believes.
-            var count = (int)(position.Index - _compacted.Index);
-            _compacted = _entries[count - 1].Id;
-            Remove(0, count);
-        }
-    }
-
-    private void Remove(int from, int count)
-    {
-        for (var i = from; i < from + count; i++)
-        {
-            _bytes -= _entries[i].Data.Length;
-        }
-
-        _entries.RemoveRange(from, count);
     }
 }

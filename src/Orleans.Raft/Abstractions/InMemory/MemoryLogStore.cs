@@ -3,7 +3,7 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft;
 
 /// <summary>
-/// A log store that forgets everything when the process ends: for tests, and for clusters that may lose their state
+/// A log store that loses everything when the process ends: for tests, and for clusters that may lose their state
 /// together. Writes complete at once, on the caller's thread.
 /// </summary>
 public sealed class MemoryLogStore : ILogStore
@@ -55,7 +55,11 @@ public sealed class MemoryLogStore : ILogStore
         cancellationToken.ThrowIfCancellationRequested();
         lock (_lock)
         {
-            ThrowIfFailed();
+            if (_failure is not null)
+            {
+                throw _failure;
+            }
+
             if (!_groups.TryGetValue(group, out var log))
             {
                 _groups.Add(group, log = new MemoryGroupLog(group, ++_lastGeneration));
@@ -193,20 +197,8 @@ public sealed class MemoryLogStore : ILogStore
         _groups.Remove(log.Group);
         if (!operation.Replica.IsNone)
         {
-            if (!_removed.TryGetValue(log.Group, out var removed))
-            {
-                _removed.Add(log.Group, removed = []);
-            }
-
-            removed.Add(operation.Replica);
-        }
-    }
-
-    private void ThrowIfFailed()
-    {
-        if (_failure is not null)
-        {
-            throw _failure;
+            _removed.TryAdd(log.Group, []);
+            _removed[log.Group].Add(operation.Replica);
         }
     }
 }

@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace Orleans.Raft;
 
 /// <summary>
-/// A state store that forgets everything when the process ends. Its flush is a promise about nothing: what is written
+/// A state store that loses everything when the process ends. Its flush does nothing: what is written
 /// counts as durable.
 /// </summary>
 public sealed class MemoryStateStore : IStateStore
@@ -14,7 +14,7 @@ public sealed class MemoryStateStore : IStateStore
     /// <inheritdoc/>
     event Action<LogStoreException>? IStateStore.Failed
     {
-        // Memory does not fail, so nobody is ever told.
+        // Memory does not fail, so the event is never raised.
         add { }
         remove { }
     }
@@ -70,7 +70,7 @@ public sealed class MemoryStateStore : IStateStore
 }
 
 /// <summary>
-/// Rows of one generation at one moment; never changes, so it is its own view. Whoever reads gets a copy, as from a
+/// Rows of one generation at one moment; never changes, so it is its own view. Readers get a copy, as from a
 /// disk: state machines may change in place what they are given.
 /// </summary>
 internal sealed record MemoryState(AppliedState Applied, ImmutableSortedDictionary<byte[], byte[]> Rows) : IStateView
@@ -82,23 +82,10 @@ internal sealed record MemoryState(AppliedState Applied, ImmutableSortedDictiona
 
     public byte[]? Get(ReadOnlySpan<byte> key) => Rows.GetValueOrDefault(key.ToArray())?.AsSpan().ToArray();
 
-    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
-    {
-        foreach (var (key, value) in Rows)
-        {
-            if (key.AsSpan().SequenceCompareTo(from.Span) < 0)
-            {
-                continue;
-            }
-
-            if (!to.IsEmpty && key.AsSpan().SequenceCompareTo(to.Span) >= 0)
-            {
-                yield break;
-            }
-
-            yield return new StateRow(key, value.AsSpan().ToArray());
-        }
-    }
+    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
+        Rows.SkipWhile(row => row.Key.AsSpan().SequenceCompareTo(from.Span) < 0)
+            .TakeWhile(row => to.IsEmpty || row.Key.AsSpan().SequenceCompareTo(to.Span) < 0)
+            .Select(row => new StateRow(row.Key, row.Value.AsSpan().ToArray()));
 
     public MemoryState With(StateBatch batch)
     {

@@ -5,8 +5,8 @@ using System.Globalization;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// The fields of an input that tell its story. Values, so that keeping them costs no allocation and no message is held
-/// on to.
+/// The fields of an input that a failure report needs. Values, so that keeping them costs no allocation and no message
+/// is held on to.
 /// </summary>
 internal readonly record struct Input(
     string? Verb,
@@ -48,9 +48,9 @@ internal readonly record struct Input(
 
 /// <summary>The last inputs of a node: evidence when it faults.</summary>
 /// <remarks>
-/// A broken invariant is mostly the end of a short story: the message that broke it, and a few before it that brought
-/// the node where it was. A process holds thousands of nodes, so the ring is small, holds values only, and is written
-/// without asking whether anybody will ever read it.
+/// A broken invariant mostly follows from a few inputs: the message that broke it, and those before it that changed the
+/// state. A process holds thousands of nodes, so the ring is small, holds values only, and is written always: a fault
+/// can't be foreseen.
 /// </remarks>
 internal sealed class InputRing
 {
@@ -69,7 +69,8 @@ internal sealed class InputRing
     {
         if (_kept == _ring.Length && _kept < Size)
         {
-            Resize(_kept == 0 ? FirstSize : Size);
+            // The ring has not wrapped yet: it does so only at its full size.
+            Array.Resize(ref _ring, _kept == 0 ? FirstSize : Size);
         }
 
         if (_kept < _ring.Length)
@@ -88,8 +89,8 @@ internal sealed class InputRing
     }
 
     /// <summary>
-    /// The node will have no input for a while. Its last ones were beats and their answers, since it rests: they tell
-    /// nothing, and are forgotten.
+    /// The node will have no input for a while. Its last ones were heartbeats and their answers, since it is idle: they
+    /// explain nothing, and are dropped.
     /// </summary>
     public void Shrink() => (_ring, _start, _kept) = ([], 0, 0);
 
@@ -104,16 +105,5 @@ internal sealed class InputRing
         }
 
         return lines;
-    }
-
-    private void Resize(int size)
-    {
-        var ring = new (TimeSpan, Input)[size];
-        for (var i = 0; i < _kept; i++)
-        {
-            ring[i] = _ring[(_start + i) % _ring.Length];
-        }
-
-        (_ring, _start) = (ring, 0);
     }
 }

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Core;
 /// Size of an entry in the protocol's encoding (raftpb.Entry), by which messages and pages are limited.
 /// </summary>
 /// <remarks>
-/// Reckoned here, not asked of Wire: Core knows no codec, and a node must cut its messages at the same places on every
+/// Computed here, not by Wire: Core knows no codec, and a node must cut its messages at the same places on every
 /// replica and in every replay, also where nothing is encoded at all. That both agree is a property test. Etcd limits
 /// by this size too, so the traces would show a difference.
 /// </remarks>
@@ -54,7 +54,7 @@ public static class EntrySize
             size += Of(entries[i]);
             if (size > maxBytes)
             {
-                // An entry larger than the limit goes alone. Held back it would stop the log for ever.
+                // An entry larger than the limit is sent by itself. Held back it would stop the log for ever.
                 return Math.Max(i, 1);
             }
         }
@@ -63,7 +63,7 @@ public static class EntrySize
     }
 
     /// <summary>
-    /// Bytes of data alone: what windows and uncommitted limits count, since it is what occupies memory.
+    /// Bytes of data only: what windows and uncommitted limits count, since it is what occupies memory.
     /// </summary>
     internal static long PayloadOf(ReadOnlySpan<Entry> entries)
     {

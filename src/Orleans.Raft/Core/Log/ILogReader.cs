@@ -5,7 +5,7 @@ namespace Orleans.Raft.Core;
 
 /// <summary>
 /// The durable part of a replica's log, as the node reads it. Reads are synchronous and see all writes whose
-/// completion the node has been told of. A failure to read is an exception; it faults the replica.
+/// completion was reported to the node. A failure to read is an exception; it faults the replica.
 /// </summary>
 [Experimental("ORLEANSRAFT001")]
 public interface ILogReader
@@ -30,7 +30,7 @@ public interface ILogReader
     /// </summary>
     bool TryRead(long low, long high, long maxBytes, List<Entry> into);
 
-    /// <summary>The latest snapshot, or false while none can be had; the node asks again later.</summary>
+    /// <summary>The latest snapshot, or false while none can be had; the node tries again later.</summary>
     bool TryGetSnapshot(out Snapshot snapshot);
 }
 

@@ -16,8 +16,8 @@ internal readonly record struct LogSlice(long Term, EntryId Previous, IReadOnlyL
     /// <summary>Indexes follow each other, terms never fall and never exceed the leader's.</summary>
     public bool IsWellFormed()
     {
-        // Without room for the entries' own indexes the sums below would overflow: no log is that long, so somebody
-        // made it up.
+        // Without room for the entries' own indexes the sums below would overflow: no log is that long, so the
+        // position is forged or damaged.
         if (Previous.Index < 0 || Previous.Term < 0 || Previous.Index > long.MaxValue - Entries.Count - 1)
         {
             return false;

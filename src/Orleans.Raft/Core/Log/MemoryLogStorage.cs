@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
 
 namespace Orleans.Raft.Core;
 
@@ -70,14 +71,11 @@ public sealed class MemoryLogStorage : ILogReader
         ArgumentNullException.ThrowIfNull(snapshot);
         if (snapshot.Id.Index < FirstIndex)
         {
-            // An older one would bring back a start of the log that other parts of the host have already forgotten.
+            // An older one would bring back a start of the log that other parts of the host have already dropped.
             return;
         }
 
-        _entries.Clear();
-        _head = 0;
-        _before = snapshot.Id;
-        _confState = snapshot.ConfState;
+        ResetTo(snapshot.Id, snapshot.ConfState);
         _snapshot = snapshot;
     }
 
@@ -94,10 +92,7 @@ public sealed class MemoryLogStorage : ILogReader
         var dropped = (int)(index - _before.Index);
         // Its term stays known: the next entry is sent with it, and compared by it (Raft §7, last included term).
         _before = _entries[_head + dropped - 1].Id;
-        for (var i = _head; i < _head + dropped; i++)
-        {
-            _entries[i] = default;
-        }
+        CollectionsMarshal.AsSpan(_entries).Slice(_head, dropped).Clear();
 
         // Moving the rest costs as much as what was dropped since the last time, so compaction entry by entry stays
         // linear.
@@ -143,13 +138,8 @@ public sealed class MemoryLogStorage : ILogReader
             return false;
         }
 
-        var entries = System
-            .Runtime.InteropServices.CollectionsMarshal.AsSpan(_entries)
-            .Slice(Position(low), (int)(high - low));
-        foreach (ref readonly var entry in entries[..EntrySize.PrefixWithin(entries, maxBytes)])
-        {
-            into.Add(entry);
-        }
+        var entries = CollectionsMarshal.AsSpan(_entries).Slice(Position(low), (int)(high - low));
+        into.AddRange(entries[..EntrySize.PrefixWithin(entries, maxBytes)]);
 
         return true;
     }
@@ -164,6 +154,16 @@ public sealed class MemoryLogStorage : ILogReader
     /// <inheritdoc/>
     public override string ToString() => $"memory log [{FirstIndex}, {LastIndex}] {_hardState}";
 
+    /// <summary>The entries from <see cref="FirstIndex"/> on, until the next change.</summary>
+    internal ReadOnlySpan<Entry> Entries => CollectionsMarshal.AsSpan(_entries)[_head..];
+
+    /// <summary>Drops all entries; the log goes on behind a position, which may be an earlier one.</summary>
+    internal void ResetTo(EntryId position, ConfState confState)
+    {
+        _entries.Clear();
+        (_head, _before, _confState) = (0, position, confState);
+    }
+
     private int Position(long index) => _head + (int)(index - _before.Index - 1);
 
     private void TruncateFrom(long index)
@@ -174,9 +174,6 @@ public sealed class MemoryLogStorage : ILogReader
         }
 
         var position = Position(index);
-        if (position < _entries.Count)
-        {
-            _entries.RemoveRange(position, _entries.Count - position);
-        }
+        _entries.RemoveRange(position, _entries.Count - position);
     }
 }

@@ -78,7 +78,7 @@ internal sealed partial class RaftLog
                 return false;
             }
 
-            // Fewer than asked means that the store hit the limit.
+            // Fewer than requested means that the store hit the limit.
             var read = CollectionsMarshal.AsSpan(into)[before..];
             Invariant.Holds(
                 read.Length > 0 && read[0].Index == low,

@@ -78,7 +78,7 @@ internal sealed partial class RaftLog
     public bool HasPendingSnapshot => _unstable.Snapshot is not null;
 
     /// <summary>
-    /// Term of an entry, asked of the tail first: what it holds replaces what is stored at the same index.
+    /// Term of an entry, looked up in the tail first: what it holds replaces what is stored at the same index.
     /// </summary>
     public bool TryGetTerm(long index, out long term)
     {
@@ -95,7 +95,7 @@ internal sealed partial class RaftLog
         }
 
         var isStored = _storage.TryGetTerm(index, out term);
-        Invariant.Holds(!isStored || term >= 0, $"the store says term {term} at {index}");
+        Invariant.Holds(!isStored || term >= 0, $"the store has term {term} at {index}");
         return isStored;
     }
 
@@ -125,7 +125,7 @@ internal sealed partial class RaftLog
             var first = slice.Entries[conflict].Index;
 
             // What is committed is in the log of every leader to come (leader completeness, Raft §5.4.3). A leader that
-            // says otherwise was elected by voters that have lost what they had acknowledged, or this replica has
+            // has other entries was elected by voters that have lost what they had acknowledged, or this replica has
             // committed what it should not have: to go on would lose it here too.
             Invariant.Holds(
                 first > Committed,
@@ -193,7 +193,7 @@ internal sealed partial class RaftLog
     {
         if (index <= Committed)
         {
-            // Old news: commit indexes travel in every message, and messages overtake each other.
+            // Stale: commit indexes travel in every message, and messages overtake each other.
             return;
         }
 
@@ -207,7 +207,7 @@ internal sealed partial class RaftLog
     /// <summary>Raft §5.4.2: a leader commits by counting only entries of its own term.</summary>
     public bool TryCommit(EntryId id)
     {
-        Invariant.Holds(id.Term > 0, $"nobody leads in term 0, nor commits {id}: {this}");
+        Invariant.Holds(id.Term > 0, $"term 0 has no leader that could commit {id}: {this}");
         if (id.Index <= Committed || !Matches(id))
         {
             return false;
@@ -235,7 +235,7 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// Entries up to an index have been handed out for application. Each is handed out once in a life.
+    /// Entries up to an index have been handed out for application. Each is handed out once in an incarnation.
     /// </summary>
     public void AcceptApplying(long index, long size, bool allowUnstable)
     {
@@ -251,12 +251,12 @@ internal sealed partial class RaftLog
 
     public void StableSnapshotTo(long index) => _unstable.StableSnapshotTo(index);
 
-    /// <summary>The log becomes a snapshot and nothing after it; durable when the host says so.</summary>
+    /// <summary>The log becomes a snapshot and nothing after it; durable when the host reports it.</summary>
     public void Restore(Snapshot snapshot)
     {
         // A snapshot from behind would un-commit what is between.
         Invariant.Holds(snapshot.Id.Index > Committed, $"snapshot {snapshot.Id} is not beyond committed={Committed}");
-        Invariant.Holds(snapshot.Id.Term > 0, $"nobody led in the term of snapshot {snapshot.Id}");
+        Invariant.Holds(snapshot.Id.Term > 0, $"the term of snapshot {snapshot.Id} had no leader");
         // Applied stays behind until the host has installed the state: until then nothing is handed out, as there is
         // nothing to apply it to.
         Committed = snapshot.Id.Index;
@@ -275,8 +275,8 @@ internal sealed partial class RaftLog
         !_applyingPaused && !HasPendingSnapshot && Applying < MaxAppliable(allowUnstable);
 
     /// <summary>
-    /// The snapshot for who lacks the log's start. Etcd may offer one that is being installed; here nobody leads
-    /// meanwhile, so nobody asks.
+    /// The snapshot for a follower that lacks the log's start. Etcd may offer one that is being installed; here the
+    /// replica does not lead meanwhile, so the question does not come up.
     /// </summary>
     public bool TryGetSnapshot(out Snapshot snapshot)
     {
@@ -296,8 +296,8 @@ internal sealed partial class RaftLog
         Invariant.Holds(FirstIndex >= 1, $"indexes are 1-based: {this}");
         Invariant.Holds(FirstIndex <= LastIndex + 1, $"the log ends before it starts: {this}");
 
-        // Committed first, then handed out, then reported. Whoever swaps two of them applies what may still be
-        // replaced.
+        // Committed first, then handed out, then reported. With two of them swapped, entries would be applied that may
+        // still be replaced.
         Invariant.Holds(Applied <= Applying, $"applied before it was handed out: {this}");
         Invariant.Holds(Applying <= Committed, $"handed out before it was committed: {this}");
         Invariant.Holds(Committed <= LastIndex, $"committed beyond the end: {this}");

@@ -6,8 +6,8 @@ namespace Orleans.Raft.Core;
 
 /// <summary>
 /// Tail of the log that is not yet known to be durable, and a snapshot that is being installed. Entries below
-/// <see cref="NextIndex"/> have been handed out for writing. Nobody outside holds the buffer: entries are copied out,
-/// so it may be reused.
+/// <see cref="NextIndex"/> have been handed out for writing. The buffer does not leave this class: entries are copied
+/// out, so it may be reused.
 /// </summary>
 internal sealed class UnstableLog
 {
@@ -53,7 +53,7 @@ internal sealed class UnstableLog
     }
 
     /// <summary>
-    /// Term at an index, if it is held here, or is that of the snapshot; else the durable log is to be asked.
+    /// Term at an index, if it is held here, or is that of the snapshot; else the durable log has it.
     /// </summary>
     public bool TryGetTerm(long index, out long term)
     {
@@ -71,7 +71,7 @@ internal sealed class UnstableLog
     }
 
     /// <summary>
-    /// What is held has been handed out. It stays here, readable, until the host says that it is durable: the disk may
+    /// What is held has been handed out. It stays here, readable, until the host reports it as durable: the disk may
     /// fail it yet, and readers must not wait.
     /// </summary>
     public void AcceptInProgress()
@@ -81,23 +81,23 @@ internal sealed class UnstableLog
     }
 
     /// <summary>
-    /// The log is durable up to an entry; entries of another term have been replaced since, and the news is old.
+    /// The log is durable up to an entry; entries of another term have been replaced since, and the report is stale.
     /// </summary>
     public void StableTo(EntryId id)
     {
         // An entry of another term at that index: a write was under way, a new leader replaced the tail, and the older
-        // write's completion comes now. To believe it would drop entries that no disk has.
+        // write's completion comes now. To accept it would drop entries that no disk has.
         if (id.Index < Offset || id.Index >= EndIndex || !TryGetTerm(id.Index, out var term) || term != id.Term)
         {
             return;
         }
 
         // Equal by term and index, so it is the entry that was handed out: log matching leaves no way for another
-        // leader to bring it back within one term, and answers of an earlier term are not heard. Etcd tells of the
+        // leader to bring it back within one term, and answers of an earlier term are ignored. Etcd describes the
         // schedule that this would be (ABA) in a comment.
         Invariant.Holds(
             id.Index < NextIndex,
-            $"entry {id} is said to be durable and was not handed out since it was replaced: {this}"
+            $"entry {id} is reported as durable and was not handed out since it was replaced: {this}"
         );
         var done = (int)(id.Index + 1 - Offset);
         Invariant.Holds(done > 0 && done <= _count, $"{done} entries are durable of {_count}: {this}");
@@ -122,7 +122,7 @@ internal sealed class UnstableLog
     {
         if (Snapshot is not null && Snapshot.Id.Index == index)
         {
-            Invariant.Holds(IsSnapshotInProgress, $"a snapshot is said to be durable that was not handed out: {this}");
+            Invariant.Holds(IsSnapshotInProgress, $"a snapshot is reported as durable that was not handed out: {this}");
             Snapshot = null;
             IsSnapshotInProgress = false;
         }
@@ -249,7 +249,7 @@ internal sealed class UnstableLog
         $"unstable [{Offset}, {EndIndex}) "
         + $"next={NextIndex}{(Snapshot is null ? "" : $" snapshot={Snapshot.Id}")}{(IsSnapshotInProgress ? " in progress" : "")}";
 
-    // 0 where the tail is empty: then the store knows the last term, and is not asked for a check.
+    // 0 where the tail is empty: then the store knows the last term, and is not read for a check.
     private long LastTerm => _count == 0 ? 0 : _entries[_start + _count - 1].Term;
 
     // Makes room at the end: by moving to the front while that frees at least half of the buffer, else by a larger one.

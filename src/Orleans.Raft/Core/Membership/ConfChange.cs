@@ -37,13 +37,13 @@ public enum ConfChangeTransition
 
 /// <summary>One operation of a configuration change.</summary>
 /// <param name="Type">What to do.</param>
-/// <param name="Replica">With whom; operations on <see cref="ReplicaId.None"/> are skipped.</param>
+/// <param name="Replica">The replica; operations on <see cref="ReplicaId.None"/> are skipped.</param>
 [Experimental("ORLEANSRAFT001")]
 public readonly record struct ConfChangeSingle(ConfChangeType Type, ReplicaId Replica);
 
 /// <summary>The single-step form of a configuration change (etcd's first version), kept for the log's sake.</summary>
 /// <param name="Type">What to do.</param>
-/// <param name="Replica">With whom.</param>
+/// <param name="Replica">The replica.</param>
 /// <param name="Context">Opaque to Raft.</param>
 [Experimental("ORLEANSRAFT001")]
 public sealed record ConfChange(ConfChangeType Type, ReplicaId Replica, ReadOnlyMemory<byte> Context)

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 
@@ -24,24 +25,15 @@ public static class ConfChangeCodec
     public static byte[] Encode(ConfChangeV2 change)
     {
         ArgumentNullException.ThrowIfNull(change);
-        var writer = default(Writer);
-        writer.Number(1, (long)change.Transition);
+        List<byte> bytes = [.. Number(1, (long)change.Transition)];
         foreach (var single in change.Changes)
         {
             // Zeros too: etcd's fields are proto2 and not nullable, so its encoder always writes them, and the bytes
             // must be the same.
-            var inner = default(Writer);
-            inner.Number(1, (long)single.Type);
-            inner.Number(2, single.Replica.Value);
-            writer.Blob(2, inner.Written);
+            bytes.AddRange(Blob(2, [.. Number(1, (long)single.Type), .. Number(2, single.Replica.Value)]));
         }
 
-        if (!change.Context.IsEmpty)
-        {
-            writer.Blob(3, change.Context.Span);
-        }
-
-        return writer.Written.ToArray();
+        return [.. bytes, .. Blob(3, change.Context.Span)];
     }
 
     /// <summary>Encodes the single-step form.</summary>
@@ -50,16 +42,13 @@ public static class ConfChangeCodec
         ArgumentNullException.ThrowIfNull(change);
         // Etcd's field 1 is an id that Raft does not look at. Its encoder writes it all the same, and equal bytes can
         // be compared by golden files.
-        var writer = default(Writer);
-        writer.Number(1, 0);
-        writer.Number(2, (long)change.Type);
-        writer.Number(3, change.Replica.Value);
-        if (!change.Context.IsEmpty)
-        {
-            writer.Blob(4, change.Context.Span);
-        }
-
-        return writer.Written.ToArray();
+        return
+        [
+            .. Number(1, 0),
+            .. Number(2, (long)change.Type),
+            .. Number(3, change.Replica.Value),
+            .. Blob(4, change.Context.Span),
+        ];
     }
 
     /// <summary>
@@ -80,37 +69,16 @@ public static class ConfChangeCodec
 
     private static bool TryDecodeSingleStep(ReadOnlyMemory<byte> data, ref ConfChangeV2 change)
     {
-        var (type, replica, context) = (0L, 0L, ReadOnlyMemory<byte>.Empty);
-        var reader = new Reader(data);
-        while (reader.TryNext(out var field))
-        {
-            switch (field.Number)
-            {
-                case 2 when field.Wire == Varint:
-                    type = field.Value;
-                    break;
-                case 3 when field.Wire == Varint:
-                    replica = field.Value;
-                    break;
-                case 4 when field.Wire == Bytes:
-                    // A part of the entry's bytes, which never change, so it need not be copied.
-                    context = field.Blob;
-                    break;
-                case >= 2 and <= 4:
-                    // A known field of another wire type: a parser that passed over it would read a change of replica
-                    // 0.
-                    return false;
-                default:
-                    break;
-            }
-        }
-
-        if (reader.IsBroken || !IsKnown(type, replica))
+        if (
+            !TryDecodeOperation(data, typeField: 2, replicaField: 3, out var single)
+            || !TryFindLast(data, 4, Bytes, out var context)
+        )
         {
             return false;
         }
 
-        change = new ConfChange((ConfChangeType)type, new ReplicaId(replica), context).AsV2();
+        // The context is a part of the entry's bytes, which never change, so it need not be copied.
+        change = new ConfChangeV2 { Changes = [single], Context = context.Blob };
         return true;
     }
 
@@ -118,86 +86,98 @@ public static class ConfChangeCodec
     // operations add up.
     private static bool TryDecodeGeneral(ReadOnlyMemory<byte> data, ref ConfChangeV2 change)
     {
-        var changes = ImmutableArray.CreateBuilder<ConfChangeSingle>();
-        var (transition, context) = (0L, ReadOnlyMemory<byte>.Empty);
-        var reader = new Reader(data);
-        while (reader.TryNext(out var field))
+        if (
+            !TryFindLast(data, 1, Varint, out var transition)
+            || transition.Value > (long)ConfChangeTransition.JointExplicit
+            || !TryFindLast(data, 3, Bytes, out var context)
+        )
         {
-            switch (field.Number)
-            {
-                case 1 when field.Wire == Varint:
-                    transition = field.Value;
-                    break;
-                case 2 when field.Wire == Bytes:
-                    if (!TryDecodeOperation(field.Blob, out var single))
-                    {
-                        return false;
-                    }
-
-                    changes.Add(single);
-                    break;
-                case 3 when field.Wire == Bytes:
-                    context = field.Blob;
-                    break;
-                case >= 1 and <= 3:
-                    return false;
-                default:
-                    break;
-            }
+            return false;
         }
 
-        if (reader.IsBroken || transition is < 0 or > (long)ConfChangeTransition.JointExplicit)
+        var changes = ImmutableArray.CreateBuilder<ConfChangeSingle>();
+        var reader = new Reader(data);
+        while (reader.TryFind(2, Bytes, out var operation))
+        {
+            if (!TryDecodeOperation(operation.Blob, typeField: 1, replicaField: 2, out var single))
+            {
+                return false;
+            }
+
+            changes.Add(single);
+        }
+
+        if (reader.IsBroken)
         {
             return false;
         }
 
         change = new ConfChangeV2
         {
-            Transition = (ConfChangeTransition)transition,
+            Transition = (ConfChangeTransition)transition.Value,
             Changes = changes.ToImmutable(),
-            Context = context,
+            Context = context.Blob,
         };
         return true;
     }
 
-    private static bool TryDecodeOperation(ReadOnlyMemory<byte> data, out ConfChangeSingle single)
+    private static bool TryDecodeOperation(
+        ReadOnlyMemory<byte> data,
+        int typeField,
+        int replicaField,
+        out ConfChangeSingle single
+    )
     {
         single = default;
-        var (type, replica) = (0L, 0L);
-        var reader = new Reader(data);
-        while (reader.TryNext(out var field))
-        {
-            switch (field.Number)
-            {
-                case 1 when field.Wire == Varint:
-                    type = field.Value;
-                    break;
-                case 2 when field.Wire == Varint:
-                    replica = field.Value;
-                    break;
-                case 1 or 2:
-                    // As above: not passed over, or it would be an operation on nobody.
-                    return false;
-                default:
-                    break;
-            }
-        }
-
-        if (reader.IsBroken || !IsKnown(type, replica))
+        if (
+            !TryFindLast(data, typeField, Varint, out var type)
+            || !TryFindLast(data, replicaField, Varint, out var replica)
+            || !IsKnown(type.Value, replica.Value)
+        )
         {
             return false;
         }
 
-        single = new ConfChangeSingle((ConfChangeType)type, new ReplicaId(replica));
+        single = new ConfChangeSingle((ConfChangeType)type.Value, new ReplicaId(replica.Value));
         return true;
     }
 
-    // Replica 0 is allowed: an operation on nobody is how a host rejects a change that is committed already. The
-    // numbers of the local threads are not: they would become members to whom entries are sent.
+    // False where the message is malformed. A field that is absent reads as zero, or as no bytes.
+    private static bool TryFindLast(ReadOnlyMemory<byte> data, int number, int wire, out Field last)
+    {
+        last = default;
+        var reader = new Reader(data);
+        while (reader.TryFind(number, wire, out var field))
+        {
+            last = field;
+        }
+
+        return !reader.IsBroken;
+    }
+
+    // Replica 0 is allowed: an operation on no replica is how a host rejects a change that is committed already. The
+    // numbers of the local threads are not: they would become members that get entries.
     private static bool IsKnown(long type, long replica) =>
         type is >= 0 and <= (long)ConfChangeType.AddLearnerNode
         && replica >= 0
         && !new ReplicaId(replica).IsLocalThread;
+
+    private static byte[] Number(int field, long value) => [.. VarintOf((field << 3) | Varint), .. VarintOf(value)];
+
+    // Changes are rare and small, so that an array for each field is no matter. No bytes are no field.
+    private static byte[] Blob(int field, ReadOnlySpan<byte> data) =>
+        data.IsEmpty ? [] : [.. VarintOf((field << 3) | Bytes), .. VarintOf(data.Length), .. data];
+
+    private static IEnumerable<byte> VarintOf(long value)
+    {
+        var rest = (ulong)value;
+        for (; rest >= 0x80; rest >>= 7)
+        {
+            yield return (byte)((rest & 0x7f) | 0x80);
+        }
+
+        yield return (byte)rest;
+    }
 
     private readonly record struct Field(int Number, int Wire, long Value, ReadOnlyMemory<byte> Blob);
 
@@ -211,7 +191,24 @@ public static class ConfChangeCodec
 
         public bool IsBroken { get; private set; }
 
-        public bool TryNext(out Field field)
+        /// <summary>Moves to the next field with a number; false at the end, and at malformed bytes.</summary>
+        public bool TryFind(int number, int wire, out Field field)
+        {
+            while (TryNext(out field))
+            {
+                if (field.Number == number)
+                {
+                    // A known field of another wire type: a parser that passed over it would read a change of
+                    // replica 0.
+                    IsBroken = field.Wire != wire;
+                    return !IsBroken;
+                }
+            }
+
+            return false;
+        }
+
+        private bool TryNext(out Field field)
         {
             field = default;
             if (_rest.IsEmpty || IsBroken)
@@ -219,7 +216,7 @@ public static class ConfChangeCodec
                 return false;
             }
 
-            // A tag has 32 bits, as in every protobuf parser: whoever took more would go on where others end.
+            // A tag has 32 bits, as in every protobuf parser: a reader that took more would go on where others end.
             if (
                 !TryVarint(out var tag)
                 || tag > uint.MaxValue
@@ -248,7 +245,7 @@ public static class ConfChangeCodec
             {
                 if (value > long.MaxValue)
                 {
-                    // Etcd's numbers are unsigned, ours are not; no honest term, index or replica comes near.
+                    // Etcd's numbers are unsigned, ours are not; no valid term, index or replica comes near.
                     return false;
                 }
 
@@ -284,52 +281,6 @@ public static class ConfChangeCodec
             }
 
             return false;
-        }
-    }
-
-    // Grows as needed. Changes are rare and small, so that an array each is no matter.
-    private struct Writer
-    {
-        private byte[]? _buffer;
-        private int _length;
-
-        public readonly ReadOnlySpan<byte> Written => _buffer.AsSpan(0, _length);
-
-        public void Number(int field, long value)
-        {
-            Put((ulong)(field << 3));
-            Put((ulong)value);
-        }
-
-        public void Blob(int field, ReadOnlySpan<byte> data)
-        {
-            Put((ulong)((field << 3) | Bytes));
-            Put((ulong)data.Length);
-            Reserve(data.Length);
-            data.CopyTo(_buffer.AsSpan(_length));
-            _length += data.Length;
-        }
-
-        private void Put(ulong value)
-        {
-            Reserve(10);
-            while (value >= 0x80)
-            {
-                _buffer![_length++] = (byte)((value & 0x7f) | 0x80);
-                value >>= 7;
-            }
-
-            _buffer![_length++] = (byte)value;
-        }
-
-        private void Reserve(int added)
-        {
-            var buffer = _buffer ?? [];
-            if (_length + added > buffer.Length)
-            {
-                Array.Resize(ref buffer, Math.Max(32, (_length + added) * 2));
-                _buffer = buffer;
-            }
         }
     }
 }

@@ -19,7 +19,8 @@ internal sealed class ConfChanger
     private readonly SortedDictionary<ReplicaId, Member> _members = [];
     private bool _autoLeave;
 
-    private ConfChanger(ProgressTracker tracker, long lastIndex)
+    /// <summary>Begins a change on a copy; <see cref="Finish"/> puts it in force.</summary>
+    public ConfChanger(ProgressTracker tracker, long lastIndex)
     {
         _tracker = tracker;
         _lastIndex = lastIndex;
@@ -73,30 +74,7 @@ internal sealed class ConfChanger
         return changer.Finish();
     }
 
-    internal static string? TryEnterJoint(
-        ProgressTracker tracker,
-        long lastIndex,
-        bool autoLeave,
-        ImmutableArray<ConfChangeSingle> changes
-    )
-    {
-        var changer = new ConfChanger(tracker, lastIndex);
-        return changer.EnterJoint(autoLeave, changes) ?? changer.Finish();
-    }
-
-    internal static string? TryLeaveJoint(ProgressTracker tracker, long lastIndex)
-    {
-        var changer = new ConfChanger(tracker, lastIndex);
-        return changer.LeaveJoint() ?? changer.Finish();
-    }
-
-    internal static string? TrySimple(ProgressTracker tracker, long lastIndex, ImmutableArray<ConfChangeSingle> changes)
-    {
-        var changer = new ConfChanger(tracker, lastIndex);
-        return changer.Simple(changes) ?? changer.Finish();
-    }
-
-    // No change at all leaves a joint configuration; several voters, or the wish for it, enter one; what is left is
+    // No change at all leaves a joint configuration; several voters, or the request for it, enter one; what is left is
     // simple (thesis §4.3).
     private string? Work(ConfChangeV2 change) =>
         change.LeavesJoint ? LeaveJoint()
@@ -132,7 +110,7 @@ internal sealed class ConfChanger
         return problem;
     }
 
-    // What was put off while the outgoing half still voted happens now, and who is left in no half goes.
+    // What was put off while the outgoing half still voted happens now, and a replica that is in no half is dropped.
     private string? LeaveJoint()
     {
         if (_outgoing.Count == 0)
@@ -160,13 +138,13 @@ internal sealed class ConfChanger
         _autoLeave = false;
         Invariant.Holds(
             _members.Count == _incoming.Count + _learners.Count,
-            $"who is in neither half is still a member: {_tracker.Config}"
+            $"a replica in neither half is still a member: {_tracker.Config}"
         );
         return null;
     }
 
     // One voter at a time, so that any majority of before and any of after have one in common.
-    private string? Simple(ImmutableArray<ConfChangeSingle> changes)
+    public string? Simple(ImmutableArray<ConfChangeSingle> changes)
     {
         if (_outgoing.Count > 0)
         {
@@ -197,7 +175,8 @@ internal sealed class ConfChanger
         {
             if (change.Replica.IsNone)
             {
-                // The host's way to reject a change that is committed already: it happens, to nobody, on every replica.
+                // The host's way to reject a change that is committed already: it is applied, without an effect, on
+                // every replica.
                 continue;
             }
 
@@ -242,7 +221,7 @@ internal sealed class ConfChanger
         Invariant.Holds(_incoming.Contains(id) && !_members[id].IsLearner, $"{id} was made a voter and is none");
     }
 
-    // A newcomer, a voter that is demoted, or one who is it already. A voter of the outgoing half becomes a learner
+    // A new member, a voter that is demoted, or a learner already. A voter of the outgoing half becomes a learner
     // later, when that half is left (thesis §4.2.1 has learners; etcd adds learners-next for this case).
     private void MakeLearner(ReplicaId id)
     {
@@ -259,7 +238,7 @@ internal sealed class ConfChanger
         _members[id] = member;
         if (_outgoing.Contains(id))
         {
-            // It still votes in the outgoing half, and nobody may be voter and learner at once.
+            // It still votes in the outgoing half, and no replica may be voter and learner at once.
             _learnersNext.Add(id);
         }
         else
@@ -274,7 +253,7 @@ internal sealed class ConfChanger
         );
     }
 
-    // Whoever the outgoing half still counts is still sent to: it may be needed for a quorum until the joint
+    // Replicas of the outgoing half still get entries: it may be needed for a quorum until the joint
     // configuration is left.
     private void Remove(ReplicaId id)
     {
@@ -288,7 +267,7 @@ internal sealed class ConfChanger
     }
 
     /// <summary>The copy takes effect, if it is a configuration at all.</summary>
-    private string? Finish()
+    public string? Finish()
     {
         if (CheckInvariants() is { } problem)
         {
@@ -307,8 +286,8 @@ internal sealed class ConfChanger
 
         Invariant.Holds(position == peers.Length, $"{position} of {peers.Length} members have progress");
 
-        // All at once at the end: a problem found on the way has changed nothing, and nobody ever counts in half of a
-        // change.
+        // All at once at the end: a problem found on the way has changed nothing, and no quorum is ever counted in half
+        // of a change.
         var voters = new JointConfig(new MajorityConfig([.. _incoming]), new MajorityConfig([.. _outgoing]));
         _tracker.Install(new MembershipConfig(voters, [.. _learners], [.. _learnersNext], _autoLeave), peers);
         return null;
@@ -335,7 +314,7 @@ internal sealed class ConfChanger
         {
             if (!_outgoing.Contains(id) || _incoming.Contains(id) || _learners.Contains(id))
             {
-                return $"replica {id} can be demoted on leaving only if the outgoing half alone has it";
+                return $"replica {id} can be demoted on leaving only if it is in the outgoing half and not in the incoming one";
             }
         }
 

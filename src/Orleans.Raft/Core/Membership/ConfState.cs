@@ -5,7 +5,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// A configuration as it is stored: who votes, who learns, and the outgoing half while a change is joint (Raft §6).
+/// A configuration as it is stored: voters, learners, and the outgoing half while a change is joint (Raft §6).
 /// </summary>
 [Experimental("ORLEANSRAFT001")]
 public sealed record ConfState

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace Orleans.Raft.Core;
 
 /// <summary>A configuration in the form in which decisions are made. A value: changes make a new one.</summary>
-/// <param name="Voters">Who decides.</param>
-/// <param name="Learners">Who only listens; never a voter of either half.</param>
+/// <param name="Voters">Replicas that vote.</param>
+/// <param name="Learners">Replicas that get entries and don't vote; none is a voter of either half.</param>
 /// <param name="LearnersNext">Voters of the outgoing half that become learners when it is left. They keep voting until
 /// then.</param>
 /// <param name="AutoLeave">The leader leaves the joint configuration by itself.</param>
@@ -27,7 +27,7 @@ internal sealed record MembershipConfig(
             $"a joint configuration that leads to one without voters: {this}"
         );
         Invariant.Holds(Voters.IsJoint || !AutoLeave, $"there is nothing to leave: {this}");
-        Invariant.Holds(Voters.IsJoint || LearnersNext.IsEmpty, $"nobody is about to be demoted: {this}");
+        Invariant.Holds(Voters.IsJoint || LearnersNext.IsEmpty, $"no voter is about to be demoted: {this}");
         Invariant.Holds(
             Ascend(Learners) && Ascend(LearnersNext),
             $"a configuration is stored and compared in one order: {this}"

@@ -3,7 +3,7 @@ using System.Collections.Generic;
 
 namespace Orleans.Raft.Core;
 
-/// <summary>One factory per kind of message that travels: it says which fields the kind carries.</summary>
+/// <summary>One factory per kind of message that travels: it shows which fields the kind carries.</summary>
 public sealed partial class Message
 {
     /// <summary>A message as it arrived, field by field; for codecs.</summary>
@@ -44,7 +44,7 @@ public sealed partial class Message
             Responses = responses ?? NoResponses,
         };
 
-    /// <summary>Entries behind <paramref name="previous"/>, or none to probe or to tell the commit index.</summary>
+    /// <summary>Entries behind <paramref name="previous"/>, or none to probe or to send the commit index.</summary>
     public static Message Append(
         ReplicaId from,
         ReplicaId to,

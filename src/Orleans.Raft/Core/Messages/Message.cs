@@ -19,7 +19,7 @@ public sealed partial class Message
     private static readonly Entry[] NoEntries = [];
     private static readonly Message[] NoResponses = [];
 
-    // Lists that belong to this message and are filled anew in its next life.
+    // Lists that belong to this message and are filled anew when it is reused.
     private List<Entry>? _ownEntries;
     private List<Message>? _ownResponses;
 
@@ -35,10 +35,15 @@ public sealed partial class Message
     /// <summary>Sender's term; 0 in local messages, proposals and read requests.</summary>
     public long Term { get; internal set; }
 
-    /// <summary>Term of the entry at <see cref="Index"/>; in rejections the hint's term.</summary>
+    /// <summary>
+    /// Term of the entry at <see cref="Index"/>; in rejections the hint's term; in a read request the reader's own term
+    /// (<see cref="RaftConfig.ReadRequestsConfirm"/>).
+    /// </summary>
     public long LogTerm { get; internal set; }
 
-    /// <summary>Index the message speaks of: the entry before <see cref="Entries"/>, or what is acknowledged.</summary>
+    /// <summary>
+    /// Index that the message is about: the entry before <see cref="Entries"/>, or what is acknowledged.
+    /// </summary>
     public long Index { get; internal set; }
 
     /// <summary>
@@ -78,7 +83,7 @@ public sealed partial class Message
     /// <summary>Messages to deliver when the local thread has done the work.</summary>
     public IReadOnlyList<Message> Responses { get; internal set; } = NoResponses;
 
-    /// <summary>Given back, and nobody's until it is rented again.</summary>
+    /// <summary>Given back, and not in use until it is rented again.</summary>
     internal bool IsInPool { get; set; }
 
     /// <summary>
@@ -101,7 +106,7 @@ public sealed partial class Message
         return _ownResponses;
     }
 
-    /// <summary>Forgets everything but the lists' capacity, and that too where it is unusual.</summary>
+    /// <summary>Clears everything but the lists' capacity, and that too where it is unusual.</summary>
     internal void Clear()
     {
         (Type, From, To, Vote) = (default, default, default, default);

@@ -44,7 +44,7 @@ internal sealed class MessagePool
             _idle.Push(message);
             Invariant.Holds(
                 message.Responses.Count == 0 && message.Term == 0,
-                $"a message keeps something of its life: {message}"
+                $"a message keeps something of its last use: {message}"
             );
         }
     }

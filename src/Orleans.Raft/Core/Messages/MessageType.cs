@@ -42,13 +42,13 @@ public enum MessageType
     /// <summary>Local: the transfer of a snapshot ended.</summary>
     MsgSnapStatus = 11,
 
-    /// <summary>Local: the leader checks that it still hears a quorum.</summary>
+    /// <summary>Local: the leader checks that a quorum still answers.</summary>
     MsgCheckQuorum = 12,
 
     /// <summary>Request to hand leadership over.</summary>
     MsgTransferLeader = 13,
 
-    /// <summary>The leader tells its successor to campaign at once.</summary>
+    /// <summary>The leader makes its successor campaign at once.</summary>
     MsgTimeoutNow = 14,
 
     /// <summary>Request for a read index.</summary>
@@ -75,6 +75,6 @@ public enum MessageType
     /// <summary>From the apply thread: they are applied.</summary>
     MsgStorageApplyResp = 22,
 
-    /// <summary>Local: forget the leader without changing term.</summary>
+    /// <summary>Local: drop the leader without changing term.</summary>
     MsgForgetLeader = 23,
 }

@@ -57,7 +57,7 @@ public static class MessageTypes
         type is MessageType.MsgAppResp or MessageType.MsgVoteResp or MessageType.MsgPreVoteResp;
 
     /// <summary>
-    /// Kinds that only the leader of a term sends. A snapshot counts: whoever sends one leads, though having one proves
+    /// Kinds that only the leader of a term sends. A snapshot counts: only a leader sends one, though having one proves
     /// nothing.
     /// </summary>
     internal static bool IsFromLeader(this MessageType type) =>

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Core;
 /// the limit.
 /// </summary>
 /// <remarks>
-/// A value, since it is a part of a peer's progress and of nothing else: whoever copies it has a window of his own.
+/// A value, since it is a part of a peer's progress and of nothing else: a copy is a window of its own.
 /// </remarks>
 internal struct Inflights(int maxMessages, long maxBytes)
 {

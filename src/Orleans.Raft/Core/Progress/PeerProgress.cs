@@ -11,7 +11,7 @@ internal sealed class PeerProgress
     // Next - 1.
     private long _sentCommit;
 
-    // What it must be told without delay; 0 where the next append or heartbeat is soon enough.
+    // The commit index that it must get without delay; 0 where the next append or heartbeat is soon enough.
     private long _awaitedCommit;
 
     // Messages that may be in flight by what the way there took when it was full last; it grows with each
@@ -52,7 +52,7 @@ internal sealed class PeerProgress
 
     public bool IsLearner { get; internal set; }
 
-    /// <summary>Heard from since the last quorum check.</summary>
+    /// <summary>Has answered since the last quorum check.</summary>
     public bool IsRecentlyActive { get; internal set; }
 
     /// <summary>A probe is out, or the window is full: wait for an answer or a heartbeat's answer.</summary>
@@ -156,7 +156,7 @@ internal sealed class PeerProgress
 
                 // Optimistically: Next moves at once, not when the answer comes, so that the next message need not wait
                 // for it. A message that fills the window, or an empty one that goes out with a full window, is the
-                // last until something is heard.
+                // last until an answer arrives.
                 IsFlowPaused = _inflights.IsFull || _inflights.Count >= _window;
                 break;
             case ProgressState.Probe:
@@ -192,17 +192,17 @@ internal sealed class PeerProgress
     }
 
     /// <summary>
-    /// A message with this commit index has been sent; it may not arrive, and the next heartbeat tells it again.
+    /// A message with this commit index has been sent; it may not arrive, and the next heartbeat carries it again.
     /// </summary>
     public void SentCommit(long commit) => _sentCommit = commit;
 
     /// <summary>Something waits until the peer commits up to an index.</summary>
     public void AwaitCommit(long index) => _awaitedCommit = Math.Max(_awaitedCommit, index);
 
-    /// <summary>True when it has not been told yet what is awaited of it.</summary>
+    /// <summary>True when the awaited commit index was not sent to it yet.</summary>
     public bool LacksAwaitedCommit => _sentCommit < _awaitedCommit;
 
-    /// <summary>True when the peer could commit more than it has been told.</summary>
+    /// <summary>True when the peer could commit more than was sent to it.</summary>
     public bool CanBumpCommit(long committed) => committed > _sentCommit && _sentCommit < Next - 1;
 
     /// <summary>
@@ -274,7 +274,7 @@ internal sealed class PeerProgress
             $"only in Replicate several messages are in flight: {this}"
         );
         Invariant.Holds(_window > 0, $"nothing may ever be sent: {this}");
-        Invariant.Holds(_sentCommit >= 0, $"told commit={_sentCommit}");
+        Invariant.Holds(_sentCommit >= 0, $"sent commit={_sentCommit}");
         Invariant.Holds(AnsweredRound >= 0, $"answered round {AnsweredRound}");
         Invariant.Holds(!IsLearner || !Id.IsNone, $"a learner without a number");
         _inflights.AssertInvariants(Match, Next);
@@ -311,7 +311,7 @@ internal sealed class PeerProgress
     {
         Invariant.Holds(next > Match, $"back to {next}, which {this} has acknowledged");
 
-        // What was told in messages that the peer could not take, it does not know.
+        // The peer does not know a commit index from messages that it could not take.
         Next = next;
         _sentCommit = Math.Min(_sentCommit, next - 1);
     }

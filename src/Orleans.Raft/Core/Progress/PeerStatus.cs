@@ -9,9 +9,9 @@ namespace Orleans.Raft.Core;
 /// <param name="Match">Highest index known to be durable there.</param>
 /// <param name="Next">First index to send next.</param>
 /// <param name="IsLearner">It does not vote.</param>
-/// <param name="IsPaused">Nothing is sent until something is heard.</param>
+/// <param name="IsPaused">Nothing is sent until an answer arrives.</param>
 /// <param name="PendingSnapshot">Index of the snapshot on its way, or 0.</param>
-/// <param name="IsRecentlyActive">Heard from since the last quorum check.</param>
+/// <param name="IsRecentlyActive">Has answered since the last quorum check.</param>
 /// <param name="InflightCount">Append messages not yet acknowledged.</param>
 /// <param name="InflightBytes">Their payload.</param>
 /// <param name="IsWindowFull">No more fit.</param>

@@ -6,7 +6,7 @@ using System.Text;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// The configuration in force, the progress of everybody in it, and the votes of the election that is going on.
+/// The configuration in force, the progress of each member, and the votes of the election that is going on.
 /// </summary>
 internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightBytes)
 {
@@ -16,7 +16,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
 
     public MembershipConfig Config { get; private set; } = MembershipConfig.Empty;
 
-    /// <summary>Everybody in the configuration, this replica included, by ascending id.</summary>
+    /// <summary>All members, this replica included, by ascending id.</summary>
     public ReadOnlySpan<PeerProgress> Peers => _peers;
 
     public int Count => _peers.Length;
@@ -27,7 +27,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     /// <summary>By position, for loops in which sending may change what is looked at.</summary>
     public PeerProgress At(int position) => _peers[position];
 
-    /// <summary>Progress of a member, or null for everybody else.</summary>
+    /// <summary>Progress of a member, or null for any other replica.</summary>
     public PeerProgress? Find(ReplicaId id)
     {
         // Linear: a group has a handful of replicas.
@@ -43,21 +43,21 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     }
 
     /// <summary>
-    /// Progress of a newcomer. Nothing is known of its log, so it is probed from the end; its rejection tells where it
-    /// really stands.
+    /// Progress of a new member. Nothing is known of its log, so it is probed from the end; its rejection shows where
+    /// it really stands.
     /// </summary>
     public PeerProgress NewPeer(ReplicaId id, long lastIndex, bool isLearner) =>
         new(id, 0, Math.Max(lastIndex, 1), isLearner, maxInflightMessages, maxInflightBytes)
         {
-            // Heard from, so to speak: else the next quorum check could unseat the leader before the newcomer had a
+            // Counts as active: else the next quorum check could depose the leader before the new member had a
             // chance to answer.
             IsRecentlyActive = true,
         };
 
-    /// <summary>Another configuration takes effect, whole: nobody ever sees half of a change.</summary>
+    /// <summary>Another configuration takes effect, whole: half of a change is never visible.</summary>
     public void Install(MembershipConfig config, PeerProgress[] peers)
     {
-        // Who votes must have progress, or it would be counted as having nothing and never be sent anything.
+        // A voter must have progress, or it would be counted as having nothing and never be sent anything.
         Invariant.Holds(config.Voters.Incoming.Count <= peers.Length, $"{peers.Length} members for {config}");
         Config = config;
         _peers = peers;
@@ -78,8 +78,12 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     public TimeSpan LeaseEnd(ReplicaId self) =>
         TimeSpan.FromTicks(Config.Voters.CommittedIndex(new PromiseOf(this, self)));
 
-    /// <summary>True when a quorum was heard from since the last check. Learners don't count.</summary>
+    /// <summary>True when a quorum has answered since the last check. Learners don't count.</summary>
     public bool IsQuorumActive() => Config.Voters.VoteResult(new ActivityOf(this)) is VoteResult.Won;
+
+    /// <summary>True when two replicas are a quorum without any other. Learners don't count.</summary>
+    public bool IsQuorum(ReplicaId one, ReplicaId other) =>
+        Config.Voters.VoteResult(new Pair(one, other)) is VoteResult.Won;
 
     /// <summary>A new election, or none: answers to an earlier one must not count in it.</summary>
     public void ResetVotes() => _votes = null;
@@ -89,7 +93,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     {
         // A vote once given is durable where it was given, so a second answer that differs is a late one of another
         // question (etcd keeps the first too).
-        Invariant.Holds(!voter.IsNone && !voter.IsLocalThread, $"{voter} is nobody who votes in {Config}");
+        Invariant.Holds(!voter.IsNone && !voter.IsLocalThread, $"{voter} is no voter of {Config}");
         _votes ??= [];
         _votes.TryAdd(voter, granted);
         return Config.Voters.VoteResult(new VoteIn(_votes));
@@ -136,7 +140,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
             peer.AssertInvariants();
         }
 
-        // Who is counted must be sent to, or a quorum could never be reached.
+        // Each counted voter must be sent to, or a quorum could never be reached.
         foreach (var voter in Config.Voters.Incoming.Voters)
         {
             Invariant.Holds(Find(voter) is not null, $"voter {voter} of {Config} has no progress");
@@ -174,6 +178,11 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     private readonly struct ActivityOf(ProgressTracker tracker) : IReplicaVotes
     {
         public bool? VoteOf(ReplicaId id) => tracker.Find(id)?.IsRecentlyActive;
+    }
+
+    private readonly struct Pair(ReplicaId one, ReplicaId other) : IReplicaVotes
+    {
+        public bool? VoteOf(ReplicaId id) => id == one || id == other;
     }
 
     private readonly struct VoteIn(Dictionary<ReplicaId, bool> votes) : IReplicaVotes

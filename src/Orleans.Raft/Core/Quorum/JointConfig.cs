@@ -16,8 +16,8 @@ internal readonly record struct JointConfig(MajorityConfig Incoming, MajorityCon
     public bool Contains(ReplicaId id) => Incoming.Contains(id) || Outgoing.Contains(id);
 
     /// <summary>
-    /// True when this replica alone is the quorum, of both halves: nobody else could confirm anything. Being one of one
-    /// is not enough: it must be that one.
+    /// True when this replica is the only voter of both halves, so that no other one could confirm anything. One voter
+    /// is not enough: it must be this one.
     /// </summary>
     public bool IsSoleVoter(ReplicaId id) =>
         Incoming.Count == 1 && Incoming.Contains(id) && (!IsJoint || (Outgoing.Count == 1 && Outgoing.Contains(id)));

@@ -20,20 +20,9 @@ internal readonly struct MajorityConfig(ReplicaId[] voters)
     public bool IsEmpty => Count == 0;
 
     /// <summary>
-    /// Whether a replica votes here. Linear: sets are small, and this is asked more often than they change.
+    /// Whether a replica votes here. Linear: sets are small, and read more often than they change.
     /// </summary>
-    public bool Contains(ReplicaId id)
-    {
-        foreach (var voter in Voters)
-        {
-            if (voter == id)
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
+    public bool Contains(ReplicaId id) => Voters.Contains(id);
 
     /// <summary>The highest number that a majority has reached.</summary>
     public long CommittedIndex<TIndex>(in TIndex acknowledged)
@@ -86,7 +75,7 @@ internal readonly struct MajorityConfig(ReplicaId[] voters)
         }
 
         // An empty quorum wins, so that a joint one behaves as its other half.
-        // Silence is no refusal: an election goes on while those who have not answered could still win it.
+        // A missing answer is no refusal: an election goes on while the missing votes could still win it.
         var needed = IsEmpty ? 0 : (Count / 2) + 1;
         Invariant.Holds(granted + missing <= Count, $"{granted} votes granted and {missing} missing of {Count}");
         return granted >= needed ? Core.VoteResult.Won

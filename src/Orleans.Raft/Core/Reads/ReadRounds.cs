@@ -4,8 +4,8 @@ using System.Collections.Generic;
 namespace Orleans.Raft.Core;
 
 /// <summary>A read that waits.</summary>
-/// <param name="From">Who asked; none or this replica for a local read.</param>
-/// <param name="Context">The asker's number for it.</param>
+/// <param name="From">The replica that sent it; none or this replica for a local read.</param>
+/// <param name="Context">The sender's number for it.</param>
 /// <param name="Index">Commit index when the read was taken.</param>
 /// <param name="Round">Round of heartbeats that confirms it; 0 until the term's first commit.</param>
 internal readonly record struct PendingRead(ReplicaId From, long Context, long Index, long Round);
@@ -13,7 +13,7 @@ internal readonly record struct PendingRead(ReplicaId From, long Context, long I
 /// <summary>
 /// Reads of one leadership and the rounds of heartbeats that confirm them. A read is confirmed by a quorum's answers to
 /// a round that started after it, or to any later one: a lost answer heals with the next tick, and a context that is
-/// used twice harms nobody.
+/// used twice does no harm.
 /// </summary>
 internal sealed class ReadRounds
 {
@@ -25,7 +25,7 @@ internal sealed class ReadRounds
     private readonly Queue<PendingRead> _awaitingCommit = [];
     private readonly Queue<PendingRead> _gathered = [];
 
-    // Of a leader alone: empty until its first round.
+    // Of a leader only: empty until its first round.
     private TimeSpan[] _sentAt = [];
 
     /// <summary>Number of the latest round; 0 before the first.</summary>
@@ -82,7 +82,7 @@ internal sealed class ReadRounds
     public void AwaitCommit(ReplicaId from, long context)
     {
         // Without an index: that is what it waits for. It gets one when it is taken as if it came then.
-        Invariant.Holds(!from.IsNone, $"nobody asks for read {context}");
+        Invariant.Holds(!from.IsNone, $"read {context} has no sender");
         _awaitingCommit.Enqueue(new PendingRead(from, context, 0, 0));
     }
 

@@ -3,12 +3,12 @@ using System.Diagnostics.CodeAnalysis;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// One decision of a node, for logs and for the stories of tests. A value that the host takes when it likes
-/// (<see cref="RaftNode.TryTakeTrace"/>), not a callback: nobody runs inside a verb, so nobody can throw there, call
-/// the node again, or make a replay differ.
+/// One decision of a node, for logs and for the reports of tests. A value that the host takes when it likes
+/// (<see cref="RaftNode.TryTakeTrace"/>), not a callback: no foreign code runs inside a verb, so none can throw there,
+/// call the node again, or make a replay differ.
 /// </summary>
 /// <param name="Kind">What happened.</param>
-/// <param name="Replica">To whom.</param>
+/// <param name="Replica">The replica.</param>
 /// <param name="Role">Its role afterwards.</param>
 /// <param name="Term">Its term afterwards.</param>
 /// <param name="Leader">The leader it knows afterwards, or none.</param>
@@ -46,7 +46,7 @@ public readonly record struct TraceEvent(
             TraceKind.ConfigurationKept => $"keeps its configuration after {Position.Index}: the change is impossible",
             TraceKind.TransferStarted => $"hands leadership to {Peer}",
             TraceKind.TransferEnded => $"hands leadership to {Peer} no longer",
-            TraceKind.TimeoutNowSent => $"tells {Peer} to campaign",
+            TraceKind.TimeoutNowSent => $"sends TimeoutNow to {Peer}",
             TraceKind.InputRefused => $"refuses or ignores what came: {Reason}",
             TraceKind.Faulted => "has faulted",
         };

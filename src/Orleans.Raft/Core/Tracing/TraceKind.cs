@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Orleans.Raft.Core;
 
-/// <summary>What a <see cref="TraceEvent"/> tells.</summary>
+/// <summary>Kind of a <see cref="TraceEvent"/>.</summary>
 [Experimental("ORLEANSRAFT001")]
 public enum TraceKind
 {
@@ -13,7 +13,7 @@ public enum TraceKind
     LeaderChanged,
 
     /// <summary>
-    /// The replica gave its vote, or said in a pre-vote that it would; the position is the candidate's last entry.
+    /// The replica gave its vote, or would give it, in a pre-vote; the position is the candidate's last entry.
     /// </summary>
     VoteGranted,
 
@@ -51,10 +51,10 @@ public enum TraceKind
     /// <summary>The hand-over has ended, whether it succeeded or not.</summary>
     TransferEnded,
 
-    /// <summary>A peer was told to campaign at once; from now on this leader has no lease.</summary>
+    /// <summary>TimeoutNow was sent to a peer; from now on this leader has no lease.</summary>
     TimeoutNowSent,
 
-    /// <summary>A message or a verb was refused or ignored; the reason says why.</summary>
+    /// <summary>A message or a verb was refused or ignored; the event has the reason.</summary>
     InputRefused,
 
     /// <summary>An invariant broke; the replica will do nothing any more.</summary>

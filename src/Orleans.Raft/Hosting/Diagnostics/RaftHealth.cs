@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+
 namespace Orleans.Raft.Hosting;
 
 /// <summary>What is wrong with Raft in one silo.</summary>
@@ -6,13 +8,15 @@ internal sealed record RaftHealth
     /// <summary>The silo.</summary>
     public required string Silo { get; init; }
 
-    /// <summary>What the silo waits for before it knows its groups, or null.</summary>
+    /// <summary>What the silo waits for before it has the catalog of groups, or null.</summary>
     public string? Waits { get; init; }
 
     /// <summary>Why the log or the state store has stopped for good, or null.</summary>
     public string? StoreFailure { get; init; }
 
-    /// <summary>Why the silo takes no commands although nothing has failed: its disk is full. Null while it does.</summary>
+    /// <summary>
+    /// Why the silo takes no commands although nothing has failed: its disk is full. Null while it does.
+    /// </summary>
     public string? Shortage { get; init; }
 
     /// <summary>Age of the oldest write that is not durable yet.</summary>
@@ -22,7 +26,7 @@ internal sealed record RaftHealth
     public bool IsStalled { get; init; }
 
     /// <summary>Replicas that stopped for good, and why.</summary>
-    public required IReadOnlyDictionary<string, string> Faulted { get; init; }
+    public IReadOnlyDictionary<string, string> Faulted { get; init; } = ImmutableDictionary<string, string>.Empty;
 
     /// <summary>
     /// How many of those would stop again after a restart: their state machine threw on a command, their saved state
@@ -31,7 +35,7 @@ internal sealed record RaftHealth
     public int LastingFaults { get; init; }
 
     /// <summary>Replicas that are not caught-up voters of a group with a leader, and why.</summary>
-    public required IReadOnlyDictionary<string, string> NotReady { get; init; }
+    public IReadOnlyDictionary<string, string> NotReady { get; init; } = ImmutableDictionary<string, string>.Empty;
 
     /// <summary>
     /// Groups with fewer copies than configured although there are silos enough, and what to call; null if there are

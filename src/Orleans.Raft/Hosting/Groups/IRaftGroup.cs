@@ -7,8 +7,8 @@ public interface IRaftGroupFactory
     IRaftGroup GetGroup(string name, int index);
 
     /// <summary>
-    /// How many groups a family has: what was decided when it was created, whatever is configured now. Whoever spreads
-    /// keys over groups must use this number. Waits, within the request budget, until the family is created.
+    /// How many groups a family has: what was decided when it was created, whatever is configured now. Code that
+    /// spreads keys over groups must use this number. Waits, within the request budget, until the family is created.
     /// </summary>
     ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken);
 }
@@ -46,14 +46,14 @@ public interface IRaftGroup
 
     /// <summary>
     /// Gives the group a replica on a silo: it learns first and votes once it has caught up. Completes when it votes.
-    /// The wish is written down at once and is carried out whatever becomes of the caller: cancelling ends the waiting
-    /// only.
+    /// The change is written down at once and is carried out whatever becomes of the caller: cancelling ends the
+    /// waiting only.
     /// </summary>
     /// <param name="silo">A silo that has introduced itself to the cluster, by running once.</param>
-    /// <param name="progress">Is told the group's status again and again while it changes; may be null.</param>
+    /// <param name="progress">Gets the group's status again and again while it changes; may be null.</param>
     /// <param name="cancellationToken">Ends the waiting.</param>
     /// <exception cref="RaftException">The silo has a replica of the group, or is not known; nothing was changed. Or
-    /// somebody has wished otherwise while this was waited for.</exception>
+    /// another request has changed it while this was waited for.</exception>
     Task AddReplicaAsync(string silo, IProgress<RaftGroupStatus>? progress, CancellationToken cancellationToken);
 
     /// <summary>

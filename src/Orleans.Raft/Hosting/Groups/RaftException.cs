@@ -1,9 +1,7 @@
-using Orleans.Runtime;
-
 namespace Orleans.Raft;
 
 /// <summary>
-/// Root of the errors of this library: the operation was not done and will not be. Nobody else derives from it.
+/// Root of the errors of this library: the operation was not done and will not be. Only this library derives from it.
 /// </summary>
 [Alias("Orleans.Raft.RaftException")]
 public class RaftException : OrleansException
@@ -14,7 +12,7 @@ public class RaftException : OrleansException
 }
 
 /// <summary>
-/// No replica could do it within the budget: no leader, no majority, or nobody reachable. It was not done.
+/// No replica could do it within the budget: no leader, no majority, or no silo reachable. It was not done.
 /// </summary>
 [Alias("Orleans.Raft.RaftUnavailableException")]
 public sealed class RaftUnavailableException : RaftException
@@ -34,7 +32,7 @@ public sealed class RaftBusyException : RaftException
 }
 
 /// <summary>
-/// The operation may or may not have been done, or may still be. Not a <see cref="RaftException"/>, so that nobody
+/// The operation may or may not have been done, or may still be. Not a <see cref="RaftException"/>, so that no caller
 /// takes it for a failure.
 /// </summary>
 [Alias("Orleans.Raft.OutcomeUnknownException")]

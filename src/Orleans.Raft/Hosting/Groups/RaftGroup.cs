@@ -1,4 +1,5 @@
 using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Hosting;
@@ -26,19 +27,28 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
             );
 
     /// <inheritdoc/>
-    public async ValueTask<ReadOnlyMemory<byte>> ReadAsync(
+    public ValueTask<ReadOnlyMemory<byte>> ReadAsync(
+        ReadOnlyMemory<byte> query,
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    ) =>
+        _runtime is { } runtime && options != RaftReadOptions.Local && !RaftActivities.IsObserved
+            ? new(runtime.Client.ReadAsync(query, cancellationToken))
+            : FindAndReadAsync(query, options, cancellationToken);
+
+    private async ValueTask<ReadOnlyMemory<byte>> FindAndReadAsync(
         ReadOnlyMemory<byte> query,
         RaftReadOptions options,
         CancellationToken cancellationToken
     )
     {
         // Handles are handed out before the host is open and before the group is made.
-        _runtime ??= await _host.FindAsync(Id, cancellationToken);
+        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
         if (options == RaftReadOptions.Local && _runtime.Replica is { Fault: null } replica)
         {
             try
             {
-                return await replica.QueryAsync(query).WaitAsync(_host.RequestTimeoutOf(Id.Name), cancellationToken);
+                return await replica.QueryAsync(query).WaitAsync(_host.TimeoutOf(Id.Name), cancellationToken);
             }
             catch (Exception exception)
                 when (exception is StateElsewhereException or CorruptionException or RaftException)
@@ -48,8 +58,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
             catch (TimeoutException exception)
             {
                 throw new RaftUnavailableException(
-                    $"{Id}: this silo's replica did not answer the local read within "
-                        + $"{_host.RequestTimeoutOf(Id.Name)}.",
+                    $"{Id}: this silo's replica did not answer the local read within " + $"{_host.TimeoutOf(Id.Name)}.",
                     exception
                 );
             }
@@ -66,7 +75,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime ??= await _host.FindAsync(Id, cancellationToken);
+        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
         return await _runtime.Client.ReadAsync(query, isElsewhere: true, cancellationToken);
     }
 
@@ -77,23 +86,23 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime ??= await _host.FindAsync(Id, cancellationToken);
+        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
         return await _runtime.Client.ReadOnAsync(query, replica, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task<RaftGroupStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
-        _runtime ??= await _host.FindAsync(Id, cancellationToken);
-        return await _host.GetStatusAsync(_runtime, cancellationToken);
+        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
+        return await _host.Management.GetStatusAsync(_runtime, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task TransferLeadershipAsync(string silo, CancellationToken cancellationToken)
     {
         ArgumentException.ThrowIfNullOrEmpty(silo);
-        _runtime ??= await _host.FindAsync(Id, cancellationToken);
-        await _host.TransferAsync(_runtime, silo, cancellationToken);
+        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
+        await _host.Management.TransferAsync(_runtime, silo, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -101,14 +110,14 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         string silo,
         IProgress<RaftGroupStatus>? progress,
         CancellationToken cancellationToken
-    ) => _host.MoveAsync(new PlacementChange(Id, [silo], []), progress, cancellationToken);
+    ) => MoveAsync(new PlacementChange(Id, [silo], []), progress, cancellationToken);
 
     /// <inheritdoc/>
     public Task RemoveReplicaAsync(
         string silo,
         IProgress<RaftGroupStatus>? progress,
         CancellationToken cancellationToken
-    ) => _host.MoveAsync(new PlacementChange(Id, [], [silo]), progress, cancellationToken);
+    ) => MoveAsync(new PlacementChange(Id, [], [silo]), progress, cancellationToken);
 
     /// <inheritdoc/>
     public Task ReplaceReplicaAsync(
@@ -116,9 +125,19 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         string newSilo,
         IProgress<RaftGroupStatus>? progress,
         CancellationToken cancellationToken
-    ) => _host.MoveAsync(new PlacementChange(Id, [newSilo], [oldSilo]), progress, cancellationToken);
+    ) => MoveAsync(new PlacementChange(Id, [newSilo], [oldSilo]), progress, cancellationToken);
 
-    // Async, so that the span is the present one in here alone. Left to the caller it would be the parent of the next
+    private async Task MoveAsync(
+        PlacementChange change,
+        IProgress<RaftGroupStatus>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
+        await _host.Management.MoveAsync(change, _runtime, progress, cancellationToken);
+    }
+
+    // Async, so that the span is the current one only in here. Left to the caller it would be the parent of the next
     // one, and keep all before it in memory, for as long as the caller goes on.
     private async Task<ReadOnlyMemory<byte>> ProposeObservedAsync(
         ReadOnlyMemory<byte> command,
@@ -135,13 +154,13 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime = await _host.FindAsync(Id, cancellationToken);
+        _runtime = await _host.Finder.FindAsync(Id, cancellationToken);
         return await _runtime.Client.ProposeAsync(command, cancellationToken);
     }
 }
 
 /// <inheritdoc cref="IRaftGroupFactory"/>
-internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory
+internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFamilyCatalog
 {
     private readonly RaftHost _host = host;
     private readonly System.Collections.Concurrent.ConcurrentDictionary<RaftGroupId, RaftGroup> _groups = new();
@@ -155,6 +174,13 @@ internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory
     }
 
     /// <inheritdoc/>
+    public int FeatureLevel => _host.Opened.Catalog.Current?.FeatureLevel ?? 0;
+
+    /// <inheritdoc/>
     public ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken) =>
-        _host.CountGroupsAsync(name, cancellationToken);
+        _host.Finder.CountAsync(name, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<CatalogFamily> FindFamilyAsync(string name, CancellationToken cancellationToken) =>
+        _host.Finder.FindFamilyAsync(name, cancellationToken);
 }

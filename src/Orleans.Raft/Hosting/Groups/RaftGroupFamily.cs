@@ -10,5 +10,5 @@ namespace Orleans.Raft.Hosting;
 internal sealed record RaftGroupFamily(
     string Name,
     RaftGroupOptions Options,
-    Func<IServiceProvider, GroupBirth, object> Create
+    Func<IServiceProvider, GroupOrigin, object> Create
 );

@@ -11,8 +11,8 @@ namespace Orleans.Raft;
 public interface IRaftManagementGrain : IGrainWithIntegerKey
 {
     /// <summary>All groups, the meta group (<c>$meta/0</c>) included.</summary>
-    /// <exception cref="RaftUnavailableException">The silo that was asked does not know the cluster's groups yet: its
-    /// message says what it waits for.</exception>
+    /// <exception cref="RaftUnavailableException">The called silo does not know the cluster's groups yet: the
+    /// message has what it waits for.</exception>
     [Alias("GetGroups")]
     Task<ImmutableArray<RaftGroupStatus>> GetGroupsAsync();
 
@@ -40,53 +40,56 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     Task<ImmutableArray<RaftChecksum>> GetChecksumsAsync(string name, int index);
 
     /// <summary>
-    /// Wishes for a replica of a group on a silo. Completes when the wish is written down; the group's status shows how
-    /// far it is.
+    /// Requests a replica of a group on a silo. Completes when the desired state is stored; the group's status shows
+    /// how far it is.
     /// </summary>
     /// <exception cref="RaftException">The silo has one, or is not known; nothing was changed.</exception>
     [Alias("AddReplica")]
     Task AddReplicaAsync(string name, int index, string silo);
 
-    /// <summary>Wishes a group's replica on a silo away. Completes when the wish is written down.</summary>
+    /// <summary>
+    /// Requests the removal of a group's replica from a silo. Completes when the desired state is stored.
+    /// </summary>
     /// <exception cref="RaftException">The silo has none, or the only one; nothing was changed.</exception>
     [Alias("RemoveReplica")]
     Task RemoveReplicaAsync(string name, int index, string silo);
 
-    /// <summary>Wishes a group's replica moved. Completes when the wish is written down.</summary>
+    /// <summary>Requests that a group's replica moves. Completes when the desired state is stored.</summary>
     /// <exception cref="RaftException">It is impossible; nothing was changed.</exception>
     [Alias("ReplaceReplica")]
     Task ReplaceReplicaAsync(string name, int index, string oldSilo, string newSilo);
 
     /// <summary>
     /// Takes a silo into service: gives it replicas of groups that have fewer than they should, and its share of the
-    /// others, taken from the silos that hold most. Completes when the wish is written down; the status of silos and
+    /// others, taken from the silos that hold most. Completes when that is written down; the status of silos and
     /// groups shows how far it is.
     /// </summary>
     /// <returns>Number of replicas that it will be given.</returns>
     /// <exception cref="RaftException">The silo has not run yet; nothing was changed.</exception>
-    /// <exception cref="RaftBusyException">A former replica on the silo is still leaving; nothing was changed. Ask
+    /// <exception cref="RaftBusyException">A former replica on the silo is still leaving; nothing was changed. Try
     /// again when all groups are whole.</exception>
     [Alias("AddSilo")]
     Task<int> AddSiloAsync(string silo);
 
     /// <summary>
     /// Takes a silo out of service: its replicas move to other silos where there are some without one, else they are
-    /// removed. Completes when the wish is written down; when the silo holds no replica any more it can be stopped for
+    /// removed. Completes when that is written down; when the silo holds no replica any more it can be stopped for
     /// good, unless it is a voter of <c>UseRaftClustering</c>: that vote is given to another silo first.
     /// </summary>
     /// <returns>Number of replicas that it will lose.</returns>
     /// <exception cref="RaftException">The silo is not known, or holds the only replica of a group; nothing was
     /// changed.</exception>
     /// <exception cref="RaftBusyException">An earlier move is still under way, or the silos that could take a replica
-    /// over do not run, and nothing was changed: ask again when all groups are whole. Or other silos were removed at the
-    /// same time; then the message names the one that is to be removed once more.</exception>
+    /// over do not run, and nothing was changed: ask again when all groups are whole. Or other silos were removed at
+    /// the same time; then the message names the one that is to be removed once more.</exception>
     [Alias("RemoveSilo")]
     Task<int> RemoveSiloAsync(string silo);
 
     /// <summary>
     /// Passes over a command on which a group's state machine throws, so that the group goes on without it:
-    /// docs/operations.md. Completes when every replica has promised not to apply it, and then holds for good, on every
-    /// replica alike. Danger: whoever sent the command was told that its outcome is unknown; it will not have happened.
+    /// docs/operations.md. Completes when every replica has promised not to apply it, and then holds for good, on
+    /// every replica alike. Danger: the caller of the command has got the error that its outcome is unknown; it will
+    /// not have happened.
     /// </summary>
     /// <param name="name">The group's family.</param>
     /// <param name="index">The group's number in it.</param>

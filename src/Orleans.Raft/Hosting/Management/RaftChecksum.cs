@@ -5,7 +5,7 @@ namespace Orleans.Raft;
 /// <param name="Replica">The replica's number.</param>
 /// <param name="Applied">Last index that is in the state; 0 if there is no checksum.</param>
 /// <param name="Sha256">
-/// Hexadecimal hash over all that the group replicates, the answers remembered for repeated commands included. Null if
+/// Hexadecimal hash over all that the group replicates, the stored answers to repeated commands included. Null if
 /// there is none. States in memory are hashed as they are written for a snapshot, so that equal states have equal
 /// hashes only where the state machine writes them in a fixed order.
 /// </param>

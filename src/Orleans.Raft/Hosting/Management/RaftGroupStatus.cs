@@ -3,11 +3,11 @@ using System.Globalization;
 
 namespace Orleans.Raft;
 
-/// <summary>A group as of a moment, put together from what its replicas say of themselves.</summary>
+/// <summary>A group as of a moment, merged from the reports of its replicas.</summary>
 /// <param name="Name">Name of its family.</param>
 /// <param name="Index">Its number in the family.</param>
 /// <param name="Leader">Silo of its leader; null if none is known.</param>
-/// <param name="Term">Highest term that was heard of.</param>
+/// <param name="Term">Highest term that any replica reports.</param>
 /// <param name="Committed">Highest index known to be committed.</param>
 /// <param name="Applied">Highest index that the leader has applied.</param>
 /// <param name="Replicas">Its replicas, by number.</param>

@@ -13,7 +13,7 @@ public enum RaftReplicaRole
     /// <summary>It votes and follows.</summary>
     Follower = 2,
 
-    /// <summary>It votes and asks for votes.</summary>
+    /// <summary>It campaigns for leadership.</summary>
     Candidate = 3,
 
     /// <summary>It gets the log and does not vote yet.</summary>

@@ -5,12 +5,12 @@ namespace Orleans.Raft;
 /// <summary>A silo as of a moment.</summary>
 /// <param name="Silo">Its stable name.</param>
 /// <param name="Address">Its address, or null if none is known.</param>
-/// <param name="Status">What membership says of it (<c>Active</c>, <c>Joining</c>, <c>Dead</c> …), or
+/// <param name="Status">Its status in membership (<c>Active</c>, <c>Joining</c>, <c>Dead</c> …), or
 /// <c>Unknown</c>.</param>
 /// <param name="IsAnswering">True when it has answered now.</param>
-/// <param name="Leads">Groups that it leads, as it says; 0 for a silent silo.</param>
-/// <param name="Replicas">Replicas that it was given, whether it answers and they run or not; null while the silo that was
-/// asked does not know the cluster's groups. Only a silo with 0 can be stopped for good.</param>
+/// <param name="Leads">Groups that it leads, by its own report; 0 for a silo that does not answer.</param>
+/// <param name="Replicas">Replicas that it was given, whether it answers and they run or not; null while the silo that
+/// was called does not know the cluster's groups. Only a silo with 0 can be stopped for good.</param>
 /// <param name="Waits">What it waits for before it has all its replicas; empty when it waits for nothing.</param>
 [GenerateSerializer]
 [Immutable]

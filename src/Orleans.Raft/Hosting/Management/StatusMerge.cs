@@ -1,27 +1,27 @@
 using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Hosting;
 
-/// <summary>A group's status out of what its replicas say.</summary>
+/// <summary>Merges the reports of a group's replicas into its status.</summary>
 internal static class StatusMerge
 {
     /// <summary>Puts reports together.</summary>
     /// <param name="group">The group as the asking silo knows it.</param>
-    /// <param name="silos">Reports of its silos; those of other groups are passed over.</param>
-    public static RaftGroupStatus Of(GroupDescriptor group, IEnumerable<SiloReport> silos)
+    /// <param name="replicas">Reports of its replicas; those of other groups are passed over.</param>
+    public static RaftGroupStatus Of(GroupDescriptor group, IEnumerable<ReplicaReport> replicas)
     {
+        var name = group.Id.ToString();
         var reports = new Dictionary<long, ReplicaReport>();
-        foreach (var report in silos.SelectMany(silo => silo.Replicas))
+        foreach (var report in replicas.Where(report => report.Group == name))
         {
-            if (report.Index == group.Id.Index && string.Equals(report.Name, group.Id.Name, StringComparison.Ordinal))
-            {
-                reports[report.Replica] = report;
-            }
+            reports[report.Replica] = report;
         }
 
-        // Of two that say they lead, the one of the lower term does not know yet.
+        // Of two replicas that report to lead, the one of the lower term has been deposed.
         var leader = reports
-            .Values.Where(report => report.Fault is null && report.Role == (int)RaftRole.Leader)
+            .Values.Where(report => report.Fault.Length == 0 && report.Role == (int)RaftRole.Leader)
             .MaxBy(report => report.Term);
         var committed = reports.Values.Select(report => report.Committed).DefaultIfEmpty().Max();
         return new RaftGroupStatus(
@@ -50,10 +50,10 @@ internal static class StatusMerge
         var peer = leader?.Peers.FirstOrDefault(peer => peer.Replica == id);
         var applied = report?.Applied ?? 0;
         var state =
-            report?.Fault is { } fault ? FirstLine(fault)
+            report is { Fault.Length: > 0 } ? FirstLine(report.Fault)
             : report is null ? "unreachable"
             : member.IsLeaving ? "leaving"
-            : report.HeldUp is { } held ? FirstLine(held)
+            : report.HeldUp.Length > 0 ? FirstLine(report.HeldUp)
             : peer?.State ?? "-";
         return new RaftReplicaStatus(
             member.Silo,
@@ -63,7 +63,8 @@ internal static class StatusMerge
             peer?.Match ?? 0,
             applied,
             Math.Max(0, committed - applied),
-            report is { Fault: null, HeldUp: null, IsPartial: false } && committed - applied <= RaftHost.ReadyLag
+            report is { Fault.Length: 0, HeldUp.Length: 0, IsPartial: false }
+                && committed - applied <= GroupRuntime.ReadyLag
         );
     }
 
@@ -74,7 +75,7 @@ internal static class StatusMerge
             return RaftReplicaRole.Unknown;
         }
 
-        if (report.Fault is not null)
+        if (report.Fault.Length > 0)
         {
             return RaftReplicaRole.Faulted;
         }
@@ -94,9 +95,5 @@ internal static class StatusMerge
         };
     }
 
-    private static string FirstLine(string text)
-    {
-        var end = text.AsSpan().IndexOfAny('\r', '\n');
-        return end < 0 ? text : text[..end];
-    }
+    private static string FirstLine(string text) => text.Split('\r', '\n')[0];
 }

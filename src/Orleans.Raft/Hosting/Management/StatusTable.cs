@@ -26,25 +26,21 @@ internal static class StatusTable
     public static string Of(IEnumerable<RaftSiloStatus> silos, IEnumerable<RaftGroupStatus> groups)
     {
         var text = new StringBuilder();
-        Write(
-            text,
-            SiloHeads,
-            silos.Select(silo =>
-                new[]
-                {
-                    silo.Silo,
-                    silo.IsAnswering ? silo.Status : silo.Status + " (silent)",
-                    Text(silo.Leads),
-                    silo.Replicas is { } replicas ? Text(replicas) : "?",
-                    silo.Address ?? "-",
-                    silo.Waits,
-                }
-            )
-        );
+        Write(text, SiloHeads, silos.Select(RowOf));
         text.AppendLine();
         Write(text, GroupHeads, groups.SelectMany(RowsOf));
         return text.ToString();
     }
+
+    private static string[] RowOf(RaftSiloStatus silo) =>
+        [
+            silo.Silo,
+            silo.IsAnswering ? silo.Status : silo.Status + " (silent)",
+            Text(silo.Leads),
+            silo.Replicas is { } replicas ? Text(replicas) : "?",
+            silo.Address ?? "-",
+            silo.Waits,
+        ];
 
     private static IEnumerable<string[]> RowsOf(RaftGroupStatus group)
     {

@@ -1,29 +1,90 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Runtime;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Finds silos by their stable names: from membership, and from what silos say of themselves on their lanes, which is
-/// often earlier (docs/safety.md#channels, #finding-groups).
+/// Finds silos by their stable names: from membership, and from the addresses that silos send on their channels, which
+/// is often earlier (docs/safety.md#channels, #finding-groups).
 /// </summary>
-internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails local)
+internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails local) : IClusterMembers
 {
     private readonly ConcurrentDictionary<string, SiloAddress> _heard = new(StringComparer.Ordinal);
 
-    // Every lane asks with every tick, so they are gathered once for each membership.
+    // Every channel looks them up with every tick, so they are gathered once for each membership.
     private volatile Living? _living;
 
     // Resolved late: membership depends on much that must not depend on this.
     private IClusterMembershipService Membership => field ??= services.GetRequiredService<IClusterMembershipService>();
+
+    /// <inheritdoc/>
+    public IReadOnlyCollection<string>? Others
+    {
+        get
+        {
+            var members = Membership.CurrentSnapshot.Members;
+            if (
+                !members.TryGetValue(local.SiloAddress, out var self)
+                || self.Status is not (SiloStatus.Joining or SiloStatus.Active)
+            )
+            {
+                return null;
+            }
+
+            return
+            [
+                .. members
+                    .Values.Where(member =>
+                        member.Status is SiloStatus.Joining or SiloStatus.Active && member.Name != local.Name
+                    )
+                    .Select(member => member.Name)
+                    .Distinct(StringComparer.Ordinal),
+            ];
+        }
+    }
+
+    /// <inheritdoc/>
+    public IEnumerable<string> ActiveOthers => Members.Keys.Where(name => name != local.Name && IsActive(name));
+
+    /// <inheritdoc/>
+    string? IClusterMembers.Duplicate => FindDuplicate()?.ToParsableString();
+
+    /// <inheritdoc/>
+    string? IClusterMembers.EarlierDuplicate => FindEarlierDuplicate()?.ToParsableString();
+
+    /// <inheritdoc/>
+    string? IClusterMembers.Find(string silo) => Find(silo)?.ToParsableString();
+
+    /// <inheritdoc/>
+    public bool IsActive(string silo) => FindActive(silo) is not null;
+
+    /// <inheritdoc/>
+    public async Task<bool> IsInServiceAsync(string address)
+    {
+        try
+        {
+            await Membership.Refresh();
+        }
+        catch (Exception)
+        {
+            // What membership showed a while ago proves nothing.
+            return false;
+        }
+
+        return Membership.CurrentSnapshot.Members.TryGetValue(SiloAddress.FromParsableString(address), out var member)
+            && member.Status == SiloStatus.Active;
+    }
+
+    /// <inheritdoc/>
+    public bool IsGone(string silo) => Members.GetValueOrDefault(silo) is not { Status: not SiloStatus.Dead };
 
     /// <summary>
     /// The address that a name most likely has now: of several, the one started last. Null if none is known.
     /// </summary>
     public SiloAddress? Find(string name)
     {
-        if (string.Equals(name, local.Name, StringComparison.Ordinal))
+        if (name == local.Name)
         {
             return local.SiloAddress;
         }
@@ -35,8 +96,8 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
             && member.Status == SiloStatus.Dead
         )
         {
-            // Its successor may run by a clock that is behind. And membership forgets its dead after a while; what was
-            // heard of them must not outlive that.
+            // Its successor's clock may be behind. Membership drops dead silos after a while; the address received from
+            // one must not outlive its entry.
             _heard.TryRemove(KeyValuePair.Create(name, heard));
             heard = null;
         }
@@ -46,7 +107,7 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
     }
 
     /// <summary>
-    /// What membership says, by name: of several silos of a name the one that lives, and of those the one started last.
+    /// Members by name: of several silos of a name the one that is not dead, and of those the one started last.
     /// </summary>
     public IReadOnlyDictionary<string, ClusterMember> Members =>
         Membership
@@ -58,16 +119,16 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
             );
 
     /// <summary>
-    /// Another silo of this silo's name that membership does not hold for dead; null if there is none. What membership
+    /// Another silo of this silo's name that is not dead in membership; null if there is none. What membership
     /// shows at this silo's own endpoint is a former process of it, and is gone.
     /// </summary>
-    public SiloAddress? FindDouble() => Doubles.FirstOrDefault()?.SiloAddress;
+    public SiloAddress? FindDuplicate() => Duplicates.FirstOrDefault()?.SiloAddress;
 
     /// <summary>
-    /// A double that was there first, so that of two that start at the same time one goes and one stays.
+    /// A duplicate that was there first, so that of two that start at the same time one goes and one stays.
     /// </summary>
-    public SiloAddress? FindEarlierDouble() =>
-        Doubles
+    public SiloAddress? FindEarlierDuplicate() =>
+        Duplicates
             .FirstOrDefault(member =>
                 member.Status != SiloStatus.Joining
                 || !Membership.CurrentSnapshot.Members.ContainsKey(local.SiloAddress)
@@ -75,33 +136,21 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
             )
             ?.SiloAddress;
 
-    private IEnumerable<ClusterMember> Doubles =>
+    private IEnumerable<ClusterMember> Duplicates =>
         Membership.CurrentSnapshot.Members.Values.Where(member =>
-            string.Equals(member.Name, local.Name, StringComparison.Ordinal)
+            member.Name == local.Name
             && member.Status is SiloStatus.Joining or SiloStatus.Active or SiloStatus.ShuttingDown
             && !member.SiloAddress.Endpoint.Equals(local.SiloAddress.Endpoint)
         );
 
     /// <summary>The address of a name that can hold grains now; null if none can.</summary>
-    public SiloAddress? FindActive(string name)
-    {
-        SiloAddress? best = null;
-        foreach (var (address, member) in Membership.CurrentSnapshot.Members)
-        {
-            if (
-                string.Equals(member.Name, name, StringComparison.Ordinal)
-                && member.Status == SiloStatus.Active
-                && (best is null || address.Generation > best.Generation)
-            )
-            {
-                best = address;
-            }
-        }
+    public SiloAddress? FindActive(string name) =>
+        Membership
+            .CurrentSnapshot.Members.Values.Where(member => member.Name == name && member.Status == SiloStatus.Active)
+            .Select(static member => member.SiloAddress)
+            .MaxBy(static address => address.Generation);
 
-        return best;
-    }
-
-    /// <summary>A silo has said its address on a lane.</summary>
+    /// <summary>Takes the address that a silo has sent on a channel.</summary>
     public void Heard(string name, string? addressText)
     {
         if (string.IsNullOrEmpty(addressText))
@@ -120,8 +169,8 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
             return;
         }
 
-        // The last word counts, not the latest start: a former process may have started by a clock that was ahead, and
-        // membership may not know it (any more).
+        // The last address received counts, not the latest start: a former process may have started by a clock that was
+        // ahead, and membership may not know it (any more).
         _heard[name] = address;
     }
 

@@ -24,7 +24,10 @@ public static class RaftRecovery
         CancellationToken cancellationToken
     )
     {
-        await using var recovery = await SurvivorRecovery.OpenAsync(logs, states, settings, cancellationToken);
+        await using var log = await logs.OpenAsync(settings, cancellationToken);
+        await using var state = await states.OpenAsync(settings, log, cancellationToken);
+        var recovery = new SurvivorRecovery(settings.SiloName, log, state);
+        await recovery.ReadAsync(cancellationToken);
         return recovery.Describe();
     }
 
@@ -45,8 +48,11 @@ public static class RaftRecovery
         CancellationToken cancellationToken
     )
     {
-        await using var recovery = await SurvivorRecovery.OpenAsync(logs, states, settings, cancellationToken);
-        if (!string.Equals(confirmation, recovery.Phrase, StringComparison.Ordinal))
+        await using var log = await logs.OpenAsync(settings, cancellationToken);
+        await using var state = await states.OpenAsync(settings, log, cancellationToken);
+        var recovery = new SurvivorRecovery(settings.SiloName, log, state);
+        await recovery.ReadAsync(cancellationToken);
+        if (confirmation != recovery.Phrase)
         {
             throw new RaftException(
                 $"The confirmation is \"{confirmation}\"; expected is \"{recovery.Phrase}\". Nothing was changed."

@@ -32,7 +32,7 @@ internal sealed record SurvivingGroup(
 
     /// <summary>
     /// Whether the replica votes, as of its saved state or by a change in its log. Its promotion stands in the log
-    /// behind all that was committed before; who does not know of it may lack anything, and be empty.
+    /// behind all that was committed before; a replica without it may lack any of that, and be empty.
     /// </summary>
     public bool IsVoter
     {

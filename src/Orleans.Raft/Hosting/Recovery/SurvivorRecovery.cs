@@ -1,78 +1,34 @@
 using System.Globalization;
 using System.Text;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
 /// A stopped silo's directory, opened to start a new cluster from it. The new configuration of every group is this
-/// silo's replica alone. The log is cut where a state is saved. Where none is, whoever joins replays the log from the
-/// group's birth in the former cluster, so the log says that all but this one have gone: the founders, and whom changes
-/// name that are not applied yet (docs/safety.md#bootstrap, #replacement).
+/// silo's replica only. The log is cut where a state is saved. Where none is, a replica that joins replays the log
+/// from the group's creation in the former cluster, so the log gets entries that remove all but this one: the first
+/// ones, and those that changes name that are not applied yet (docs/safety.md#bootstrap, #replacement).
 /// </summary>
-internal sealed class SurvivorRecovery : IAsyncDisposable
+internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore states)
 {
-    private readonly string _silo;
-    private readonly ILogStore _store;
-    private readonly IStateStore _states;
     private readonly List<SurvivingGroup> _groups = [];
     private MetaRecord? _meta;
     private Catalog? _catalog;
 
-    private SurvivorRecovery(string silo, ILogStore store, IStateStore states)
-    {
-        _silo = silo;
-        _store = store;
-        _states = states;
-    }
-
     /// <summary>
-    /// What has to be typed. Groups of which something is missing ask for another phrase and are not refused: where this
-    /// is the only directory left, all others could not be recovered either.
+    /// What the operator has to type. Groups that lack something need another phrase and are not refused: where
+    /// this is the only directory left, all others could not be recovered either.
     /// </summary>
     public string Phrase =>
-        $"recover {_silo} {(IsPartial ? "without what is missing " : "")}from {_meta!.Genesis.Incarnation:N}";
+        $"recover {silo} {(IsPartial ? "without what is missing " : "")}from {_meta!.Genesis.Incarnation:N}";
 
     private bool IsPartial => _groups.Exists(group => group.Lack is not null);
 
     private SurvivingGroup MetaGroup => _groups.Single(group => group.Id == CatalogGroups.MetaId);
-
-    /// <summary>Opens a directory and reads what is there.</summary>
-    public static async Task<SurvivorRecovery> OpenAsync(
-        ILogStoreFactory logs,
-        IStateStoreFactory states,
-        LogStoreSettings settings,
-        CancellationToken cancellationToken
-    )
-    {
-        var store = await logs.OpenAsync(settings, cancellationToken);
-        SurvivorRecovery recovery;
-        try
-        {
-            recovery = new SurvivorRecovery(
-                settings.SiloName,
-                store,
-                await states.OpenAsync(settings, store, cancellationToken)
-            );
-        }
-        catch
-        {
-            await store.DisposeAsync();
-            throw;
-        }
-
-        try
-        {
-            await recovery.ReadAsync(cancellationToken);
-            return recovery;
-        }
-        catch
-        {
-            await recovery.DisposeAsync();
-            throw;
-        }
-    }
 
     /// <summary>What is there, and what recovering means.</summary>
     public string Describe()
@@ -80,11 +36,9 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
         var text = new StringBuilder();
         text.AppendLine(
             CultureInfo.InvariantCulture,
-            $"Silo {_silo}, store {_store.Identity}, cluster {_meta!.Genesis.Incarnation:N}: {_groups.Count} groups."
+            $"Silo {silo}, store {store.Identity}, cluster {_meta!.Genesis.Incarnation:N}: {_groups.Count} groups."
         );
-        foreach (
-            var group in _groups.OrderBy(group => group.Id.Name, StringComparer.Ordinal).ThenBy(group => group.Id.Index)
-        )
+        foreach (var group in _groups.OrderBy(group => group.Id, RaftGroupId.Order))
         {
             text.AppendLine(
                 CultureInfo.InvariantCulture,
@@ -136,75 +90,56 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
         var meta = MetaGroup;
         all.SetMetadata(meta.Log, MetaCodec.Encode(record));
         before.SetMetadata(meta.Log, MetaCodec.Encode(_meta! with { IsRecovering = true }));
-        await _store.WriteAsync(before);
+        await store.WriteAsync(before);
 
         foreach (var group in _groups.Where(group => group.Applied.Position.Index > 0))
         {
-            var batch = new StateBatch(_states, group.Log.Generation)
+            var batch = new StateBatch(states, group.Log.Generation)
             {
-                Applied = new AppliedState(group.Applied.Position, ConfState.Of([group.Replica]))
-                {
-                    Extra = group.Applied.Extra,
-                },
+                Applied = group.Applied with { ConfState = ConfState.Of([group.Replica]) },
             };
-            await _states.WriteAsync(batch);
+            await states.WriteAsync(batch);
         }
 
-        await _states.FlushAsync(cancellationToken);
-        await _store.WriteAsync(all);
-        return $"The silo {_silo} is the only voter of {_groups.Count} groups of the new cluster {incarnation:N}. "
+        await states.FlushAsync(cancellationToken);
+        await store.WriteAsync(all);
+        return $"The silo {silo} is the only voter of {_groups.Count} groups of the new cluster {incarnation:N}. "
             + $"Start it, then the others with empty directories.";
-    }
-
-    /// <inheritdoc/>
-    public async ValueTask DisposeAsync()
-    {
-        await _states.DisposeAsync();
-        await _store.DisposeAsync();
     }
 
     private void Isolate(WriteBatch batch, SurvivingGroup group)
     {
         var entries = group.ReadUnsaved();
 
-        // A number that the catalog does not know yet is given out once more: who gets it must not find itself among the
-        // voters on its way through the log. Only then is the log written anew, which may be larger than one write.
+        // A number that the catalog does not know yet is assigned again: the new replica must not find itself among
+        // the voters on its way through the log. Only then is the log written anew, which may be larger than one
+        // write.
         var next = CatalogGroups.PlacementOf(_catalog!, group.Id)!.NextReplica;
         var first = entries.FindIndex(entry =>
             SurvivingGroup.ChangeIn(entry).Changes.Any(change => change.Replica.Value >= next)
         );
         if (first >= 0)
         {
-            batch.Append(
-                group.Log,
-                entries[first..]
-                    .ConvertAll(entry =>
-                        entry.Type == EntryType.EntryNormal
-                            ? entry
-                            : new Entry(entry.Term, entry.Index, EntryType.EntryNormal, default)
-                    )
-            );
+            batch.Append(group.Log, entries[first..].ConvertAll(WithoutChange));
         }
 
         batch.SetConfState(group.Log, ConfState.Of([group.Replica]));
-        SendOthersAway(
-            batch,
-            group,
-            entries
-                .Take(first >= 0 ? first : entries.Count)
-                .Where(entry => entry.Type != EntryType.EntryNormal)
-                .Select(SurvivingGroup.ChangeIn)
-                .ToArray()
-        );
+        var kept = entries.Take(first >= 0 ? first : entries.Count).Where(entry => entry.Type != EntryType.EntryNormal);
+        AppendRemovalOfOthers(batch, group, [.. kept.Select(SurvivingGroup.ChangeIn)]);
         if (group.Applied.Position.Index > 0 && group.Applied.Position.Index >= group.Log.Reader.FirstIndex)
         {
             batch.CompactTo(group.Log, group.Applied.Position);
         }
     }
 
+    private static Entry WithoutChange(Entry entry) =>
+        entry.Type == EntryType.EntryNormal
+            ? entry
+            : new Entry(entry.Term, entry.Index, EntryType.EntryNormal, default);
+
     // As a leader of a new term would have written it, all of it committed: this silo comes to its new configuration
     // before it campaigns.
-    private void SendOthersAway(WriteBatch batch, SurvivingGroup group, ConfChangeV2[] former)
+    private void AppendRemovalOfOthers(WriteBatch batch, SurvivingGroup group, ConfChangeV2[] former)
     {
         var isReplayed = group.Applied.Position.Index == 0;
         if (!isReplayed && former.Length == 0)
@@ -212,12 +147,12 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
             return;
         }
 
-        var birth = group.Record is { } record
+        var first = group.Record is { } record
             ? CatalogGroups.Group(record.Family, group.Id.Index)
             : CatalogGroups.Meta(_meta!.Genesis);
         var others = former
             .SelectMany(change => change.Changes.Select(single => single.Replica))
-            .Concat(isReplayed ? birth.Members.Select(member => member.Replica) : [])
+            .Concat(isReplayed ? first.Members.Select(member => member.Replica) : [])
             .Where(replica => replica != group.Replica && !replica.IsNone)
             .Distinct();
         var term = group.Log.Reader.InitialState.HardState.Term + 1;
@@ -229,23 +164,24 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
             .Prepend(new ConfChangeSingle(ConfChangeType.AddNode, group.Replica))
             .Select(change => new ConfChangeV2 { Changes = [change] })
             .Prepend(new ConfChangeV2())
-            .Select(change => new Entry(term, ++last, EntryType.EntryConfChangeV2, RaftCodec.Encode(change)))
+            .Select(change => new Entry(term, ++last, EntryType.EntryConfChangeV2, ConfChangeCodec.Encode(change)))
             .ToArray();
         batch.Append(group.Log, changes);
         batch.SetHardState(group.Log, new HardState(term, ReplicaId.None, last));
     }
 
-    private async Task ReadAsync(CancellationToken cancellationToken)
+    /// <summary>Reads the directory, and refuses one that no cluster can start from. Called first.</summary>
+    public async Task ReadAsync(CancellationToken cancellationToken)
     {
-        await MetaRemoval.EndAsync(_store);
-        if (!_store.Groups.Contains(CatalogGroups.MetaId))
+        await MetaRemoval.EndAsync(store);
+        if (!store.Groups.Contains(CatalogGroups.MetaId))
         {
-            throw new RaftException($"The directory of {_silo} holds no cluster. Nothing was changed.");
+            throw new RaftException($"The directory of {silo} holds no cluster. Nothing was changed.");
         }
 
-        foreach (var id in _store.Groups.ToArray())
+        foreach (var id in store.Groups.ToArray())
         {
-            var log = await _store.OpenAsync(id, cancellationToken);
+            var log = await store.OpenAsync(id, cancellationToken);
             if (log.Metadata.IsEmpty)
             {
                 continue;
@@ -254,21 +190,15 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
             var record = id == CatalogGroups.MetaId ? null : MetaCodec.ReadGroupRecord(log.Metadata);
             _meta ??= record is null ? MetaCodec.ReadRecord(log.Metadata) : null;
             var replica = record?.Replica ?? MetaCodec.ReadRecord(log.Metadata).Replica;
-            _groups.Add(
-                new SurvivingGroup(id, log, replica, _states.GetApplied(log.Generation), record)
-                {
-                    LacksPayloads = LacksPayloads(
-                        log.Generation,
-                        new ReplicaHome(_store.Identity.StoreId, replica.Value)
-                    ),
-                }
-            );
+            var group = new SurvivingGroup(id, log, replica, states.GetApplied(log.Generation), record);
+            var home = new ReplicaHome(store.Identity.StoreId, replica.Value);
+            _groups.Add(group with { LacksPayloads = LacksPayloads(log.Generation, home) });
         }
 
         if (_meta is null || _meta.Replica.IsNone)
         {
             throw new RaftException(
-                $"The silo {_silo} holds no replica of the meta group, so it does not know what the cluster is. "
+                $"The silo {silo} holds no replica of the meta group, so it does not know what the cluster is. "
                     + $"Recover from a silo that does. Nothing was changed."
             );
         }
@@ -277,7 +207,7 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
     }
 
     private bool LacksPayloads(long generation, ReplicaHome home) =>
-        _states.Get(generation, StateKeys.OfLocal(WholeNote.Key)) is { } note
+        states.Get(generation, StateKeys.OfLocal(WholeNote.Key)) is { } note
         && !WholeNote.IsWhole(note, home, generation);
 
     private void RefuseWhatIsNotWhole()
@@ -297,7 +227,7 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
         if (missing.Length > 0)
         {
             throw new RaftException(
-                $"The silo {_silo} has no replica of {string.Join(", ", missing)}. Recover from a silo that has all "
+                $"The silo {silo} has no replica of {string.Join(", ", missing)}. Recover from a silo that has all "
                     + $"groups. Nothing was changed."
             );
         }
@@ -305,13 +235,12 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
         // A replica that has left would be erased at the next start; a number that the catalog does not know yet would
         // be given out once more (docs/safety.md#replica-numbers).
         var strange = _groups.Find(group =>
-            CatalogGroups.PlacementOf(catalog, group.Id)?.Replicas.Any(placed => placed.Replica == group.Replica)
-                is not true
+            catalog.PlacementOf(group.Id)?.Replicas.Any(placed => placed.Replica == group.Replica) is not true
         );
         if (strange is not null)
         {
             throw new RaftException(
-                $"{strange.Id}: replica {strange.Replica} is here, and by the meta group's log of {_silo}, which ends "
+                $"{strange.Id}: replica {strange.Replica} is here, and by the meta group's log of {silo}, which ends "
                     + $"at {MetaGroup.Log.Reader.LastIndex}, the group has none of that number: it has left, or the log "
                     + $"is older than the replica. Recover from another silo. Nothing was changed."
             );
@@ -319,7 +248,7 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
 
         if (!MetaGroup.IsVoter)
         {
-            // Which groups there are, and whose, nobody else here can say.
+            // Only the catalog has the list of groups, and their places.
             throw new RaftException(
                 $"{MetaGroup.Id}: replica {MetaGroup.Replica} is no full copy: {MetaGroup.Lack}; its log ends at "
                     + $"{MetaGroup.Last}. Recover from another silo. Nothing was changed."
@@ -332,7 +261,7 @@ internal sealed class SurvivorRecovery : IAsyncDisposable
     {
         var meta = MetaGroup;
         var machine = new MetaMachine(_meta!.Genesis);
-        var state = ReplicaState.Of(machine, _states, meta.Log.Generation);
+        var state = ReplicaState.Of(machine, states, meta.Log.Generation);
         state.Load(meta.Log.Generation);
         foreach (
             var entry in meta.ReadUnsaved().Where(entry => entry.Type == EntryType.EntryNormal && entry.Data.Length > 0)

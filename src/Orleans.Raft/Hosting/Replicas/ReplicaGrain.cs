@@ -1,13 +1,11 @@
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;
 using Orleans.Placement;
-using Orleans.Runtime;
 
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// A replica as a grain: the card under which Orleans shows it, and the scheduler on which its loop runs while the
-/// grain lives.
+/// A replica as a grain: what Orleans shows of it, and the scheduler on which its loop runs while the grain lives.
 /// </summary>
 [Alias("Orleans.Raft.IReplicaGrain")]
 internal interface IReplicaGrain : IGrainWithStringKey
@@ -26,7 +24,6 @@ internal interface IReplicaGrain : IGrainWithStringKey
 [GrainDirectory(PinnedGrainDirectory.Name)]
 internal sealed class ReplicaGrain(RaftHost host) : Grain, IReplicaGrain
 {
-    private readonly RaftHost _host = host;
     private GrainScheduler? _scheduler;
 
     /// <inheritdoc/>
@@ -35,14 +32,14 @@ internal sealed class ReplicaGrain(RaftHost host) : Grain, IReplicaGrain
         var key = this.GetPrimaryKeyString();
         if (
             !ReplicaKey.TryParse(key, out var group, out var silo)
-            || !string.Equals(silo, _host.Silo, StringComparison.Ordinal)
+            || !string.Equals(silo, host.Silo, StringComparison.Ordinal)
         )
         {
-            throw new ReplicaNotPlacedException($"The replica \"{key}\" does not belong on the silo {_host.Silo}.");
+            throw new ReplicaNotPlacedException($"The replica \"{key}\" does not belong on the silo {host.Silo}.");
         }
 
         _scheduler = new GrainScheduler(GrainContext.Scheduler);
-        _host.Adopt(group, _scheduler);
+        host.Adoption.Adopt(group, _scheduler);
         return Task.CompletedTask;
     }
 
@@ -51,7 +48,7 @@ internal sealed class ReplicaGrain(RaftHost host) : Grain, IReplicaGrain
     {
         if (_scheduler is not null && ReplicaKey.TryParse(this.GetPrimaryKeyString(), out var group, out _))
         {
-            _host.GiveBack(group, _scheduler);
+            host.Adoption.GiveBack(group, _scheduler);
         }
 
         return Task.CompletedTask;
@@ -63,7 +60,7 @@ internal sealed class ReplicaGrain(RaftHost host) : Grain, IReplicaGrain
         // The replica may be another one than at the activation: removed, and made anew under another number.
         if (ReplicaKey.TryParse(this.GetPrimaryKeyString(), out var group, out _))
         {
-            _host.Adopt(group, _scheduler!);
+            host.Adoption.Adopt(group, _scheduler!);
         }
 
         return Task.CompletedTask;

@@ -1,3 +1,4 @@
+using Orleans.Concurrency;
 using Orleans.Runtime;
 using Orleans.Runtime.Services;
 using Orleans.Services;
@@ -5,46 +6,69 @@ using Orleans.Services;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// A silo's end of all its lanes. A grain service: addressed by silo, without directory or placement, and answering
+/// A silo's end of all its channels. A grain service: addressed by silo, without directory or placement, and answering
 /// from before the silo joins until after its last grain is gone.
 /// </summary>
 [Alias("Orleans.Raft.IRaftEndpoint")]
 internal interface IRaftEndpoint : IGrainService
 {
-    /// <summary>Delivers one batch.</summary>
+    /// <summary>Delivers one batch. Nothing comes back.</summary>
+    [OneWay]
     [Alias("Deliver")]
-    Task<LaneAck> DeliverAsync([Immutable] byte[] batch);
+    Task DeliverAsync([Immutable] byte[] batch);
 
-    /// <summary>Says what this silo knows of the cluster's birth.</summary>
+    /// <summary>Answers. The call fails at once where no process listens at the silo's address.</summary>
+    [Alias("IsThere")]
+    Task IsThereAsync();
+
+    /// <summary>Answers a question that is not about a replica's log.</summary>
     [Alias("AskBirth")]
-    Task<BirthAnswer> AskBirthAsync(BirthQuestion question);
+    Task<EndpointAnswer> AskAsync(EndpointQuestion question);
+}
 
-    /// <summary>The catalog as this silo knows it, if that is newer than what the asker has.</summary>
-    [Alias("Catalog")]
-    Task<CatalogAnswer> CatalogAsync(long knownVersion);
+/// <summary>
+/// A question to another silo. Release 0397ad7 knows method and types by these aliases, with the first fields: so
+/// silos of both releases understand each other well enough to refuse each other.
+/// </summary>
+/// <param name="silo">Name of the asking silo.</param>
+/// <param name="address">Its address as text.</param>
+[GenerateSerializer]
+[Immutable]
+[Alias("Orleans.Raft.BirthQuestion")]
+internal sealed class EndpointQuestion(string silo, string address)
+{
+    /// <summary>Name of the asking silo.</summary>
+    [Id(0)]
+    public string Silo { get; } = silo;
 
-    /// <summary>
-    /// What the silo's replicas say of themselves: those of one group, or of all where the name is empty.
-    /// </summary>
-    [Alias("Report")]
-    Task<SiloReport> ReportAsync(string name, int index);
+    /// <summary>Its address as text.</summary>
+    [Id(1)]
+    public string Address { get; } = address;
 
-    /// <summary>
-    /// Tells the silo's replica of a group, if that leads, to hand leadership to another one. Returns what became of
-    /// the wish.
-    /// </summary>
-    [Alias("Transfer")]
-    Task<string> TransferAsync(string name, int index, long replica);
+    /// <summary>A <see cref="Wire.PeerRequest"/>; null from release 0397ad7.</summary>
+    [Id(2)]
+    public byte[]? Request { get; init; }
+}
 
-    /// <summary>
-    /// Proposes a mark for checksums, if the silo's replica of the group leads. Empty when it was taken, else why not.
-    /// </summary>
-    [Alias("Mark")]
-    Task<string> MarkAsync(string name, int index, Guid mark);
+/// <summary>An answer to an <see cref="EndpointQuestion"/>.</summary>
+/// <param name="silo">Name of the answering silo.</param>
+/// <param name="genesis">For release 0397ad7, which reads nothing else.</param>
+[GenerateSerializer]
+[Immutable]
+[Alias("Orleans.Raft.BirthAnswer")]
+internal sealed class EndpointAnswer(string silo, byte[] genesis)
+{
+    /// <summary>Name of the answering silo.</summary>
+    [Id(0)]
+    public string Silo { get; } = silo;
 
-    /// <summary>Checksum of the silo's replica of a group at a mark.</summary>
-    [Alias("Checksum")]
-    Task<StateChecksum> ChecksumAsync(string name, int index, Guid mark);
+    /// <summary>Not empty for release 0397ad7, and no genesis: at that its start ends.</summary>
+    [Id(3)]
+    public byte[] Genesis { get; } = genesis;
+
+    /// <summary>A <see cref="Wire.PeerAnswer"/>; null from release 0397ad7.</summary>
+    [Id(5)]
+    public byte[]? Answer { get; init; }
 }
 
 /// <summary>Reaches the endpoints of other silos.</summary>

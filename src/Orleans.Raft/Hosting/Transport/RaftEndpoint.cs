@@ -1,5 +1,7 @@
+using Google.Protobuf;
 using Microsoft.Extensions.Logging;
-using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Hosting;
@@ -19,28 +21,36 @@ internal sealed class RaftEndpoint(GrainId id, Silo silo, ILoggerFactory loggers
     }
 
     /// <inheritdoc/>
-    public Task<LaneAck> DeliverAsync(byte[] batch) => Task.FromResult(_host.Deliver(batch));
+    public Task DeliverAsync(byte[] batch)
+    {
+        _host.Opened.Router.Channels?.Receive(batch);
+        return Task.CompletedTask;
+    }
 
     /// <inheritdoc/>
-    public Task<BirthAnswer> AskBirthAsync(BirthQuestion question) => Task.FromResult(_host.AnswerBirth(question));
+    public Task IsThereAsync() => Task.CompletedTask;
 
     /// <inheritdoc/>
-    public Task<CatalogAnswer> CatalogAsync(long knownVersion) => Task.FromResult(_host.AnswerCatalog(knownVersion));
+    public async Task<EndpointAnswer> AskAsync(EndpointQuestion question)
+    {
+        if (question.Request is { } request)
+        {
+            var answer = await _host.Opened.AnswerAsync(PeerRequest.Parser.ParseFrom(request));
+            return new EndpointAnswer(_host.Silo, []) { Answer = answer.ToByteArray() };
+        }
 
-    /// <inheritdoc/>
-    public Task<SiloReport> ReportAsync(string name, int index) => _host.ReportAsync(name, index);
+        _host.Opened.Router.Refused(
+            question.Silo,
+            DropReason.OtherProtocol,
+            ProtocolVersions.Describe(question.Silo, version: 1)
+        );
+        return NotForFirstRelease(_host.Silo);
+    }
 
-    /// <inheritdoc/>
-    public Task<string> TransferAsync(string name, int index, long replica) =>
-        _host.TransferHereAsync(new RaftGroupId(name, index), new ReplicaId(replica));
-
-    /// <inheritdoc/>
-    public Task<string> MarkAsync(string name, int index, Guid mark) =>
-        _host.MarkHereAsync(new RaftGroupId(name, index), mark);
-
-    /// <inheritdoc/>
-    public Task<StateChecksum> ChecksumAsync(string name, int index, Guid mark) =>
-        _host.ChecksumHereAsync(new RaftGroupId(name, index), mark);
+    /// <summary>
+    /// What a silo of release 0397ad7 is answered: its start ends, and names the file that it can't read.
+    /// </summary>
+    internal static EndpointAnswer NotForFirstRelease(string silo) => new(silo, [0x0A, 0x01, 0x00]);
 }
 
 /// <summary>The scheduler of a grain or of the endpoint.</summary>
@@ -50,20 +60,7 @@ internal sealed class GrainScheduler(IWorkItemScheduler scheduler) : IReplicaSch
 
     /// <inheritdoc/>
     public void Post(Action<object?> action, object? state) => _scheduler.QueueAction(action!, state!);
-}
-
-/// <summary>Lanes by grain calls.</summary>
-internal sealed class GrainCallTransport(RaftEndpointClient endpoints, SiloDirectory silos) : ILaneTransport
-{
-    private readonly RaftEndpointClient _endpoints = endpoints;
-    private readonly SiloDirectory _silos = silos;
 
     /// <inheritdoc/>
-    public Task<LaneAck> SendAsync(string peer, byte[] batch)
-    {
-        var address = _silos.Find(peer);
-        return address is null
-            ? Task.FromException<LaneAck>(new RaftUnavailableException($"No address of the silo {peer} is known yet."))
-            : _endpoints.On(address).DeliverAsync(batch);
-    }
+    public void PostFlush(Action<object?> flush, object? state) => FlushQueue.Shared.Post(this, flush, state);
 }

@@ -1,7 +1,9 @@
+using Google.Protobuf;
+
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// Many commands as the data of one entry (<c>lanes.proto</c>, CommandBatch). An entry without data is a new leader's
+/// Many commands as the data of one entry (<c>channels.proto</c>, CommandBatch). An entry without data is a new leader's
 /// and holds none. The same contract as <see cref="RaftCodec"/>: reading throws nothing but
 /// <see cref="WireFormatException"/>.
 /// </summary>
@@ -14,7 +16,6 @@ internal static class CommandCodec
     private const int CommandsField = 2;
     private const int RegistrationField = 3;
     private const int MarkField = 4;
-    private const int GuidBytes = 16;
 
     /// <summary>Encoded length of a command within a batch: what limits an entry's size.</summary>
     public static int Size(in Command command) => WireWriter.BytesFieldSize(ContentSize(command));
@@ -44,36 +45,31 @@ internal static class CommandCodec
     }
 
     /// <summary>Encodes the registration of a session, which is an entry of its own.</summary>
-    public static byte[] Encode(SessionRegistration registration)
-    {
-        var name = System.Text.Encoding.UTF8.GetByteCount(registration.Silo);
-        var content = WireWriter.BytesFieldSize(GuidBytes) + WireWriter.BytesFieldSize(name);
-        var bytes = new byte[WireWriter.NumberFieldSize(Format) + WireWriter.BytesFieldSize(content)];
-        var writer = new WireWriter(bytes);
-        writer.Number(FormatField, Format);
-        writer.Length(RegistrationField, content);
-        writer.Length(1, GuidBytes);
-        registration.Nonce.TryWriteBytes(writer.Reserve(GuidBytes), bigEndian: true, out _);
-        writer.Length(2, name);
-        System.Text.Encoding.UTF8.GetBytes(registration.Silo, writer.Reserve(name));
-        return bytes;
-    }
+    public static byte[] Encode(SessionRegistration registration) =>
+        new Schema.CommandBatch
+        {
+            Format = Format,
+            Registration = new() { Nonce = registration.Nonce.ToBytes(), Silo = registration.Silo },
+        }.ToByteArray();
 
     /// <summary>
     /// Encodes a mark, which is an entry of its own: every replica takes a checksum of its state there.
     /// </summary>
     public static byte[] EncodeMark(Guid mark) =>
-        new WireBuilder().Number(FormatField, Format).Identity(MarkField, mark).ToArray();
+        new Schema.CommandBatch { Format = Format, Mark = mark.ToBytes() }.ToByteArray();
 
     /// <summary>
     /// Reads the data of an entry whole, so that none is applied by half. It belongs before the proposal, too
     /// (docs/safety.md#feature-levels).
     /// </summary>
+    /// <param name="input">The data.</param>
+    /// <param name="room">A list to use again for the commands.</param>
     /// <exception cref="WireFormatException">The bytes are no batch.</exception>
-    public static CommandBatch Decode(ReadOnlyMemory<byte> input)
+    public static CommandBatch Decode(ReadOnlyMemory<byte> input, List<Command>? room = null)
     {
+        room?.Clear();
         var reader = new WireReader(input, "CommandBatch");
-        var batch = new CommandBatch { Format = Format };
+        var batch = new CommandBatch(room ?? new(1)) { Format = Format };
         while (reader.Next())
         {
             switch (reader.Field)
@@ -91,7 +87,10 @@ internal static class CommandCodec
                     batch.Commands.Add(ReadCommand(reader.Bytes()));
                     break;
                 case RegistrationField:
-                    batch.Registration = ReadRegistrationContent(reader.Bytes());
+                    batch.Registration = SchemaBytes.Read<Schema.SessionRegistration, SessionRegistration>(
+                        reader.Bytes(),
+                        static read => new(read.Nonce.ToIdentity(), read.Silo)
+                    );
                     break;
                 case MarkField:
                     batch.Mark = reader.Identity();
@@ -108,36 +107,6 @@ internal static class CommandCodec
     /// <summary>Goes through a batch's commands without allocating.</summary>
     /// <exception cref="WireFormatException">While enumerating: the bytes are no batch.</exception>
     public static Enumerator Read(ReadOnlyMemory<byte> input) => new(input);
-
-    private static SessionRegistration ReadRegistrationContent(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, "SessionRegistration");
-        Guid nonce = default;
-        var silo = "";
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case 1:
-                    var bytes = reader.Bytes().Span;
-                    if (bytes.Length != GuidBytes)
-                    {
-                        reader.Fail($"{GuidBytes} bytes", $"{bytes.Length}");
-                    }
-
-                    nonce = new Guid(bytes, bigEndian: true);
-                    break;
-                case 2:
-                    silo = System.Text.Encoding.UTF8.GetString(reader.Bytes().Span);
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
-
-        return new SessionRegistration(nonce, silo);
-    }
 
     private static int ContentSize(in Command command) =>
         WireWriter.NumberFieldSize(command.Session)

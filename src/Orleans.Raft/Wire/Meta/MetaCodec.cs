@@ -1,316 +1,288 @@
 using System.Collections.Immutable;
-using System.Text;
+using Google.Protobuf;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// The meta group's values (<c>meta.proto</c>). The same contract as <see cref="RaftCodec"/>: reading throws nothing
-/// but <see cref="WireFormatException"/>.
+/// The catalog's values and commands, and what silos keep beside their logs (<c>meta.proto</c>), through the generated
+/// classes. Equal values give equal bytes.
 /// </summary>
-internal static partial class MetaCodec
+internal static class MetaCodec
 {
     /// <summary>Encodes a genesis.</summary>
-    public static byte[] Encode(Genesis value)
-    {
-        var builder = new WireBuilder().Identity(1, value.Incarnation);
-        foreach (var silo in value.Silos)
-        {
-            builder.Nested(2, Encode(silo));
-        }
-
-        return builder.Identity(3, value.Origin == value.Incarnation ? default : value.Origin).ToArray();
-    }
+    public static byte[] Encode(Genesis value) => ToSchema(value).ToByteArray();
 
     /// <summary>Encodes a catalog.</summary>
-    public static byte[] Encode(Catalog value)
-    {
-        var builder = new WireBuilder().Identity(1, value.Cluster).Number(2, value.Version);
-        foreach (var silo in value.Silos)
-        {
-            builder.Nested(3, Encode(silo));
-        }
+    public static byte[] Encode(Catalog value) => ToSchema(value).ToByteArray();
 
-        foreach (var family in value.Families)
-        {
-            builder.Nested(4, Encode(family));
-        }
-
-        foreach (
-            var placement in value
-                .Placements.Values.OrderBy(placement => placement.Group.Name, StringComparer.Ordinal)
-                .ThenBy(placement => placement.Group.Index)
-        )
-        {
-            builder.Nested(5, Encode(placement));
-        }
-
-        builder.Number(6, value.FeatureLevel);
-        foreach (var skipped in value.Skipped)
-        {
-            builder.Nested(7, Encode(skipped));
-        }
-
-        return builder.ToArray();
-    }
+    /// <summary>Encodes a command.</summary>
+    public static byte[] Encode(MetaCommand value) => ToSchema(value).ToByteArray();
 
     /// <summary>Encodes a silo's own record.</summary>
-    public static byte[] Encode(MetaRecord value)
-    {
-        var builder = new WireBuilder().Nested(1, Encode(value.Genesis));
-        foreach (var family in value.CreatedFamilies)
+    public static byte[] Encode(MetaRecord value) =>
+        new Schema.MetaRecord
         {
-            builder.Text(2, family);
-        }
+            Genesis = ToSchema(value.Genesis),
+            CreatedFamilies = { value.CreatedFamilies },
+            Replica = ToSchema(value.Replica),
+            Members = { value.Members.Select(ToSchema) },
+            IsRecovering = value.IsRecovering,
+            Introduced = (ulong)(value.Introduced + 1 ?? 0),
+        }.ToByteArray();
 
-        builder.Number(3, value.Replica.Value);
-        foreach (var member in value.Members)
+    /// <summary>Encodes what is kept beside a group's log.</summary>
+    public static byte[] Encode(GroupRecord value) =>
+        new Schema.GroupRecord
         {
-            builder.Nested(4, Encode(member));
-        }
-
-        // 6 was whether the cluster was recovered.
-        return builder.Number(5, value.IsRecovering ? 1 : 0).Number(7, value.Introduced + 1 ?? 0).ToArray();
-    }
+            Family = ToSchema(value.Family),
+            Replica = ToSchema(value.Replica),
+            Members = { value.Members.Select(ToSchema) },
+            Skipped = { value.Skipped.Select(ToSchema) },
+        }.ToByteArray();
 
     /// <summary>Reads a genesis.</summary>
     /// <exception cref="WireFormatException">The bytes are none.</exception>
-    public static Genesis ReadGenesis(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, nameof(Genesis));
-        Guid incarnation = default;
-        Guid origin = default;
-        var silos = ImmutableArray.CreateBuilder<SiloBinding>();
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case 1:
-                    incarnation = reader.Identity();
-                    break;
-                case 2:
-                    silos.Add(ReadBinding(reader.Bytes()));
-                    break;
-                case 3:
-                    origin = reader.Identity();
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
-
-        return new Genesis(incarnation, silos.ToImmutable()) { Origin = origin == default ? incarnation : origin };
-    }
+    public static Genesis ReadGenesis(ReadOnlyMemory<byte> input) =>
+        SchemaBytes.Read<Schema.Genesis, Genesis>(input, ToValue);
 
     /// <summary>Reads a catalog.</summary>
     /// <exception cref="WireFormatException">The bytes are none.</exception>
-    public static Catalog ReadCatalog(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, nameof(Catalog));
-        Guid cluster = default;
-        var version = 0L;
-        var silos = ImmutableArray.CreateBuilder<SiloBinding>();
-        var families = ImmutableArray.CreateBuilder<CatalogFamily>();
-        var level = 0;
-        var skipped = ImmutableArray.CreateBuilder<SkippedCommand>();
-        var placements = ImmutableDictionary.CreateBuilder<RaftGroupId, GroupPlacement>();
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case 1:
-                    cluster = reader.Identity();
-                    break;
-                case 2:
-                    version = reader.Number();
-                    break;
-                case 3:
-                    silos.Add(ReadBinding(reader.Bytes()));
-                    break;
-                case 4:
-                    families.Add(ReadFamily(reader.Bytes()));
-                    break;
-                case 5:
-                    var placement = ReadPlacement(reader.Bytes());
-                    placements[placement.Group] = placement;
-                    break;
-                case 6:
-                    level = (int)Math.Min(reader.Number(), int.MaxValue);
-                    break;
-                case 7:
-                    skipped.Add(ReadSkipped(reader.Bytes()));
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
+    public static Catalog ReadCatalog(ReadOnlyMemory<byte> input) =>
+        SchemaBytes.Read<Schema.Catalog, Catalog>(input, ToValue);
 
-        return new Catalog(cluster, version, silos.ToImmutable(), families.ToImmutable(), placements.ToImmutable())
-        {
-            FeatureLevel = level,
-            Skipped = skipped.ToImmutable(),
-        };
-    }
+    /// <summary>Reads a command.</summary>
+    /// <exception cref="WireFormatException">The bytes are none.</exception>
+    public static MetaCommand ReadCommand(ReadOnlyMemory<byte> input) =>
+        SchemaBytes.Read<Schema.MetaCommand, MetaCommand>(input, ToValue);
 
     /// <summary>Reads a silo's own record.</summary>
     /// <exception cref="WireFormatException">The bytes are none.</exception>
-    public static MetaRecord ReadRecord(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, nameof(MetaRecord));
-        Genesis? genesis = null;
-        var families = ImmutableArray.CreateBuilder<string>();
-        var members = ImmutableArray.CreateBuilder<PlacedReplica>();
-        var replica = ReplicaId.None;
-        var isRecovering = false;
-        long? introduced = null;
-        while (reader.Next())
-        {
-            switch (reader.Field)
+    public static MetaRecord ReadRecord(ReadOnlyMemory<byte> input) =>
+        SchemaBytes.Read<Schema.MetaRecord, MetaRecord>(input, static read =>
+            new(
+                ToValue(read.Genesis ?? throw SchemaBytes.Unexpected("a genesis", "none")),
+                [.. read.CreatedFamilies],
+                ToReplica(read.Replica),
+                [.. read.Members.Select(ToValue)]
+            )
             {
-                case 1:
-                    genesis = ReadGenesis(reader.Bytes());
-                    break;
-                case 2:
-                    families.Add(ReadText(ref reader));
-                    break;
-                case 3:
-                    replica = new ReplicaId(reader.Number());
-                    break;
-                case 4:
-                    members.Add(ReadPlaced(reader.Bytes()));
-                    break;
-                case 5:
-                    isRecovering = reader.Boolean();
-                    break;
-                case 7:
-                    introduced = reader.Number() - 1;
-                    break;
-                default:
-                    reader.Skip();
-                    break;
+                IsRecovering = read.IsRecovering,
+                Introduced = read.Introduced == 0 ? null : read.Introduced.ToNumber() - 1,
             }
-        }
+        );
 
-        if (genesis is null)
-        {
-            reader.Fail("a genesis", "none");
-        }
-
-        return new MetaRecord(genesis, families.ToImmutable(), replica, members.ToImmutable())
-        {
-            IsRecovering = isRecovering,
-            Introduced = introduced,
-        };
-    }
-
-    private static byte[] Encode(SiloBinding value) =>
-        new WireBuilder()
-            .Number(1, value.Replica.Value)
-            .Text(2, value.Silo)
-            .Identity(3, value.Store)
-            .Number(4, value.OpenCounter)
-            .Identity(5, value.Life)
-            .Number(6, value.IsRetired ? 1 : 0)
-            .Number(7, value.FeatureLevel)
-            .Number(8, value.IsGone ? 1 : 0)
-            .ToArray();
-
-    /// <summary>Encodes a family.</summary>
-    public static byte[] Encode(CatalogFamily value)
-    {
-        var builder = new WireBuilder()
-            .Text(1, value.Name)
-            .Number(2, value.Groups)
-            .Number(3, value.ReplicationFactor)
-            .Number(4, value.Incarnation);
-        foreach (var silo in value.Silos)
-        {
-            builder.Text(5, silo);
-        }
-
-        return builder.ToArray();
-    }
-
-    private static SiloBinding ReadBinding(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, nameof(SiloBinding));
-        var value = new SiloBinding(default, "", default, 0, default);
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case 1:
-                    value = value with { Replica = new ReplicaId(reader.Number()) };
-                    break;
-                case 2:
-                    value = value with { Silo = ReadText(ref reader) };
-                    break;
-                case 3:
-                    value = value with { Store = reader.Identity() };
-                    break;
-                case 4:
-                    value = value with { OpenCounter = reader.Number() };
-                    break;
-                case 5:
-                    value = value with { Life = reader.Identity() };
-                    break;
-                case 6:
-                    value = value with { IsRetired = reader.Number() != 0 };
-                    break;
-                case 7:
-                    value = value with { FeatureLevel = (int)Math.Min(reader.Number(), int.MaxValue) };
-                    break;
-                case 8:
-                    value = value with { IsGone = reader.Boolean() };
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
-
-        return value;
-    }
-
-    /// <summary>Reads a family.</summary>
+    /// <summary>Reads what is kept beside a group's log.</summary>
     /// <exception cref="WireFormatException">The bytes are none.</exception>
-    public static CatalogFamily ReadFamily(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, nameof(CatalogFamily));
-        var value = new CatalogFamily("", 0, 0, 0, []);
-        var silos = ImmutableArray.CreateBuilder<string>();
-        while (reader.Next())
-        {
-            switch (reader.Field)
+    public static GroupRecord ReadGroupRecord(ReadOnlyMemory<byte> input) =>
+        SchemaBytes.Read<Schema.GroupRecord, GroupRecord>(input, static read =>
+            new(ToValue(read.Family ?? new()), ToReplica(read.Replica), [.. read.Members.Select(ToValue)])
             {
-                case 1:
-                    value = value with { Name = ReadText(ref reader) };
-                    break;
-                case 2:
-                    value = value with { Groups = reader.Number(int.MaxValue) };
-                    break;
-                case 3:
-                    value = value with { ReplicationFactor = reader.Number(int.MaxValue) };
-                    break;
-                case 4:
-                    value = value with { Incarnation = reader.Number() };
-                    break;
-                case 5:
-                    silos.Add(ReadText(ref reader));
-                    break;
-                default:
-                    reader.Skip();
-                    break;
+                Skipped = [.. read.Skipped.Select(ToValue)],
             }
-        }
+        );
 
-        return value with
+    private static Schema.Genesis ToSchema(Genesis value) =>
+        new()
         {
-            Silos = silos.ToImmutable(),
+            Incarnation = value.Incarnation.ToBytes(),
+            Silos = { value.Silos.Select(ToSchema) },
+            Origin = (value.Origin == value.Incarnation ? default : value.Origin).ToBytes(),
         };
+
+    private static Genesis ToValue(Schema.Genesis read)
+    {
+        var genesis = new Genesis(read.Incarnation.ToIdentity(), [.. read.Silos.Select(ToValue)]);
+        return read.Origin.IsEmpty ? genesis : genesis with { Origin = read.Origin.ToIdentity() };
     }
 
-    private static string ReadText(ref WireReader reader) => Encoding.UTF8.GetString(reader.Bytes().Span);
+    private static Schema.Catalog ToSchema(Catalog value) =>
+        new()
+        {
+            Cluster = value.Cluster.ToBytes(),
+            Version = (ulong)value.Version,
+            Silos = { value.Silos.Select(ToSchema) },
+            Families = { value.Families.Select(ToSchema) },
+            Placements =
+            {
+                value.Placements.Values.OrderBy(placement => placement.Group, RaftGroupId.Order).Select(ToSchema),
+            },
+            FeatureLevel = (uint)value.FeatureLevel,
+            Skipped = { value.Skipped.Select(ToSchema) },
+        };
+
+    private static Catalog ToValue(Schema.Catalog read) =>
+        new(
+            read.Cluster.ToIdentity(),
+            read.Version.ToNumber(),
+            [.. read.Silos.Select(ToValue)],
+            [.. read.Families.Select(ToValue)],
+            ImmutableDictionary<RaftGroupId, GroupPlacement>.Empty.SetItems(
+                read.Placements.Select(ToValue).Select(placement => KeyValuePair.Create(placement.Group, placement))
+            )
+        )
+        {
+            FeatureLevel = read.FeatureLevel.ToCount(),
+            Skipped = [.. read.Skipped.Select(ToValue)],
+        };
+
+    private static Schema.MetaCommand ToSchema(MetaCommand value)
+    {
+        var command = new Schema.MetaCommand
+        {
+            Create = value.Create is null ? null : ToSchema(value.Create),
+            Announce = value.Announce is null ? null : ToSchema(value.Announce),
+            Former = value.Former.ToBytes(),
+            Changes = { value.Changes.Select(ToSchema) },
+            Retire = value.Retire,
+            Admit = value.Admit,
+            IsGone = value.IsGone,
+        };
+        if (!value.Left.IsDefault)
+        {
+            (command.Left, command.LeftReplica) = (value.Left.ToString(), ToSchema(value.LeftReplica));
+        }
+
+        if (value.Skip is not null)
+        {
+            command.Skip = ToSchema(value.Skip);
+            command.SkipAgreed = ToSchema(value.SkipAgreed);
+            command.SkipRefused = ToSchema(value.SkipRefused);
+        }
+
+        return command;
+    }
+
+    private static MetaCommand ToValue(Schema.MetaCommand read) =>
+        new()
+        {
+            Create = read.Create is null ? null : ToValue(read.Create),
+            Announce = read.Announce is null ? null : ToValue(read.Announce),
+            Former = read.Former.ToIdentity(),
+            Changes = [.. read.Changes.Select(ToValue)],
+            Retire = read.Retire,
+            Admit = read.Admit,
+            Left = read.Left.Length == 0 ? default : ToGroup(read.Left),
+            LeftReplica = ToReplica(read.LeftReplica),
+            Skip = read.Skip is null ? null : ToValue(read.Skip),
+            SkipAgreed = ToReplica(read.SkipAgreed),
+            SkipRefused = ToReplica(read.SkipRefused),
+            IsGone = read.IsGone,
+        };
+
+    private static Schema.SiloBinding ToSchema(SiloBinding value) =>
+        new()
+        {
+            Replica = ToSchema(value.Replica),
+            Silo = value.Silo,
+            Store = value.Store.ToBytes(),
+            OpenCounter = (ulong)value.OpenCounter,
+            Process = value.Process.ToBytes(),
+            IsRetired = value.IsRetired,
+            FeatureLevel = (uint)value.FeatureLevel,
+            IsGone = value.IsGone,
+        };
+
+    private static SiloBinding ToValue(Schema.SiloBinding read) =>
+        new(
+            ToReplica(read.Replica),
+            read.Silo,
+            read.Store.ToIdentity(),
+            read.OpenCounter.ToNumber(),
+            read.Process.ToIdentity()
+        )
+        {
+            IsRetired = read.IsRetired,
+            FeatureLevel = read.FeatureLevel.ToCount(),
+            IsGone = read.IsGone,
+        };
+
+    private static Schema.CatalogFamily ToSchema(CatalogFamily value) =>
+        new()
+        {
+            Name = value.Name,
+            Groups = (uint)value.Groups,
+            ReplicationFactor = (uint)value.ReplicationFactor,
+            Incarnation = (ulong)value.Incarnation,
+            Silos = { value.Silos },
+            SlotRule = (uint)value.SlotRule,
+        };
+
+    private static CatalogFamily ToValue(Schema.CatalogFamily read) =>
+        new(
+            read.Name,
+            read.Groups.ToCount(),
+            read.ReplicationFactor.ToCount(),
+            read.Incarnation.ToNumber(),
+            [.. read.Silos]
+        )
+        {
+            SlotRule = (SlotRule)read.SlotRule.ToCount(),
+        };
+
+    private static Schema.PlacedReplica ToSchema(PlacedReplica value) =>
+        new()
+        {
+            Replica = ToSchema(value.Replica),
+            Silo = value.Silo,
+            Store = value.Store.ToBytes(),
+            IsLeaving = value.IsLeaving,
+        };
+
+    private static PlacedReplica ToValue(Schema.PlacedReplica read) =>
+        new(ToReplica(read.Replica), read.Silo, read.Store.ToIdentity(), read.IsLeaving);
+
+    private static Schema.GroupPlacement ToSchema(GroupPlacement value) =>
+        new()
+        {
+            Group = value.Group.ToString(),
+            NextReplica = (ulong)value.NextReplica,
+            Replicas = { value.Replicas.Select(ToSchema) },
+            Removed = { value.Removed.Select(ToSchema) },
+        };
+
+    private static GroupPlacement ToValue(Schema.GroupPlacement read) =>
+        new(
+            ToGroup(read.Group),
+            read.NextReplica.ToNumber(),
+            [.. read.Replicas.Select(ToValue)],
+            [.. read.Removed.Select(ToReplica)]
+        );
+
+    private static Schema.PlacementChange ToSchema(PlacementChange value) =>
+        new()
+        {
+            Group = value.Group.ToString(),
+            Add = { value.Add },
+            Leave = { value.Leave },
+        };
+
+    private static PlacementChange ToValue(Schema.PlacementChange read) =>
+        new(ToGroup(read.Group), [.. read.Add], [.. read.Leave]);
+
+    private static Schema.SkippedCommand ToSchema(SkippedCommand value) =>
+        new()
+        {
+            Group = value.Group.ToString(),
+            Index = (ulong)value.Index,
+            Offset = (uint)value.Offset,
+            RequestIndex = (ulong)value.RequestIndex,
+            Agreed = { value.Agreed.Select(ToSchema) },
+            IsDecided = value.IsDecided,
+        };
+
+    private static SkippedCommand ToValue(Schema.SkippedCommand read) =>
+        new(ToGroup(read.Group), read.Index.ToNumber(), read.Offset.ToCount())
+        {
+            RequestIndex = read.RequestIndex.ToNumber(),
+            Agreed = [.. read.Agreed.Select(ToReplica)],
+            IsDecided = read.IsDecided,
+        };
+
+    private static ulong ToSchema(ReplicaId replica) => (ulong)replica.Value;
+
+    private static ReplicaId ToReplica(ulong read) => new(read.ToNumber());
+
+    private static RaftGroupId ToGroup(string read) =>
+        RaftGroupId.TryParse(read, out var group) ? group : throw SchemaBytes.Unexpected("a group", $"'{read}'");
 }

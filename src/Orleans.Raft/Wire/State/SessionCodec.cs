@@ -4,7 +4,7 @@ namespace Orleans.Raft.Wire;
 
 /// <summary>A session as it is stored.</summary>
 /// <param name="Nonce">By which its registrant finds it.</param>
-/// <param name="Silo">Who registered it.</param>
+/// <param name="Silo">The silo that registered it.</param>
 /// <param name="LowWater">Sequences below it are expired.</param>
 /// <param name="LastUsed">Index of the last entry that named it.</param>
 internal readonly record struct SessionValue(Guid Nonce, string Silo, long LowWater, long LastUsed);
@@ -12,43 +12,24 @@ internal readonly record struct SessionValue(Guid Nonce, string Silo, long LowWa
 /// <summary>Sessions in the state store (<c>meta.proto</c>, SessionValue).</summary>
 internal static class SessionCodec
 {
-    /// <summary>Encodes a session.</summary>
-    public static byte[] Encode(in SessionValue value) =>
-        new WireBuilder()
-            .Identity(1, value.Nonce)
-            .Text(2, value.Silo)
-            .Number(3, value.LowWater)
-            .Number(4, value.LastUsed)
-            .ToArray();
+    /// <summary>Encodes a session; by hand, since every applied entry changes one. Defaults are left out.</summary>
+    public static byte[] Encode(in SessionValue value)
+    {
+        const int RoomBesideName = 48;
+        var name = Encoding.UTF8.GetByteCount(value.Silo);
+        Span<byte> room = name <= 256 ? stackalloc byte[RoomBesideName + name] : new byte[RoomBesideName + name];
+        var writer = new WireWriter(room);
+        writer.OptionalIdentity(1, value.Nonce);
+        writer.OptionalText(2, value.Silo);
+        writer.OptionalNumber(3, value.LowWater);
+        writer.OptionalNumber(4, value.LastUsed);
+        return room[..writer.Written].ToArray();
+    }
 
     /// <summary>Reads a session.</summary>
     /// <exception cref="WireFormatException">The bytes are none.</exception>
-    public static SessionValue Read(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, nameof(SessionValue));
-        var value = new SessionValue(default, "", 0, 0);
-        while (reader.Next())
-        {
-            switch (reader.Field)
-            {
-                case 1:
-                    value = value with { Nonce = reader.Identity() };
-                    break;
-                case 2:
-                    value = value with { Silo = Encoding.UTF8.GetString(reader.Bytes().Span) };
-                    break;
-                case 3:
-                    value = value with { LowWater = reader.Number() };
-                    break;
-                case 4:
-                    value = value with { LastUsed = reader.Number() };
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
-        }
-
-        return value;
-    }
+    public static SessionValue Read(ReadOnlyMemory<byte> input) =>
+        SchemaBytes.Read<Schema.SessionValue, SessionValue>(input, static read =>
+            new(read.Nonce.ToIdentity(), read.Silo, read.LowWater.ToNumber(), read.LastUsed.ToNumber())
+        );
 }

@@ -2,6 +2,7 @@ using BackedSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Runtime;

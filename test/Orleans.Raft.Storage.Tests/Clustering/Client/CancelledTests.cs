@@ -17,7 +17,7 @@ public sealed class CancelledTests
         var version = (await table.ReadAllAsync(CancellationToken.None)).Version;
         await cluster.StopAsync("s2");
         await cluster.StopAsync("s3");
-        await Until.TrueAsync(() => cluster["s1"].Voter!.Latest is { HasLeader: false }, "nobody leads");
+        await Until.TrueAsync(() => cluster["s1"].Voter is { HasLeader: false }, "nobody leads");
         var entry = new MembershipEntry { SiloAddress = SiloAddress.New(IPAddress.Loopback, 1, 1), SuspectTimes = [] };
         Func<CancellationToken, Task>[] operations =
         [

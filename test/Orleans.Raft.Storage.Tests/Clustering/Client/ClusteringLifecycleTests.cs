@@ -11,12 +11,7 @@ public sealed class ClusteringLifecycleTests
     public async Task A_silo_whose_start_failed_midway_is_stopping_before_its_row_is_marked_dead()
     {
         await using var cluster = new VoterCluster(1);
-        await using var node = new ClusteringNode(
-            cluster.Settings("client"),
-            cluster.Stores,
-            TimeProvider.System,
-            cluster.Log
-        );
+        await using var node = cluster.NewNode("client");
         var lifecycle = new SiloLifecycleSubject(NullLogger<SiloLifecycleSubject>.Instance);
         new ClusteringLifecycle(node).Participate(lifecycle);
         bool? isStopping = null;

@@ -207,8 +207,9 @@ public abstract class MembershipTableContract(int voters) : IAsyncLifetime
         );
         await provider.InitializeGatewayListProvider();
 
-        await Until.TrueAsync(async () => (await provider.GetGateways()).Count == 1, "one gateway");
-        var gateway = Assert.Single(await provider.GetGateways());
+        IList<Uri> gateways = [];
+        await Until.TrueAsync(async () => (gateways = await provider.GetGateways()).Count == 1, "one gateway");
+        var gateway = Assert.Single(gateways);
         Assert.Equal($"gwy.tcp://127.0.0.1:30000/{open.SiloAddress.Generation}", gateway.ToString());
     }
 

@@ -43,7 +43,7 @@ public sealed class StoppingAloneTests
         var alone = (await table.ReadAllAsync(CancellationToken.None)).Version.Version;
 
         await cluster.StartAsync("s1");
-        await Until.TrueAsync(() => cluster["s3"].Voter!.Latest is { HasLeader: true }, "somebody leads again");
+        await Until.TrueAsync(() => cluster["s3"].Voter!.HasLeader, "somebody leads again");
 
         // Longer than the moment for which a silo asks that still is alone.
         cluster.Stores.Slow("s1", TimeSpan.FromMilliseconds(400));

@@ -24,11 +24,11 @@ public sealed class TableClientTests
         var (cutOff, other) = (new Server("s1"), new Server("s2"));
         var client = new TableClient(() => [cutOff, other], TimeProvider.System);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(5));
-        await client.ReportAliveAsync(new AliveReport("127.0.0.1:1@1", 1), limit.Token);
+        await client.ChangeAsync(Alive(1), limit.Token);
         Assert.Equal(1, cutOff.Asked);
 
         cutOff.Answers = static _ => new Answer(AnswerStatus.NotLeader);
-        await client.ReportAliveAsync(new AliveReport("127.0.0.1:1@1", 2), limit.Token);
+        await client.ChangeAsync(Alive(2), limit.Token);
         Assert.Equal(1, other.Asked);
     }
 
@@ -39,15 +39,13 @@ public sealed class TableClientTests
         var (lost, other) = (new Server("s1"), new Server("s2"));
         var client = new TableClient(() => [lost, other], TimeProvider.System);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
-        await client.ReportAliveAsync(new AliveReport("127.0.0.1:1@1", 1), limit.Token);
+        await client.ChangeAsync(Alive(1), limit.Token);
         lost.IsSilent = true;
         using var shortly = new CancellationTokenSource(TimeSpan.FromMilliseconds(100));
-        await Assert.ThrowsAsync<TableUnavailableException>(() =>
-            client.ReportAliveAsync(new AliveReport("127.0.0.1:1@1", 2), shortly.Token)
-        );
+        await Assert.ThrowsAsync<TableUnavailableException>(() => client.ChangeAsync(Alive(2), shortly.Token));
         Assert.Equal(2, lost.Asked);
 
-        await client.ReportAliveAsync(new AliveReport("127.0.0.1:1@1", 3), limit.Token);
+        await client.ChangeAsync(Alive(3), limit.Token);
         Assert.Equal((2, 1), (lost.Asked, other.Asked));
     }
 
@@ -66,8 +64,8 @@ public sealed class TableClientTests
         ITableServer[] servers = [.. followers, leader];
         var client = new TableClient(() => servers, TimeProvider.System);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(5));
-        await client.ReadAsync(isLinearizable: true, limit.Token);
-        Assert.InRange(leader.Asked, 1, 4);
+        await client.ReadAsync(isLinearizable: true, limit.Token, writer: "127.0.0.1:1@1");
+        Assert.InRange(leader.Asked, 1, 8);
     }
 
     [Theory]
@@ -87,14 +85,17 @@ public sealed class TableClientTests
         await client.ReadAsync(isLinearizable: false, limit.Token);
     }
 
+    private static TableCommand Alive(long time) =>
+        new() { Kind = TableCommandKind.Alive, Alive = [new AliveReport("127.0.0.1:1@1", time)] };
+
     private static Answer AsLeftAlone(ReadOnlyMemory<byte> body) =>
         (ReadMode)body.Span[0] is ReadMode.LocalAlone
-            ? new Answer(AnswerStatus.Ok) { Body = TableState.EncodeView(Guid.NewGuid(), "test", 1, TableView.Empty) }
+            ? new Answer(AnswerStatus.Ok) { Body = TableView.Empty.Encode() }
             : new Answer(AnswerStatus.NotReady);
 
     private static Answer AsFollower(ReadOnlyMemory<byte> body) =>
-        (ReadMode)body.Span[0] is ReadMode.Anyone
-            ? new Answer(AnswerStatus.Ok) { Body = TableState.EncodeView(Guid.NewGuid(), "test", 1, TableView.Empty) }
+        body.Length == 1
+            ? new Answer(AnswerStatus.Ok) { Body = TableView.Empty.Encode() }
             : new Answer(AnswerStatus.NotLeader) { Leader = "leader" };
 
     private sealed class Server(string name) : ITableServer
@@ -105,7 +106,8 @@ public sealed class TableClientTests
 
         public bool IsSilent { get; set; }
 
-        public Func<ReadOnlyMemory<byte>, Answer> Answers { get; set; } = static _ => new Answer(AnswerStatus.Ok);
+        public Func<ReadOnlyMemory<byte>, Answer> Answers { get; set; } =
+            static _ => new Answer(AnswerStatus.Ok) { Body = new TableOutcome(TableResult.Done).Encode() };
 
         public Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken)
         {

@@ -1,10 +1,12 @@
 using System.Net;
+using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Runtime;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
+[Collection(nameof(AloneCollection))]
 public sealed class WriterTurnTests
 {
     // Orleans has a silo whose write was refused wait for two seconds and more.
@@ -43,42 +45,33 @@ public sealed class WriterTurnTests
     }
 
     [Fact]
-    public void A_turn_ends_with_the_write_or_by_itself_and_nobody_waits_longer_than_two()
+    public async Task A_turn_ends_with_the_write_or_by_itself_and_nobody_waits_longer_than_two()
     {
-        var turns = new WriterTurns(turnTicks: 10);
-        var readers = Enumerable.Range(0, 5).Select(static _ => new TaskCompletionSource<Answer>()).ToArray();
-        turns.Add("a", readers[0], now: 0);
-        turns.Add("b", readers[1], now: 0);
-        turns.Add("c", readers[2], now: 0);
-        Assert.Equal([readers[0]], turns.Take(now: 0));
-        Assert.Empty(turns.Take(now: 9));
-
+        var time = new FakeTimeProvider();
+        var turns = new WriterTurns(TimeSpan.FromSeconds(1), time);
+        await turns.WaitAsync("a", default);
+        var second = turns.WaitAsync("b", default);
         turns.End("c");
-        Assert.Empty(turns.Take(now: 9));
+        Assert.False(second.IsCompleted);
         turns.End("a");
-        Assert.Equal([readers[1]], turns.Take(now: 9));
+        await second;
 
         // Who asks once more has not heard the answer.
-        turns.Add("b", readers[3], now: 15);
-        Assert.Equal([readers[3]], turns.Take(now: 15));
-        Assert.Empty(turns.Take(now: 19));
-        Assert.Equal([readers[2]], turns.Take(now: 20));
+        await turns.WaitAsync("b", default);
+        var third = turns.WaitAsync("c", default);
+        time.Advance(TimeSpan.FromSeconds(1));
+        await third;
 
         // "c" reads again and again, and does not write.
-        foreach (var now in (long[])[30, 39, 48])
+        var fourth = turns.WaitAsync("d", default);
+        for (var again = 0; again < 4; again++)
         {
-            var again = new TaskCompletionSource<Answer>();
-            turns.Add("c", again, now);
-            Assert.Equal([again], turns.Take(now));
-            if (now == 30)
-            {
-                turns.Add("d", readers[4], now);
-            }
+            Assert.False(fourth.IsCompleted);
+            time.Advance(TimeSpan.FromSeconds(0.5));
+            await turns.WaitAsync("c", default);
         }
 
-        Assert.Empty(turns.Take(now: 49));
-        Assert.Equal([readers[4]], turns.Take(now: 50));
-        Assert.True(turns.IsEmpty);
+        await fourth;
     }
 
     // As Orleans does it: read all, then write the own row.

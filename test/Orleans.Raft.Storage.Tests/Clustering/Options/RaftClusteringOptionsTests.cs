@@ -1,4 +1,8 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Runtime;
 using Xunit;
@@ -160,11 +164,10 @@ public sealed class RaftClusteringOptionsTests
             );
         }
 
-        var settings = ClusteringSettings.From(options, new ClusterOptions(), "s1", isSilo: true, "", TimeSpan.Zero);
-        Assert.NotNull(settings.Listen);
-        Assert.Equal(3, settings.Voter.Voters.Count);
-        Assert.Equal("10.0.0.9:1", settings.Voter.Voters["s1"]);
-        Assert.Contains("s1", settings.Voter.Voters.Keys);
+        var settings = VoterOf(options)!.Process;
+        Assert.Equal(3, settings.Voters.Count);
+        Assert.Equal("10.0.0.9:1", settings.Voters["s1"]);
+        Assert.Contains("s1", settings.Voters.Keys);
     }
 
     [Fact]
@@ -195,8 +198,7 @@ public sealed class RaftClusteringOptionsTests
     {
         var options = Valid();
         (options.Voters["s1"], options.BindAddress) = (own, bind);
-        var settings = ClusteringSettings.From(options, new ClusterOptions(), "s1", isSilo: true, "", TimeSpan.Zero);
-        Assert.Equal(expected, settings.Listen!.ToString());
+        Assert.Equal(expected, VoterOf(options)!.Listen.ToString());
     }
 
     [Theory]
@@ -207,17 +209,39 @@ public sealed class RaftClusteringOptionsTests
     {
         var options = Valid();
         options.DataDirectory = own;
-        var settings = ClusteringSettings.From(
-            options,
-            new ClusterOptions(),
-            "s1",
-            isSilo: true,
-            "",
-            TimeSpan.Zero,
-            others
-        );
-        Assert.Equal($"{expected}/clustering", settings.Directory);
+        Assert.Equal($"{expected}/clustering", VoterOf(options, others)!.Directory);
     }
+
+    [Fact]
+    public void A_silo_that_is_not_among_the_voters_has_no_voter() => Assert.Null(VoterOf(Valid(), silo: "s4"));
+
+    [Theory]
+    [InlineData("s1", "silo")]
+    [InlineData("s2", "s1")]
+    public void The_only_voter_begins_its_storage_alone_whatever_name_Orleans_has_for_it(string name, string initial)
+    {
+        var services = new ServiceCollection();
+        services.AddOrleans(silo =>
+            silo.UseRaftClustering(
+                (RaftClusteringOptions options) => (options.SiloName, options.Voters["s1"]) = (name, "127.0.0.1:11311")
+            )
+        );
+        using var provider = services.BuildServiceProvider();
+        Assert.Equal([initial], provider.GetRequiredService<ClusteringVoters>().SeenBy("silo"));
+    }
+
+    private static VoterSettings? VoterOf(
+        RaftClusteringOptions options,
+        string? dataDirectory = null,
+        string silo = "s1"
+    ) =>
+        VoterSettings.From(
+            options,
+            ClusteringSettings.From(options, new ClusterOptions(), silo, isSilo: true, ""),
+            "service",
+            dataDirectory,
+            TimeSpan.Zero
+        );
 
     private static RaftClusteringOptions Valid() =>
         new()

@@ -1,5 +1,4 @@
 using CsCheck;
-using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Wire;
 using Xunit;
@@ -64,14 +63,11 @@ public sealed class TablePropertyTests
             .Sample(
                 steps =>
                 {
-                    var (plain, stored) = (Genesis(), Genesis());
+                    var (plain, stored) = (new TableLog(), new TableLog());
                     foreach (var command in Commands(steps, plain))
                     {
-                        stored = TableState.Decode(stored.Encode());
-                        Assert.Equal(
-                            plain.Apply(plain.Applied + 1, command),
-                            stored.Apply(stored.Applied + 1, command)
-                        );
+                        stored.Reload();
+                        Assert.Equal(plain.Apply(command), stored.Apply(command));
                         Assert.Equal(plain.Encode(), stored.Encode());
                     }
                 },
@@ -86,10 +82,10 @@ public sealed class TablePropertyTests
             .Sample(
                 steps =>
                 {
-                    var (state, model) = (Genesis(), new TableModel());
+                    var (state, model) = (new TableLog(), new TableModel());
                     foreach (var command in Commands(steps, state))
                     {
-                        var outcome = state.Apply(state.Applied + 1, command);
+                        var outcome = state.Apply(command);
                         model.Expect(state.Applied, command, outcome);
                         model.Check(state.View);
                     }
@@ -140,7 +136,7 @@ public sealed class TablePropertyTests
                     var bytes = good.AsSpan(0, Math.Max(length, position + 1)).ToArray();
                     bytes[position] = value;
                     OnlyWireErrors(() => TableCommand.Decode(bytes));
-                    OnlyWireErrors(() => TableState.Decode(bytes));
+                    OnlyWireErrors(() => TableView.Decode(bytes));
                 },
                 iter: 20_000
             );
@@ -149,7 +145,7 @@ public sealed class TablePropertyTests
                 bytes =>
                 {
                     OnlyWireErrors(() => TableCommand.Decode(bytes));
-                    OnlyWireErrors(() => TableState.Decode(bytes));
+                    OnlyWireErrors(() => TableView.Decode(bytes));
                 },
                 iter: 20_000
             );
@@ -167,16 +163,9 @@ public sealed class TablePropertyTests
         }
     }
 
-    private static TableState Genesis() =>
-        TableState.Genesis(
-            new Guid(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11),
-            "test",
-            [new VoterBinding { Replica = new ReplicaId(1), Name = "s1" }]
-        );
-
     private static IEnumerable<TableCommand> Commands(
         (TableCommandKind Kind, SiloRow Row, int Back, int RowBack, long Time, bool Repeat)[] steps,
-        TableState state
+        TableLog state
     )
     {
         var (session, sequence) = (0L, 0L);

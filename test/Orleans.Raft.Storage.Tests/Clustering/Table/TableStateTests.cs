@@ -1,4 +1,3 @@
-using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;
 
@@ -6,19 +5,7 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 
 public sealed class TableStateTests
 {
-    private readonly TableState _state = TableState.Genesis(
-        Guid.NewGuid(),
-        "test",
-        [
-            new VoterBinding
-            {
-                Replica = new ReplicaId(1),
-                Name = "s1",
-                Store = Guid.NewGuid(),
-                Address = "localhost:1",
-            },
-        ]
-    );
+    private readonly TableLog _state = new();
 
     [Fact]
     public void A_row_is_inserted_under_the_tables_etag_and_gets_the_entrys_index_as_its_own()
@@ -196,46 +183,35 @@ public sealed class TableStateTests
     }
 
     [Fact]
-    public void Beyond_the_limit_the_session_that_rested_longest_is_forgotten()
+    public void A_change_that_is_sent_again_is_done_once_and_answered_the_same()
     {
-        var first = Apply(new TableCommand { Kind = TableCommandKind.OpenSession }).Value;
-        var second = Apply(new TableCommand { Kind = TableCommandKind.OpenSession }).Value;
-        Apply(
-            new TableCommand
-            {
-                Kind = TableCommandKind.Cleanup,
-                Session = first,
-                Sequence = 1,
-            }
-        );
-        for (var i = 0; i < TableState.MaxSessions - 1; i++)
+        var insert = new TableCommand
         {
-            Apply(new TableCommand { Kind = TableCommandKind.OpenSession });
-        }
+            Kind = TableCommandKind.Insert,
+            Row = Row("a"),
+            Version = 1,
+            VersionETag = 1,
+            Nonce = Guid.NewGuid(),
+        };
+        Assert.Equal(TableResult.Done, Apply(insert).Result);
+        var update = insert with
+        {
+            Kind = TableCommandKind.Update,
+            Row = Row("a") with { Status = 3 },
+            VersionETag = 2,
+            RowETag = 2,
+            Nonce = Guid.NewGuid(),
+        };
+        Assert.Equal(TableResult.Done, Apply(update).Result);
+        Assert.Equal(TableResult.Done, Apply(update).Result);
+        Assert.Equal(3, _state.View.VersionETag);
 
-        Assert.Equal(TableState.MaxSessions, _state.SessionCount);
-        Assert.Equal(
-            TableResult.Done,
-            Apply(
-                new TableCommand
-                {
-                    Kind = TableCommandKind.Cleanup,
-                    Session = first,
-                    Sequence = 2,
-                }
-            ).Result
-        );
-        Assert.Equal(
-            TableResult.Expired,
-            Apply(
-                new TableCommand
-                {
-                    Kind = TableCommandKind.Cleanup,
-                    Session = second,
-                    Sequence = 1,
-                }
-            ).Result
-        );
+        var delete = new TableCommand { Kind = TableCommandKind.DeleteAll, Nonce = Guid.NewGuid() };
+        Assert.Equal(TableResult.Done, Apply(delete).Result);
+        _state.Reload();
+        Insert("b", 9, _state.View.VersionETag);
+        Assert.Equal(TableResult.Done, Apply(delete).Result);
+        Assert.Single(_state.View.Rows);
     }
 
     [Fact]
@@ -278,95 +254,9 @@ public sealed class TableStateTests
         );
     }
 
-    [Fact]
-    public void A_start_of_a_voter_counts_only_for_the_bound_store_and_never_backwards()
-    {
-        var bound = _state.View.Voters[1];
-        Assert.Equal(TableResult.Done, Start(bound with { OpenCounter = 3, Address = "localhost:2" }).Result);
-        Assert.Equal(TableResult.Conflict, Start(bound with { OpenCounter = 2 }).Result);
-        Assert.Equal(TableResult.Conflict, Start(bound with { OpenCounter = 4, Store = Guid.NewGuid() }).Result);
-        Assert.Equal((3L, "localhost:2"), (_state.View.Voters[1].OpenCounter, _state.View.Voters[1].Address));
-    }
-
-    [Fact]
-    public void A_voter_that_starts_once_more_ends_the_rows_of_its_silos_earlier_lives_once_and_no_others()
-    {
-        var bound = _state.View.Voters[1];
-        SiloRow[] rows = [Row("old"), Row("own"), Row("other") with { SiloName = "s2" }];
-        foreach (var row in rows)
-        {
-            var named = row with { Status = 3, SiloName = row.SiloName == "s2" ? "s2" : bound.Name };
-            Apply(
-                new TableCommand
-                {
-                    Kind = TableCommandKind.Insert,
-                    Row = named,
-                    Version = _state.View.Version + 1,
-                    VersionETag = _state.View.VersionETag,
-                }
-            );
-        }
-
-        var before = _state.View;
-        Assert.Equal(TableResult.Done, Start(bound with { OpenCounter = 3 }, "own").Result);
-        Assert.Equal(
-            (SiloRow.Dead, 3, 3),
-            (_state.View.Rows["old"].Status, _state.View.Rows["own"].Status, _state.View.Rows["other"].Status)
-        );
-        Assert.Equal(
-            (before.Version + 1, _state.Applied, _state.Applied),
-            (_state.View.Version, _state.View.VersionETag, _state.View.Rows["old"].ETag)
-        );
-
-        // Repeated, for a store that is not bound, or without a silo around it: nothing.
-        var after = _state.View.Version;
-        Start(bound with { OpenCounter = 3 }, "third");
-        Start(bound with { OpenCounter = 9, Store = Guid.NewGuid() }, "third");
-        Start(bound with { OpenCounter = 4 }, "");
-        Assert.Equal(after, _state.View.Version);
-    }
-
-    [Fact]
-    public void What_a_start_does_to_rows_hangs_on_nothing_that_voters_of_the_version_before_do_not_keep()
-    {
-        // They would come to another table, and later commands would fit one and not the other.
-        var bound = _state.View.Voters[1];
-        Start(bound with { OpenCounter = 3 }, "last");
-        Apply(
-            new TableCommand
-            {
-                Kind = TableCommandKind.Insert,
-                Row = Row("last") with { Status = 3, SiloName = "Silo_1a2b3" },
-                VersionETag = _state.View.VersionETag,
-            }
-        );
-        Start(bound with { OpenCounter = 4 }, "own");
-        Assert.Equal(3, _state.View.Rows["last"].Status);
-    }
-
-    [Fact]
-    public void The_number_of_a_removed_replica_is_never_given_again()
-    {
-        Assert.Equal(new ReplicaId(2), _state.NextReplica);
-        _state.Bind(new VoterBinding { Replica = _state.NextReplica, Name = "s2" });
-        _state.Unbind(new ReplicaId(2));
-        Assert.True(_state.IsRemoved(new ReplicaId(2)));
-        Assert.Equal(new ReplicaId(3), TableState.Decode(_state.Encode()).NextReplica);
-        Assert.Throws<InvariantViolationException>(() =>
-            _state.Bind(new VoterBinding { Replica = new ReplicaId(2), Name = "s2" })
-        );
-    }
-
-    [Fact]
-    public void An_entry_out_of_turn_is_refused() =>
-        Assert.Throws<InvariantViolationException>(() =>
-            _state.Apply(7, new TableCommand { Kind = TableCommandKind.DeleteAll })
-        );
-
     private static SiloRow Row(string silo) => new() { Silo = silo, SiloName = silo };
 
-    private TableOutcome Apply(TableCommand command) =>
-        _state.Apply(_state.Applied + 1, TableCommand.Decode(command.Encode()));
+    private TableOutcome Apply(TableCommand command) => _state.Apply(TableCommand.Decode(command.Encode()));
 
     private TableOutcome Insert(string silo, int version, long etag) =>
         Apply(
@@ -393,14 +283,4 @@ public sealed class TableStateTests
 
     private TableOutcome Alive(string silo, long time) =>
         Apply(new TableCommand { Kind = TableCommandKind.Alive, Alive = [new AliveReport(silo, time)] });
-
-    private TableOutcome Start(VoterBinding voter, string ownSilo = "") =>
-        Apply(
-            new TableCommand
-            {
-                Kind = TableCommandKind.VoterStarted,
-                Voter = voter,
-                OwnSilo = ownSilo,
-            }
-        );
 }

@@ -1,8 +1,9 @@
-using System.Buffers;
 using System.Buffers.Binary;
+using Google.Protobuf;
 using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Wire;
+using Schema = Orleans.Raft.Wire.TableSchema;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
@@ -101,7 +102,11 @@ internal sealed class FrameFuzz
         return
         [
             .. frames.Select(static frame => frame.Encode()),
-            new Fields().Number(1, 1).Bytes(2, new byte[32]).ToArray(),
+            new Schema.Challenge
+            {
+                Protocol = TransportLimits.Protocol,
+                Nonce = ByteString.CopyFrom(new byte[32]),
+            }.ToByteArray(),
             [],
             Bytes(64),
         ];
@@ -121,20 +126,16 @@ internal sealed class FrameFuzz
             new ReplicaId(1),
             new ReplicaId(2),
             3,
-            new Snapshot(
-                new EntryId(2, 7),
-                ConfState.Of([new ReplicaId(1)]),
-                TableState.Genesis(new Guid(Bytes(16)), "c", [voter]).Encode()
-            )
+            new Snapshot(new EntryId(2, 7), ConfState.Of([new ReplicaId(1)]), TableView.Empty.Encode())
         );
         return
         [
-            new(FrameKind.Beat, 1, default),
+            new(FrameKind.Heartbeat, 1, default),
             .. commands.Select(static (command, i) => new Frame(FrameKind.Submit, i, command.Encode())),
             new(FrameKind.Read, 2, new byte[] { 1 }),
             new(FrameKind.Read, 3, default),
-            new(FrameKind.Alive, 4, new AliveReport("127.0.0.1:11111@5", 8).Encode()),
-            new(FrameKind.Birth, 5, default),
+            new(FrameKind.Peer, 4, new PeerRequest { Silo = "s2", Catalog = 3 }.ToByteArray()),
+            new(FrameKind.Peer, 5, new PeerRequest { Silo = "s2", Bootstrap = true }.ToByteArray()),
             new(FrameKind.Replace, 6, voter.Encode()),
             new(FrameKind.Message, 0, Body(append)),
             new(FrameKind.Message, 0, Body(snapshot)),
@@ -144,17 +145,7 @@ internal sealed class FrameFuzz
                 Body(Message.RequestVote(new ReplicaId(1), new ReplicaId(2), 3, new EntryId(2, 7)))
             ),
             new(FrameKind.Answer, 7, new Answer(AnswerStatus.NotLeader) { Leader = "s1", Text = "t" }.Encode()),
-            new(
-                FrameKind.Answer,
-                8,
-                new BirthNews
-                {
-                    Store = new Guid(Bytes(16)),
-                    Replica = new ReplicaId(1),
-                    Starts = 1,
-                    Genesis = new byte[3],
-                }.Encode()
-            ),
+            new(FrameKind.Answer, 8, new PeerAnswer { Failure = "f" }.ToByteArray()),
         ];
     }
 
@@ -194,11 +185,9 @@ internal sealed class FrameFuzz
         return bytes;
     }
 
-    private static byte[] Body(Message message)
-    {
-        var output = new ArrayBufferWriter<byte>();
-        output.Write(new byte[16]);
-        RaftCodec.Write(message, output);
-        return output.WrittenSpan.ToArray();
-    }
+    private static byte[] Body(Message message) =>
+        ChannelCodec.Encode(
+            new ChannelHeader(ChannelCodec.ProtocolVersion, default, "s2", default, 1, default, 1, 1, 1),
+            [new ChannelItem("$meta", 0, 1, message.From, message.To, default, default) { Message = message }]
+        );
 }

@@ -11,6 +11,7 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 /// Whatever comes to the listening port closes that connection with one line and costs bounded memory and time. How
 /// many inputs: <c>ORLEANS_RAFT_FUZZ_INPUTS</c> (20,000); another <c>ORLEANS_RAFT_FUZZ_SEED</c> makes other ones.
 /// </summary>
+[Collection(nameof(AloneCollection))]
 public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private static readonly int Inputs = Number("ORLEANS_RAFT_FUZZ_INPUTS", 20_000);
@@ -42,7 +43,7 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
     {
         var fuzz = new FrameFuzz(Seed);
         var peer = new PeerIdentity("raw", Guid.NewGuid(), 1, Guid.Empty);
-        var (voter, refused, before) = (_cluster["s1"].Voter!, 0, GC.GetTotalMemory(true));
+        var (voter, refused, before) = ((Voter)_cluster["s1"].Voter!, 0, GC.GetTotalMemory(true));
         for (var input = 0; input < Inputs; input++)
         {
             try
@@ -57,11 +58,10 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
                 switch (frame.Kind)
                 {
                     case FrameKind.Message:
-                        voter.OnRaft(peer, frame.Body);
+                        voter.OnBatch(peer, frame.Body);
                         break;
                     case FrameKind.Answer:
                         Answer.Decode(frame.Body);
-                        BirthNews.Decode(frame.Body);
                         break;
                     default:
                         await voter.AnswerAsync(peer, frame.Kind, frame.Body, CancellationToken.None);
@@ -104,7 +104,7 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
         for (var connection = 0; connection < connections; connection++)
         {
             using var raw = new RawPeer(Port);
-            Assert.Equal("", await raw.GreetAsync());
+            Assert.Equal("", await raw.HandshakeAsync());
             for (var frame = 0; frame < 5; frame++)
             {
                 await raw.SendRawAsync(fuzz.NextFramed());
@@ -133,7 +133,7 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
         {
             Secret = what == "wrong secret" ? "another" : "secret",
             Cluster = what == "another cluster" ? "other" : "test",
-            Protocol = what == "another version" ? 2 : 1,
+            Protocol = what == "another version" ? 1 : TransportLimits.Protocol,
             Expected = what == "another voter" ? "s9" : "s1",
         };
         switch (what)
@@ -145,11 +145,11 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
                 await raw.SendRawAsync("GET / HTTP/1.1\r\n\r\n"u8.ToArray());
                 break;
             case "oversized after the handshake":
-                Assert.Equal("", await raw.GreetAsync());
+                Assert.Equal("", await raw.HandshakeAsync());
                 await raw.SendRawAsync([0, 0, 0, 0x10, 1]);
                 break;
             default:
-                var refusal = await raw.GreetAsync();
+                var refusal = await raw.HandshakeAsync();
                 Assert.True(
                     what == "wrong secret" ? refusal is null : refusal is { Length: > 0 },
                     $"refusal '{refusal}'"
@@ -165,7 +165,7 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
             {
                 "wrong secret" => "does not prove that it knows the secret",
                 "another cluster" => "it belongs to cluster 'other'",
-                "another version" => "protocol 2",
+                "another version" => "protocol 1",
                 "another voter" => "it looks for voter 's9'",
                 _ => "bytes was announced",
             },
@@ -177,7 +177,10 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
     [Fact]
     public async Task Half_open_connections_are_few_and_short()
     {
-        var open = Enumerable.Range(0, TransportLimits.MaxStrangers + 20).Select(_ => new RawPeer(Port)).ToList();
+        var open = Enumerable
+            .Range(0, TransportLimits.MaxPendingHandshakes + 20)
+            .Select(_ => new RawPeer(Port))
+            .ToList();
         try
         {
             await Task.WhenAll(open.Select(static raw => raw.WaitForCloseAsync()));
@@ -205,7 +208,10 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
     public async Task Who_keeps_all_places_for_strangers_taken_shuts_out_nobody()
     {
         using var ending = new CancellationTokenSource();
-        var held = Enumerable.Range(0, TransportLimits.MaxStrangers).Select(_ => HoldAsync(ending.Token)).ToArray();
+        var held = Enumerable
+            .Range(0, TransportLimits.MaxPendingHandshakes)
+            .Select(_ => HoldAsync(ending.Token))
+            .ToArray();
         for (var peer = 0; peer < 20; peer++)
         {
             // A peer that happens to be put out dials again, as links do.
@@ -213,7 +219,7 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
                 async () =>
                 {
                     using var raw = new RawPeer(Port);
-                    return await raw.GreetAsync() == "";
+                    return await raw.HandshakeAsync() == "";
                 },
                 "a peer that knows the secret is let in"
             );
@@ -242,13 +248,13 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
             ? int.Parse(text, CultureInfo.InvariantCulture)
             : otherwise;
 
-    private Task<TableState> ReadAsync() => _cluster["s1"].Client.ReadAsync(true, CancellationToken.None);
+    private Task<TableView> ReadAsync() => _cluster["s1"].Client.ReadAsync(true, CancellationToken.None);
 
     private async Task AssertServesAsync(int closed)
     {
         await Until.TrueAsync(() => Closed >= closed, "a line for each connection");
         Assert.Equal(closed, Closed);
-        await Until.TrueAsync(() => _cluster["s1"].ConnectionCount == 0, "no connection left");
+        await Until.TrueAsync(() => _cluster["s1"].Voter is Voter { ConnectionCount: 0 }, "no connection left");
         await ReadAsync();
         Assert.DoesNotContain(_cluster.Log.Warnings, static line =>
             line.StartsWith(nameof(LogLevel.Critical), StringComparison.Ordinal)

@@ -38,7 +38,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         var time = new NotedTime();
         await using var link = new Link(
             "s1",
-            StubHandler.Greeter("s2"),
+            StubHandler.HandshakeOf("s2"),
             _ => [$"127.0.0.1:{server.Port}"],
             null,
             time,
@@ -49,7 +49,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         {
             PeerIdentity? peer = null;
             await Until.TrueAsync(() => (peer = link.Peer) is not null, "the link stands");
-            link.TrySendRaft(Anything);
+            link.TrySend(Anything);
             await Until.TrueAsync(() => !ReferenceEquals(link.Peer, peer), "the connection is broken");
         }
 
@@ -80,7 +80,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         await using var server = new StubHandler(_log, serverTls);
         await using var link = new Link(
             "s1",
-            StubHandler.Greeter("s2"),
+            StubHandler.HandshakeOf("s2"),
             _ => [$"127.0.0.1:{server.Port}"],
             clientTls,
             TimeProvider.System,
@@ -88,12 +88,8 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         );
         link.Start();
         await Until.TrueAsync(() => link.Peer is not null, "the link stands in the end");
-        Assert.Contains(_log.Warnings, static line =>
-            line.Contains("the client's check fails", StringComparison.Ordinal)
-        );
-        Assert.Contains(_log.Warnings, static line =>
-            line.Contains("the server's check fails", StringComparison.Ordinal)
-        );
+        await _log.WarnsAsync("the client's check fails");
+        await _log.WarnsAsync("the server's check fails");
     }
 
     [Fact]
@@ -154,7 +150,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         var port = ((IPEndPoint)listener.LocalEndpoint).Port;
         await using var link = new Link(
             "s1",
-            StubHandler.Greeter("s2"),
+            StubHandler.HandshakeOf("s2"),
             _ => [$"127.0.0.1:{port}"],
             null,
             TimeProvider.System,
@@ -180,7 +176,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         var attempts = 0;
         await using var link = new Link(
             "s1",
-            StubHandler.Greeter("s2"),
+            StubHandler.HandshakeOf("s2"),
             _ => ++attempts > 0 ? [$"127.0.0.1:{port}"] : [],
             null,
             time,
@@ -190,7 +186,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         await Until.TrueAsync(() => !time.Pauses.IsEmpty, "the link pauses");
         await using var server = new StubHandler(_log);
         port = server.Port;
-        link.Hurry();
+        link.DialNow();
         await Until.TrueAsync(() => link.Peer is not null, "the link stands");
         Assert.Equal(2, attempts);
     }
@@ -202,7 +198,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         [
             TransportLimits.HandshakeTime,
             TransportLimits.ConnectTime,
-            TransportLimits.BeatInterval,
+            TransportLimits.HeartbeatInterval,
             TransportLimits.SilenceTime,
             TransportLimits.WriteTime,
             Timeout.InfiniteTimeSpan,

@@ -3,8 +3,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
+using Google.Protobuf;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Wire;
+using Schema = Orleans.Raft.Wire.TableSchema;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
@@ -26,7 +28,7 @@ internal sealed class RawPeer : IDisposable
         _stream = new NetworkStream(_socket);
     }
 
-    public int Protocol { get; init; } = 1;
+    public int Protocol { get; init; } = TransportLimits.Protocol;
 
     public string Secret { get; init; } = "secret";
 
@@ -38,23 +40,30 @@ internal sealed class RawPeer : IDisposable
     /// The whole handshake; the welcome's refusal, empty when the peer was let in, null when the connection was closed
     /// instead.
     /// </summary>
-    public async Task<string?> GreetAsync()
+    public async Task<string?> HandshakeAsync()
     {
         if (await ReceiveAsync() is not { } challenge)
         {
             return null;
         }
 
-        var (theirs, mine) = (BytesOf(challenge, 2), RandomNumberGenerator.GetBytes(32));
-        var hello = new Fields()
-            .Number(1, Protocol)
-            .Text(2, Cluster)
-            .Text(3, "raw")
-            .Text(7, Expected)
-            .Bytes(8, mine)
-            .ToArray();
-        await SendAsync(new Fields().Bytes(1, hello).Bytes(2, Prove(hello, theirs, mine)).ToArray());
-        return await ReceiveAsync() is { } welcome ? Encoding.UTF8.GetString(BytesOf(BytesOf(welcome, 1), 9)) : null;
+        var theirs = Schema.Challenge.Parser.ParseFrom(challenge).Nonce.ToByteArray();
+        var mine = RandomNumberGenerator.GetBytes(32);
+        var hello = new Schema.Hello
+        {
+            Protocol = (uint)Protocol,
+            Cluster = Cluster,
+            Silo = "raw",
+            Expected = Expected,
+            Nonce = ByteString.CopyFrom(mine),
+        }.ToByteArray();
+        var proof = Prove(hello, theirs, mine);
+        await SendAsync(
+            new Schema.Sealed { Content = ByteString.CopyFrom(hello), Proof = ByteString.CopyFrom(proof) }.ToByteArray()
+        );
+        return await ReceiveAsync() is { } welcome
+            ? Schema.Hello.Parser.ParseFrom(Schema.Sealed.Parser.ParseFrom(welcome).Content).Refusal
+            : null;
     }
 
     public async Task SendAsync(byte[] message)
@@ -121,22 +130,6 @@ internal sealed class RawPeer : IDisposable
     {
         _stream.Dispose();
         _socket.Dispose();
-    }
-
-    private static byte[] BytesOf(byte[] message, int field)
-    {
-        var reader = new WireReader(message, "Raw");
-        while (reader.Next())
-        {
-            if (reader.Field == field)
-            {
-                return reader.Bytes().ToArray();
-            }
-
-            reader.Skip();
-        }
-
-        return [];
     }
 
     private byte[] Prove(byte[] content, byte[] serverNonce, byte[] clientNonce)

@@ -17,7 +17,7 @@ public sealed class ServerConnectionTests
             OnMessage = () => Interlocked.Increment(ref messages),
         };
         using var peer = new RawPeer(server.Port);
-        Assert.Equal("", await peer.GreetAsync());
+        Assert.Equal("", await peer.HandshakeAsync());
         for (var id = 1; id <= TransportLimits.MaxRequestsPerConnection + 1; id++)
         {
             await peer.SendAsync(new Frame(FrameKind.Read, id, default).Encode());
@@ -43,7 +43,7 @@ public sealed class ServerConnectionTests
             while (refusal == "")
             {
                 clients.Add(new RawPeer(server.Port));
-                refusal = await clients[^1].GreetAsync();
+                refusal = await clients[^1].HandshakeAsync();
             }
 
             var other = new Handshake(
@@ -52,7 +52,7 @@ public sealed class ServerConnectionTests
                 static () => new PeerIdentity("s9", Guid.Empty, 0, Guid.Empty),
                 "s1,s2,s3"
             );
-            foreach (var silo in (Handshake[])[StubHandler.Greeter("s2"), other])
+            foreach (var silo in (Handshake[])[StubHandler.HandshakeOf("s2"), other])
             {
                 await using var link = new Link(
                     "s1",
@@ -85,7 +85,7 @@ public sealed class ServerConnectionTests
         var node = await cluster.StartAsync("s1");
         await node.Client.ReadAsync(true, CancellationToken.None);
         using var peer = new RawPeer(cluster.PortOf("s1"));
-        Assert.Equal("", await peer.GreetAsync());
+        Assert.Equal("", await peer.HandshakeAsync());
         await peer.SendAsync(new Frame(FrameKind.Message, 0, new byte[64]).Encode());
         await peer.WaitForCloseAsync();
         await Until.TrueAsync(

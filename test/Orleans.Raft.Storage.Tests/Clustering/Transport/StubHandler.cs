@@ -10,7 +10,7 @@ internal sealed class StubHandler : ITransportHandler, IAsyncDisposable
 
     public StubHandler(LogLines log, System.Net.Security.SslServerAuthenticationOptions? tls = null)
     {
-        _listener = new Listener(Greeter("s1"), this, tls, TimeProvider.System, log);
+        _listener = new Listener(HandshakeOf("s1"), this, tls, TimeProvider.System, log);
         _listener.Start(new IPEndPoint(IPAddress.Loopback, 0));
     }
 
@@ -20,7 +20,7 @@ internal sealed class StubHandler : ITransportHandler, IAsyncDisposable
 
     public Task<Answer> Answer { get; set; } = Task.FromResult(new Answer(AnswerStatus.Ok));
 
-    public static Handshake Greeter(string name)
+    public static Handshake HandshakeOf(string name)
     {
         var store = Guid.NewGuid();
         return new Handshake("test", "secret", () => new PeerIdentity(name, store, 1, Guid.Empty));
@@ -28,7 +28,7 @@ internal sealed class StubHandler : ITransportHandler, IAsyncDisposable
 
     public string? Admit(PeerIdentity peer) => null;
 
-    public void OnRaft(PeerIdentity peer, ReadOnlyMemory<byte> body) => OnMessage();
+    public void OnBatch(PeerIdentity peer, ReadOnlyMemory<byte> body) => OnMessage();
 
     public Task<Answer> AnswerAsync(
         PeerIdentity peer,

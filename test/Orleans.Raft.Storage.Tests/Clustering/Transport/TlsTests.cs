@@ -39,7 +39,7 @@ public sealed class TlsTests(ITestOutputHelper output) : IAsyncLifetime
     {
         var client = await _cluster.ClientAsync();
         var table = await client.Client.ReadAsync(true, CancellationToken.None);
-        Assert.Equal(3, table.View.Voters.Count);
+        Assert.Equal(3, table.Voters.Count);
     }
 
     [Theory]

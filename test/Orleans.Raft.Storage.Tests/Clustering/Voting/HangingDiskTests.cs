@@ -18,7 +18,7 @@ public sealed class HangingDiskTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StartAllAsync();
         await _cluster["s1"].Client.ReadAsync(true, _limit.Token);
         await Until.TrueAsync(
-            () => _cluster.Names.All(name => _cluster[name].Voter!.Latest is { HasLeader: true }),
+            () => _cluster.Names.All(name => _cluster[name].Voter!.HasLeader),
             "somebody leads, and all know it"
         );
     }
@@ -40,7 +40,7 @@ public sealed class HangingDiskTests(ITestOutputHelper output) : IAsyncLifetime
             TableResult.Done,
             await client.ChangeAsync(new TableCommand { Kind = TableCommandKind.DeleteAll }, _limit.Token)
         );
-        Assert.NotEqual(leader, _cluster.Leader.Name);
+        await Until.TrueAsync(() => _cluster[leader].Voter is Voter { IsLeader: false }, "another one leads");
     }
 
     [Fact]

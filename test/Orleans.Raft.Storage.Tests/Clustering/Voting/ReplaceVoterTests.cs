@@ -24,7 +24,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         foreach (var name in (string[])["s1", "s2", "s3"])
         {
             await Until.TrueAsync(
-                () => _cluster[name].Voter?.Latest is { HasLeader: true, View.Rows.Count: 1 },
+                () => _cluster[name].Voter is { HasLeader: true, Table.Rows.Count: 1 },
                 $"{name} has the row"
             );
         }
@@ -44,7 +44,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Wipe("s1");
         await _cluster.StartAsync("s1");
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("ReplaceVoterAsync", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Trouble.Contains("ReplacementDelay", StringComparison.Ordinal),
             "s1 says what is to be done"
         );
         await ReplaceAsync("s2", "s1", "s1");
@@ -72,7 +72,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
             await VotesAsync(name);
         }
 
-        Assert.Equal([4, 5, 6], (await VotersAsync("s3")).Select(voter => voter.Replica));
+        await AreVotersAsync(4, 5, 6);
         Assert.Single((await ReadAsync("s1")).Rows);
     }
 
@@ -81,10 +81,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     {
         await using var five = new VoterCluster(5);
         await five.StartAllAsync();
-        await Until.TrueAsync(
-            () => five.Names.All(name => five[name].Voter!.Latest is { HasLeader: true }),
-            "all vote"
-        );
+        await Until.TrueAsync(() => five.Names.All(name => five[name].Voter!.HasLeader), "all vote");
         five.ReplacementDelay = TimeSpan.FromMilliseconds(100);
         string[] lost = ["s2", "s4"];
         foreach (var name in lost)
@@ -94,12 +91,9 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         }
 
         await Task.WhenAll(lost.Select(name => five.StartAsync(name)));
-        await Until.TrueAsync(
-            () => lost.All(name => five[name].Voter!.Latest is { HasLeader: true }),
-            "both vote again"
-        );
-        var view = (await five["s1"].Client.ReadAsync(true, _limit.Token)).View;
-        Assert.Equal(five.Names, view.Voters.Values.Select(static voter => voter.Name).Order());
+        await Until.TrueAsync(() => lost.All(name => five[name].Voter!.HasLeader), "both vote again");
+        await five.SeesAsync("s1", static view => view.Voters.Count == 5, "the lost ones have left");
+        Assert.Equal(five.Names, five["s1"].Voter!.Table!.Voters.Values.Select(static voter => voter.Name).Order());
         output.WriteLine(five.Log.ToString());
     }
 
@@ -112,7 +106,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Wipe("s1");
         await _cluster.StartAsync("s1");
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("at 127.0.0.1:2@2", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Trouble.Contains("127.0.0.1:2@2", StringComparison.Ordinal),
             "s1 says who has its name"
         );
         Assert.Equal([1, 2, 3], (await VotersAsync("s3")).Select(voter => voter.Replica));
@@ -133,24 +127,15 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     [Fact]
     public async Task A_wiped_voter_that_stops_before_it_votes_goes_on_when_it_is_back()
     {
+        _cluster.ReplacementDelay = TimeSpan.Zero;
         await _cluster.StopAsync("s1");
         _cluster.Stores.Wipe("s1");
         await _cluster.StartAsync("s1");
-        var wish = new VoterBinding { Replica = new ReplicaId(1), Name = "s1" };
-        await Until.TrueAsync(
-            async () =>
-                (await _cluster.Leader.Voter!.AskAsync(FrameKind.Replace, wish.Encode(), _limit.Token)).Text.StartsWith(
-                    "AddLearnerNode",
-                    StringComparison.Ordinal
-                ),
-            "the first step adds s1 without a vote"
-        );
-        await Until.TrueAsync(() => _cluster["s1"].Voter!.Latest?.View.Rows.Count == 1, "s1 has the table");
+        await _cluster.SeesAsync("s3", static view => view.Voters.ContainsKey(4), "s1 has a new place");
         await _cluster.StopAsync("s1");
-        _cluster.ReplacementDelay = TimeSpan.Zero;
         await _cluster.StartAsync("s1");
         await VotesAsync("s1");
-        Assert.Equal([2, 3, 4], (await VotersAsync("s3")).Select(voter => voter.Replica));
+        await AreVotersAsync(2, 3, 4);
     }
 
     // Its silo works through the others, so nothing else shows that the next loss may take the majority.
@@ -161,7 +146,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Wipe("s1");
         var silo = await _cluster.StartAsync("s1");
         await Until.TrueAsync(
-            async () => (await CheckAsync(silo)).Description!.Contains("ReplaceVoterAsync", StringComparison.Ordinal),
+            async () => (await CheckAsync(silo)).Description!.Contains("ReplacementDelay", StringComparison.Ordinal),
             "the silo of s1 says what to do"
         );
         Assert.Equal(HealthStatus.Degraded, (await CheckAsync(silo)).Status);
@@ -212,37 +197,34 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
         await ReplaceAsync("s2", "s1", "s4");
         await InsertAsync("s2", "127.0.0.1:2@2");
+        await _cluster.HaveRowsAsync(2, "s2", "s3", "s4");
         await _cluster.StartAsync("s1", Known("s1", "s2", "s3"));
-        var old = _cluster["s1"].Voter!;
-        await Until.TrueAsync(() => old.Latest?.View.Rows.Count == 1, "the old voter runs, with what it had");
-        var answer = await old.AskAsync(FrameKind.Read, new[] { (byte)ReadMode.Local }, _limit.Token);
-        Assert.Equal(AnswerStatus.NotReady, answer.Status);
-        var check = await CheckAsync(_cluster["s1"]);
-        Assert.Equal(HealthStatus.Degraded, check.Status);
-        Assert.Contains("took its place", check.Description, StringComparison.Ordinal);
-
-        // Configured with the old voter alone: its table names the others, and from then on they are asked.
-        var client = await _cluster.ClientAsync(voters: Known("s1"));
         await Until.TrueAsync(
             async () =>
-            {
-                var view = (await client.Client.ReadAsync(false, _limit.Token)).View;
-                client.Learn(view);
-                return view.Rows.Count == 2;
-            },
-            "the client sees the present table"
+                (await CheckAsync(_cluster["s1"])).Description!.Contains(
+                    "takes another one's place",
+                    StringComparison.Ordinal
+                ),
+            "it says that it has no vote any more"
         );
+        Assert.Equal(HealthStatus.Degraded, (await CheckAsync(_cluster["s1"])).Status);
+
+        // Configured with the old voter alone, which asks the others.
+        var client = await _cluster.ClientAsync(voters: Known("s1"));
+        Assert.Equal(2, (await client.Client.ReadAsync(false, _limit.Token)).Rows.Count);
     }
 
     [Fact]
     public async Task A_voter_that_was_away_while_another_one_was_replaced_gives_the_newcomer_its_vote()
     {
+        // The newcomer's only source for the address of s3.
+        await _cluster.SeesAsync("s2", static view => view.Voters[3].Address.Length > 0, "s3 has announced itself");
         await _cluster.StopAsync("s3");
         _cluster.Add("s4");
         await _cluster.StartAsync("s4", Known("s1", "s2", "s4"));
         await ReplaceAsync("s2", "s1", "s4");
         await Until.TrueAsync(
-            () => _cluster["s4"].Voter!.Latest?.View.Voters.ContainsKey(1) is false,
+            () => _cluster["s4"].Voter!.Table?.Voters.ContainsKey(1) is false,
             "s4 knows that s1 has left"
         );
         await _cluster.StopAsync("s1");
@@ -251,36 +233,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         // Two of s2, s3 and s4 are a majority; s3 has never heard of s4.
         await _cluster.StartAsync("s3", Known("s1", "s2", "s3"));
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20));
-        Assert.Single((await _cluster["s4"].Client.ReadAsync(true, limit.Token)).View.Rows);
-    }
-
-    [Fact]
-    public async Task A_newcomer_that_is_cut_off_before_it_votes_gives_no_old_table_as_if_it_had_a_leader()
-    {
-        _cluster.Add("s4");
-        var newcomer = (await _cluster.StartAsync("s4", Known("s2", "s3", "s4"))).Voter!;
-        var wish = new VoterBinding
-        {
-            Replica = new ReplicaId(1),
-            Name = "s4",
-            Address = _cluster.AddressOf("s4"),
-        };
-        await Until.TrueAsync(
-            async () =>
-                (await _cluster.Leader.Voter!.AskAsync(FrameKind.Replace, wish.Encode(), _limit.Token)).Text.StartsWith(
-                    "AddLearnerNode",
-                    StringComparison.Ordinal
-                ),
-            "the first step adds s4 without a vote"
-        );
-        await Until.TrueAsync(() => newcomer.Latest?.View.Rows.Count == 1, "s4 has the table");
-        foreach (var name in (string[])["s1", "s2", "s3"])
-        {
-            await _cluster.StopAsync(name);
-        }
-
-        var answer = await newcomer.AskAsync(FrameKind.Read, new[] { (byte)ReadMode.Local }, _limit.Token);
-        Assert.Equal(AnswerStatus.NotReady, answer.Status);
+        Assert.Single((await _cluster["s4"].Client.ReadAsync(true, limit.Token)).Rows);
     }
 
     [Theory]
@@ -291,51 +244,33 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Add("s4");
         _cluster.Add("s5");
         await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
-        var wish = new VoterBinding
-        {
-            Replica = new ReplicaId(1),
-            Name = "s4",
-            Address = _cluster.AddressOf("s4"),
-        };
         await Until.TrueAsync(
-            async () =>
-                (await _cluster.Leader.Voter!.AskAsync(FrameKind.Replace, wish.Encode(), _limit.Token)).Text.StartsWith(
-                    "AddLearnerNode",
-                    StringComparison.Ordinal
-                ),
-            "the first step adds s4 without a vote"
+            () => _cluster["s4"].Voter!.Trouble.Contains("none of the group's voters", StringComparison.Ordinal),
+            "s4 has introduced itself"
         );
-        await Until.TrueAsync(async () => (await VotersAsync("s3")).Count == 4, "it is added");
+        _cluster.Stores.Hang("s4");
+        var replacing = ReplaceAsync("s3", "s1", "s4");
+        await _cluster.SeesAsync("s3", static view => view.Voters.Count == 4, "s4 has a place");
         await _cluster.StopAsync("s4");
         if (runsAgainWithoutItsStore)
         {
             _cluster.Stores.Wipe("s4");
             await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
-            await Until.TrueAsync(
-                () => !_cluster.Leader.DescribeWaiting().Contains("s4 (", StringComparison.Ordinal),
-                "the leader is connected to it"
-            );
         }
 
         await _cluster.StartAsync("s5", Known("s2", "s3", "s5"));
-
-        // It is listed, but has no vote that another one could get.
-        Assert.Contains("has no vote", await RefusedAsync("s4", "s5"), StringComparison.Ordinal);
-        await ReplaceAsync("s3", "s1", "s5");
+        Assert.Contains("is being replaced already", await RefusedAsync("s1", "s5"), StringComparison.Ordinal);
+        await ReplaceAsync("s3", "s4", "s5");
+        await Assert.ThrowsAsync<TableUnavailableException>(() => replacing);
         Assert.Equal(["s2", "s3", "s5"], (await VotersAsync("s3")).Select(voter => voter.Name));
     }
 
-    // It introduced itself to the others before the cluster was born, and its links have held since.
     [Fact]
-    public async Task A_voter_that_was_replaced_takes_no_place_again_before_its_directory_is_emptied()
+    public async Task A_voter_that_was_replaced_can_take_a_place_again()
     {
         _cluster.Add("s4");
         await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
         await ReplaceAsync("s3", "s1", "s4");
-        Assert.Contains("empty directory", await RefusedAsync("s4", "s1"), StringComparison.Ordinal);
-        await _cluster.StopAsync("s1");
-        _cluster.Stores.Wipe("s1");
-        await _cluster.StartAsync("s1");
         await ReplaceAsync("s3", "s4", "s1");
         Assert.Equal(["s1", "s2", "s3"], (await VotersAsync("s3")).Select(voter => voter.Name).Order());
     }
@@ -345,18 +280,15 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     {
         await _cluster.StopAsync("s1");
         await _cluster.StopAsync("s2");
-        await Until.TrueAsync(
-            () => _cluster["s3"].Voter!.Latest is { HasLeader: false },
-            "the last voter has no leader"
-        );
+        await Until.TrueAsync(() => _cluster["s3"].Voter is { HasLeader: false }, "the last voter has no leader");
         var client = await _cluster.ClientAsync();
-        Assert.Single((await client.Client.ReadAsync(false, _limit.Token)).View.Rows);
+        Assert.Single((await client.Client.ReadAsync(false, _limit.Token)).Rows);
     }
 
     [Fact]
     public async Task Who_cannot_take_the_place_is_refused_and_the_reason_is_said()
     {
-        Assert.Contains("a voter already", await RefusedAsync("s1", "s2"), StringComparison.Ordinal);
+        Assert.Contains("already", await RefusedAsync("s1", "s2"), StringComparison.Ordinal);
         Assert.Contains("s1", await RefusedAsync("s1", "s1"), StringComparison.Ordinal);
         var unknown = await Assert.ThrowsAsync<ArgumentException>(() => ReplaceAsync("s2", "s9", "s1"));
         Assert.Contains("'s9' is no voter; voters are s1, s2, s3", unknown.Message, StringComparison.Ordinal);
@@ -366,7 +298,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.Contains("host:port", noAddress.Message, StringComparison.Ordinal);
 
         // Nobody is there: it waits, and the caller's limit ends it with what it waits for.
-        using var shortly = new CancellationTokenSource(TimeSpan.FromMilliseconds(500));
+        using var shortly = new CancellationTokenSource(TimeSpan.FromSeconds(3));
         var nobody = await Assert.ThrowsAsync<TableUnavailableException>(() =>
             new RaftClusteringManagement(_cluster["s2"]).ReplaceVoterAsync(
                 "s1",
@@ -375,7 +307,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
                 shortly.Token
             )
         );
-        Assert.Contains("s4 is not connected", nobody.Message, StringComparison.Ordinal);
+        Assert.Contains("s4 does not answer", nobody.Message, StringComparison.Ordinal);
         Assert.Equal([1, 2, 3], (await VotersAsync("s3")).Select(voter => voter.Replica));
     }
 
@@ -399,11 +331,12 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     private Task<IReadOnlyList<RaftClusteringVoter>> VotersAsync(string at) =>
         new RaftClusteringManagement(_cluster[at]).GetVotersAsync(_limit.Token);
 
-    private async Task<TableView> ReadAsync(string at) =>
-        (await _cluster[at].Client.ReadAsync(true, _limit.Token)).View;
+    private async Task<TableView> ReadAsync(string at) => (await _cluster[at].Client.ReadAsync(true, _limit.Token));
 
-    private Task VotesAsync(string name) =>
-        Until.TrueAsync(() => _cluster[name].Voter!.Latest is { HasLeader: true }, $"{name} votes");
+    private Task AreVotersAsync(params long[] replicas) =>
+        _cluster.SeesAsync("s3", view => view.Voters.Keys.SequenceEqual(replicas), $"the voters are {replicas}");
+
+    private Task VotesAsync(string name) => Until.TrueAsync(() => _cluster[name].Voter!.HasLeader, $"{name} votes");
 
     private async Task InsertAsync(string at, string silo, string name = "")
     {

@@ -29,10 +29,10 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         }
 
         await Until.TrueAsync(
-            () => _cluster.Names.All(name => _cluster[name].Voter!.Latest is not null),
+            () => _cluster.Names.All(name => _cluster[name].Voter!.Table is not null),
             "all voters run"
         );
-        Assert.Single(_cluster.Names.Select(name => _cluster[name].Voter!.Latest!.Incarnation).Distinct());
+        Assert.Single(_cluster.Names.Select(name => _cluster[name].Voter!.Table!.Group).Distinct());
     }
 
     [Fact]
@@ -41,15 +41,19 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StartAsync("s1");
         await _cluster.StartAsync("s2");
         await Until.TrueAsync(
-            () => _cluster["s2"].Voter!.Trouble.Contains("missing: s3", StringComparison.Ordinal),
+            () => _cluster["s2"].Voter!.Trouble.Contains("s3 does not answer", StringComparison.Ordinal),
             "s2 says that s3 is missing"
         );
-        Assert.Null(_cluster["s1"].Voter!.Latest);
-        using var shortly = new CancellationTokenSource(TimeSpan.FromMilliseconds(300));
+        await Until.TrueAsync(
+            () => _cluster["s1"].Voter!.Trouble.Contains("s3 does not answer", StringComparison.Ordinal),
+            "s1 says so, too"
+        );
+        Assert.Null(_cluster["s1"].Voter!.Table);
+        using var shortly = new CancellationTokenSource(TimeSpan.FromSeconds(2));
         var ended = await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
             _cluster.Table("s1").InitializeMembershipTableAsync(true, shortly.Token)
         );
-        Assert.Contains("missing: s3", ended.Message, StringComparison.Ordinal);
+        Assert.Contains("s3 does not answer", ended.Message, StringComparison.Ordinal);
 
         await _cluster.StartAsync("s3");
         await _cluster.Table("s1").InitializeMembershipTableAsync(true, None);
@@ -129,7 +133,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         }
 
         await _cluster.StartAsync("s3");
-        await Until.TrueAsync(() => _cluster["s3"].Voter!.Latest?.View.Rows.Count == 121, "s3 has all rows");
+        await Until.TrueAsync(() => _cluster["s3"].Voter!.Table?.Rows.Count == 121, "s3 has all rows");
         await _cluster.StopAsync("s1");
         Assert.Equal(121, (await ReadAsync("s3")).Rows.Count);
     }
@@ -143,11 +147,11 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Wipe("s2");
         await _cluster.StartAsync("s2");
         await Until.TrueAsync(
-            () => _cluster["s2"].Voter!.Trouble.Contains("is not one of its voters", StringComparison.Ordinal),
+            () => _cluster["s2"].Voter!.Trouble.Contains("the directory is new", StringComparison.Ordinal),
             "s2 is recognized"
         );
         Assert.Equal(["127.0.0.1:1@1"], (await ReadAsync("s2")).Rows.Keys);
-        Assert.Null(_cluster["s2"].Voter!.Latest);
+        Assert.Null(_cluster["s2"].Voter!.Table);
 
         await _cluster.StopAsync("s1");
         using var shortly = new CancellationTokenSource(TimeSpan.FromSeconds(3));
@@ -161,7 +165,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         await InsertAsync("s1", "127.0.0.1:1@1");
 
         // The other two suffice for the write; were they all that ever had it, nothing would be left to protect.
-        await Until.TrueAsync(() => _cluster["s3"].Voter!.Latest?.View.Rows.Count == 1, "s3 has the row");
+        await Until.TrueAsync(() => _cluster["s3"].Voter!.Table?.Rows.Count == 1, "s3 has the row");
         foreach (var name in _cluster.Names)
         {
             await _cluster.StopAsync(name);
@@ -172,19 +176,19 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StartAsync("s1");
         await _cluster.StartAsync("s2");
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("missing: s3", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Trouble.Contains("s3 does not answer", StringComparison.Ordinal),
             "s1 waits for s3"
         );
         await _cluster.StartAsync("s3");
         await Until.TrueAsync(
-            () => _cluster["s1"].Voter!.Trouble.Contains("is not one of its voters", StringComparison.Ordinal),
+            () => _cluster["s1"].Voter!.Trouble.Contains("A majority of the voters", StringComparison.Ordinal),
             "s1 is recognized"
         );
         await Until.TrueAsync(
-            () => _cluster["s2"].Voter!.Trouble.Contains("is not one of its voters", StringComparison.Ordinal),
+            () => _cluster["s2"].Voter!.Trouble.Contains("A majority of the voters", StringComparison.Ordinal),
             "s2 is recognized"
         );
-        Assert.Equal(["127.0.0.1:1@1"], _cluster["s3"].Voter!.Latest!.View.Rows.Keys);
+        Assert.Equal(["127.0.0.1:1@1"], _cluster["s3"].Voter!.Table!.Rows.Keys);
     }
 
     [Fact]
@@ -239,7 +243,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StopAsync("s2");
         _cluster.Move("s2");
         await _cluster.StartAsync("s2");
-        await Until.TrueAsync(() => _cluster["s2"].Voter!.Latest is { HasLeader: true }, "s2 has a leader");
+        await Until.TrueAsync(() => _cluster["s2"].Voter!.HasLeader, "s2 has a leader");
         await _cluster.SeesAsync(
             "s1",
             view => view.Voters.Values.Any(voter => voter.Address == _cluster.AddressOf("s2")),
@@ -256,9 +260,15 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
             "client",
             new Dictionary<string, string> { ["s2"] = _cluster.AddressOf("s2") }
         );
-        client.Learn((await client.Client.ReadAsync(false, None)).View);
+        await _cluster.SeesAsync(
+            "s2",
+            static view => view.Voters.Values.All(static voter => voter.Address.Length > 0),
+            "the table has all voters' addresses"
+        );
+        await _cluster.HaveRowsAsync(1, _cluster.Names);
+        client.Learn(await client.Client.ReadAsync(false, None));
         await _cluster.StopAsync("s2");
-        Assert.Equal(["127.0.0.1:1@1"], (await client.Client.ReadAsync(false, None)).View.Rows.Keys);
+        Assert.Equal(["127.0.0.1:1@1"], (await client.Client.ReadAsync(false, None)).Rows.Keys);
     }
 
     [Fact]
@@ -267,7 +277,8 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StartAllAsync();
         await InsertAsync("s1", "127.0.0.1:1@1");
         var client = await _cluster.ClientAsync();
-        Assert.Single((await client.Client.ReadAsync(false, None)).View.Rows);
+        await _cluster.HaveRowsAsync(1, _cluster.Names);
+        Assert.Single((await client.Client.ReadAsync(false, None)).Rows);
         foreach (var name in _cluster.Names)
         {
             await _cluster.StopAsync(name);
@@ -276,7 +287,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
 
         await _cluster.StartAllAsync();
         await ReadAsync("s1");
-        Assert.Empty((await client.Client.ReadAsync(false, None)).View.Rows);
+        Assert.Empty((await client.Client.ReadAsync(false, None)).Rows);
     }
 
     [Fact]
@@ -284,7 +295,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
     {
         await _cluster.StartAllAsync();
         var silo = (await _cluster.StartAsync("s9")).Client;
-        var old = (await silo.ReadAsync(true, None)).View;
+        var old = (await silo.ReadAsync(true, None));
         foreach (var name in (string[])["s1", "s2", "s3"])
         {
             await _cluster.StopAsync(name);
@@ -302,14 +313,14 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Neither_does_the_silo_of_a_voter_that_was_empty_then_and_is_born_now()
+    public async Task No_group_is_born_beside_a_voter_that_has_heard_of_another_one()
     {
         await _cluster.StartAllAsync();
-        await ReadAsync("s1");
+        await InsertAsync("s1", "127.0.0.1:1@1");
         await _cluster.StopAsync("s3");
         _cluster.Stores.Wipe("s3");
         await _cluster.StartAsync("s3");
-        var old = await ReadAsync("s3");
+        await ReadAsync("s3");
         foreach (var name in (string[])["s1", "s2"])
         {
             await _cluster.StopAsync(name);
@@ -317,8 +328,20 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         }
 
         await Task.WhenAll(_cluster.StartAsync("s1"), _cluster.StartAsync("s2"));
-        Assert.Equal(old.VersionETag, (await ReadAsync("s1")).VersionETag);
-        await Assert.ThrowsAsync<TableUnavailableException>(() => InsertAsync("s3", "127.0.0.1:9@1", old));
+        await Until.TrueAsync(
+            () => _cluster["s1"].Voter!.Trouble.Contains("A majority of the voters", StringComparison.Ordinal),
+            "s1 waits for the majority that is lost"
+        );
+        Assert.Null(_cluster["s1"].Voter!.Table);
+
+        // Whoever knows that the others won't come back empties all directories.
+        foreach (var name in _cluster.Names)
+        {
+            await _cluster.StopAsync(name);
+            _cluster.Stores.Wipe(name);
+        }
+
+        await _cluster.StartAllAsync();
         Assert.Empty((await ReadAsync("s1")).Rows);
     }
 
@@ -331,15 +354,14 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
             single.Settings("s1") with
             {
                 IsSilo = false,
-                Listen = null,
             },
-            null,
+            opener: null,
             TimeProvider.System,
             single.Log
         );
         await client.StartAsync(None);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
-        Assert.Empty((await client.Client.ReadAsync(false, limit.Token)).View.Rows);
+        Assert.Empty((await client.Client.ReadAsync(false, limit.Token)).Rows);
     }
 
     [Fact]
@@ -347,8 +369,8 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
     {
         await _cluster.StartAllAsync();
         await InsertAsync("s1", "127.0.0.1:1@1");
-        await _cluster["s1"].Client.ReportAliveAsync(new AliveReport("127.0.0.1:1@1", 100), None);
-        await _cluster["s1"].Client.ReportAliveAsync(new AliveReport("127.0.0.1:1@1", 200), None);
+        await _cluster["s1"].Client.ChangeAsync(Alive(100), None);
+        await _cluster["s1"].Client.ChangeAsync(Alive(200), None);
         foreach (var name in _cluster.Names)
         {
             await _cluster.SeesAsync(
@@ -398,9 +420,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         var client = await _cluster.ClientAsync();
         using var shortly = new CancellationTokenSource(TimeSpan.FromMilliseconds(500));
         await Assert.ThrowsAsync<TableUnavailableException>(() => client.Client.ReadAsync(false, shortly.Token));
-        Assert.Contains(_cluster.Log.Warnings, static line =>
-            line.Contains("does not prove that it knows the secret", StringComparison.Ordinal)
-        );
+        await _cluster.Log.WarnsAsync("does not prove that it knows the secret");
     }
 
     [Fact]
@@ -411,16 +431,19 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.Equal(TableResult.Done, await node.Client.ChangeAsync(Insert("127.0.0.1:1@1", TableView.Empty), None));
         await single.StopAsync("s1");
         node = await single.StartAsync("s1");
-        Assert.Equal(["127.0.0.1:1@1"], (await node.Client.ReadAsync(true, None)).View.Rows.Keys);
+        Assert.Equal(["127.0.0.1:1@1"], (await node.Client.ReadAsync(true, None)).Rows.Keys);
     }
 
-    private async Task<TableView> ReadAsync(string node) => (await _cluster[node].Client.ReadAsync(true, None)).View;
+    private async Task<TableView> ReadAsync(string node) => (await _cluster[node].Client.ReadAsync(true, None));
 
     private async Task<TableResult> InsertAsync(string node, string silo) =>
         await InsertAsync(node, silo, await ReadAsync(node));
 
     private Task<TableResult> InsertAsync(string node, string silo, TableView view) =>
         _cluster[node].Client.ChangeAsync(Insert(silo, view), None);
+
+    private static TableCommand Alive(long time) =>
+        new() { Kind = TableCommandKind.Alive, Alive = [new AliveReport("127.0.0.1:1@1", time)] };
 
     private static TableCommand Insert(string silo, TableView view) =>
         new()

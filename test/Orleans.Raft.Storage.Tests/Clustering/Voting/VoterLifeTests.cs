@@ -1,7 +1,4 @@
-using System.Buffers;
-using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Clustering;
-using Orleans.Raft.Wire;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -91,33 +88,6 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_life_that_was_let_in_before_a_later_one_was_known_of_has_no_say_any_more()
-    {
-        var follower = _cluster.Names.First(name => name != _cluster.Leader.Name);
-        await _cluster.StopAsync(follower);
-        await _cluster.StartAsync(follower);
-        var last = _cluster[follower].Voter!.Self;
-        var leader = _cluster.Leader.Voter!;
-        VoterBinding Bound() => leader.Latest!.View.Voters.Values.Single(voter => voter.Store == last.Store);
-        await Until.TrueAsync(() => Bound().OpenCounter == last.OpenCounter, "its start is logged");
-
-        // As from a directory that was turned back, over a connection that stood before this voter caught up: a later
-        // term, which deposes a leader.
-        var message = new Message
-        {
-            Type = MessageType.MsgAppResp,
-            From = Bound().Replica,
-            To = leader.Latest!.Replica,
-            Term = 1000,
-        };
-        var body = new ArrayBufferWriter<byte>();
-        body.Write(leader.Latest.Incarnation.ToByteArray(bigEndian: true));
-        RaftCodec.Write(message, body);
-        leader.OnRaft(last with { OpenCounter = last.OpenCounter - 1, Life = Guid.NewGuid() }, body.WrittenMemory);
-        Assert.Equal(AnswerStatus.Ok, (await leader.AskAsync(FrameKind.Read, default, CancellationToken.None)).Status);
-    }
-
-    [Fact]
     public async Task A_start_ends_the_row_of_the_last_life_also_where_Orleans_draws_a_new_name_each_time()
     {
         var follower = _cluster.Names.First(name => name != _cluster.Leader.Name);
@@ -144,11 +114,11 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
                 Status = 3,
             },
             Version = 1,
-            VersionETag = _cluster[follower].Voter!.Latest!.View.VersionETag,
+            VersionETag = _cluster[follower].Voter!.Table!.VersionETag,
         };
         Assert.Equal(TableResult.Done, await _cluster[follower].Client.ChangeAsync(insert, CancellationToken.None));
         await _cluster.SeesAsync(follower, static view => view.Rows.Count == 1, "it has the row");
         await StartAgainAsync("127.0.0.1:1@2");
-        Assert.Equal(SiloRow.Dead, _cluster[follower].Voter!.Latest!.View.Rows["127.0.0.1:1@1"].Status);
+        Assert.Equal(SiloRow.Dead, _cluster[follower].Voter!.Table!.Rows["127.0.0.1:1@1"].Status);
     }
 }

@@ -22,7 +22,7 @@ public sealed class VoterStartTests(ITestOutputHelper output)
         cluster.ElectionTicks = 100_000;
         await cluster.StartAllAsync();
         await Until.TrueAsync(
-            () => cluster.Names.All(name => cluster[name].Voter!.Latest is { HasLeader: true }),
+            () => cluster.Names.All(name => cluster[name].Voter!.HasLeader),
             "somebody leads, and all know it"
         );
         output.WriteLine(cluster.Log.ToString());
@@ -36,14 +36,11 @@ public sealed class VoterStartTests(ITestOutputHelper output)
         await cluster.StartAsync("s1");
         await cluster.StartAsync("s2");
         await Until.TrueAsync(
-            () => $"{cluster.Log}".Contains("missing: s3", StringComparison.Ordinal),
+            () => $"{cluster.Log}".Contains("s3 does not answer", StringComparison.Ordinal),
             "they say for whom they wait"
         );
         await cluster.StartAsync("s3");
-        await Until.TrueAsync(
-            () => cluster.Names.All(name => cluster[name].Voter!.Latest is { HasLeader: true }),
-            "the group is born"
-        );
+        await Until.TrueAsync(() => cluster.Names.All(name => cluster[name].Voter!.HasLeader), "the group is born");
         output.WriteLine(cluster.Log.ToString());
         Assert.Empty(cluster.Log.Warnings);
 
@@ -80,7 +77,7 @@ public sealed class VoterStartTests(ITestOutputHelper output)
         time.Jump(TimeSpan.FromSeconds(9));
         await initializing;
         Assert.Equal(2, node.Voter!.Self.OpenCounter);
-        Assert.Equal(2, node.Voter!.Latest!.View.Voters[1].OpenCounter);
+        Assert.Equal(2, node.Voter!.Table!.Voters[1].OpenCounter);
     }
 
     /// <summary>As if it had taken long; timers run as ever.</summary>

@@ -236,7 +236,7 @@ public abstract class GrainStorageContract(ITestOutputHelper output)
         return state;
     }
 
-    private static GrainId NewGrain() => GrainId.Create("cart", $"{Life}-{Interlocked.Increment(ref _grains)}");
+    protected static GrainId NewGrain() => GrainId.Create("cart", $"{Life}-{Interlocked.Increment(ref _grains)}");
 
     /// <summary>
     /// Several holders of one state, each with the ETag it saw last, against what must then be stored.

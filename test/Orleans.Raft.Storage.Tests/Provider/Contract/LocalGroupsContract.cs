@@ -2,8 +2,10 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Wire;
 using Orleans.Serialization;
 using Orleans.Storage;
+using Xunit;
 using Xunit.Abstractions;
 
 namespace Orleans.Raft.Storage.Tests.Provider.Contract;
@@ -13,11 +15,25 @@ public class LocalGroupsContract(ITestOutputHelper output) : GrainStorageContrac
 {
     private IGrainStorage? _storage;
 
+    private protected virtual FakeRaftGroups Groups { get; } = new();
+
     protected virtual void Configure(RaftGrainStorageOptions options) { }
+
+    /// <summary>Programs tell a conflict by these words where a client has no type for the exception.</summary>
+    [Fact]
+    public async Task The_message_of_a_conflict_ends_with_the_words_that_programs_look_for()
+    {
+        var (storage, grain) = (await StorageAsync(), NewGrain());
+        await storage.WriteStateAsync("s", grain, new GrainState<Cart>(new Cart("first")));
+        var conflict = await Assert.ThrowsAsync<InconsistentStateException>(() =>
+            storage.WriteStateAsync("s", grain, new GrainState<Cart>(new Cart("second")))
+        );
+        Assert.EndsWith("Somebody else changed the state; read it again.", conflict.Message, StringComparison.Ordinal);
+    }
 
     protected override Task<IGrainStorage> StorageAsync()
     {
-        _storage ??= new FakeRaftGroups().Services(Configure).GetRequiredKeyedService<IGrainStorage>("raft");
+        _storage ??= Groups.Services(Configure).GetRequiredKeyedService<IGrainStorage>("raft");
         return Task.FromResult(_storage);
     }
 }
@@ -40,4 +56,16 @@ public sealed class LocalGroupsJsonContract(ITestOutputHelper output) : LocalGro
             Options.Create(new SystemTextJsonGrainStorageSerializerOptions())
         );
     }
+}
+
+/// <summary>In a family as this release creates it, and with slots that have moved to other groups.</summary>
+public sealed class LocalGroupsMovedContract(ITestOutputHelper output) : LocalGroupsContract(output)
+{
+    private protected override FakeRaftGroups Groups { get; } =
+        new()
+        {
+            FeatureLevel = FeatureLevels.SlotsOfGrains,
+            SlotRule = SlotRule.Grain,
+            Birth = static index => LocalGroup.BirthOf((index + 1) % 16, 16),
+        };
 }

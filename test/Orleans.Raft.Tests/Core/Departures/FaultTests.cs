@@ -2,7 +2,7 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Tests.Core.Departures;
 
-/// <summary>Departure: what makes the traced library panic makes one replica faulted (RAFT-NOTES B.13d).</summary>
+/// <summary>Departure: what makes the traced library panic makes one replica faulted.</summary>
 public sealed class FaultTests
 {
     private static readonly TimeSpan Now = TimeSpan.FromSeconds(1);

@@ -3,8 +3,8 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Tests.Core.Departures;
 
 /// <summary>
-/// Departure: a lease comes from promises and the caller's clock, not from the quorum check (RAFT-NOTES B.13a,
-/// docs/safety.md#leases).
+/// Departure: a lease comes from promises and the caller's clock, not from the quorum check
+/// (docs/safety.md#leases).
 /// </summary>
 public sealed class LeaseReadTests
 {

@@ -12,13 +12,21 @@ public sealed class VoteTests
     /// not help, as the vote is repeated to the same candidate.
     /// </summary>
     [Theory]
+    [InlineData(null, false)]
+    [InlineData(null, true)]
     [InlineData(true, false)]
     [InlineData(true, true)]
     [InlineData(false, false)]
     [InlineData(false, true)]
-    public void A_candidate_that_loses_power_never_leads_one_term_twice(bool waits, bool preVote)
+    public void A_candidate_that_loses_power_never_leads_one_term_twice(bool? setting, bool preVote)
     {
-        var cluster = new NodeCluster(3, config => config with { VoteRequestsWaitForDisk = waits, PreVote = preVote })
+        var waits = setting ?? true;
+        var cluster = new NodeCluster(3, config =>
+            (setting is { } value ? config with { VoteRequestsWaitForDisk = value } : config) with
+            {
+                PreVote = preVote,
+            }
+        )
         {
             IsDiskStalled = id => id == 1,
         };

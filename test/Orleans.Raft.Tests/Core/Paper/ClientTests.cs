@@ -283,7 +283,7 @@ public sealed class ClientTests
     [Fact]
     public void A_leader_that_left_the_configuration_does_not_answer_reads_alone()
     {
-        // RAFT-NOTES B.13c: one voter is left, and it is another.
+        // One voter is left, and it is another.
         var network = Network.LedBy1(2);
         network.Change(ConfChangeTransition.Auto, (ConfChangeType.RemoveNode, 1));
         network.Isolate(1);

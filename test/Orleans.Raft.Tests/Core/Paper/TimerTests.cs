@@ -47,7 +47,8 @@ public sealed class TimerTests
     [Fact]
     public void A_leader_whose_disk_hangs_since_its_election_counts_itself_among_those_who_are_there()
     {
-        var cluster = new NodeCluster(3, config => config with { CheckQuorum = true })
+        // Only so it comes to lead while its disk hangs.
+        var cluster = new NodeCluster(3, config => config with { CheckQuorum = true, VoteRequestsWaitForDisk = false })
         {
             IsDiskStalled = id => id == 1,
         };

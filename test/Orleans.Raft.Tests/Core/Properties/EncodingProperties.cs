@@ -1,13 +1,16 @@
 using CsCheck;
+using Google.Protobuf;
 using Orleans.Raft.Core;
 using Orleans.Raft.Tests.Wire;
 using Orleans.Raft.Wire;
 using Xunit;
+using Schema = Orleans.Raft.Wire.Schema;
 
 namespace Orleans.Raft.Tests.Core.Properties;
 
 /// <summary>
-/// Core has its own formula for sizes and its own codec for changes, since it must not know Wire. Both must agree.
+/// Core has its own formula for sizes and the codec of changes, since it must not know Wire. Wire and protoc's classes must
+/// agree.
 /// </summary>
 public sealed class EncodingProperties
 {
@@ -16,13 +19,14 @@ public sealed class EncodingProperties
         WireGen.Entry.Sample(entry => Assert.Equal(RaftCodec.EntrySize(entry), EntrySize.Of(entry)));
 
     [Fact]
-    public void Core_and_wire_write_the_same_bytes_of_a_change() =>
+    public void Core_writes_the_bytes_of_a_change_that_the_referee_writes() =>
         Gen.Select(WireGen.ConfChange, WireGen.ConfChangeV2)
             .Sample(
                 (single, change) =>
                 {
-                    Assert.Equal(RaftCodec.Encode(single), ConfChangeCodec.Encode(single));
-                    Assert.Equal(RaftCodec.Encode(change), ConfChangeCodec.Encode(change));
+                    var (first, second) = (ConfChangeCodec.Encode(single), ConfChangeCodec.Encode(change));
+                    Assert.Equal(first, Schema.ConfChange.Parser.ParseFrom(first).ToByteArray());
+                    Assert.Equal(second, Schema.ConfChangeV2.Parser.ParseFrom(second).ToByteArray());
                 }
             );
 
@@ -62,18 +66,34 @@ public sealed class EncodingProperties
             );
 
     [Fact]
-    public void Whatever_Core_takes_for_a_change_Wire_takes_for_the_same() =>
+    public void What_Core_takes_for_a_change_is_the_same_to_the_referee() =>
         Gen.Select(WireGen.ConfChangeV2, Gen.Int[0, 60], Gen.Byte)
             .Sample(
                 (change, at, value) =>
                 {
-                    var data = RaftCodec.Encode(change);
+                    var data = ConfChangeCodec.Encode(change);
                     data[at % data.Length] = value;
                     if (ConfChangeCodec.TryDecode(new Entry(1, 1, EntryType.EntryConfChangeV2, data), out var core))
                     {
-                        Assert.Equal(WireText.Of(core), WireText.Of(RaftCodec.ReadConfChangeV2(data)));
+                        Assert.Equal(WireText.Of(core), TextOf(Schema.ConfChangeV2.Parser.ParseFrom(data)));
                     }
                 },
                 iter: 50_000
             );
+
+    private static string TextOf(Schema.ConfChangeV2 read) =>
+        WireText.Of(
+            new ConfChangeV2
+            {
+                Transition = (ConfChangeTransition)read.Transition,
+                Changes =
+                [
+                    .. read.Changes.Select(change => new ConfChangeSingle(
+                        (ConfChangeType)change.Type,
+                        new ReplicaId((long)change.NodeId)
+                    )),
+                ],
+                Context = read.Context.Memory,
+            }
+        );
 }

@@ -14,17 +14,20 @@ internal sealed class ConfChangeTrace : ITraceMachine
         try
         {
             var changes = TraceOperations.Parse(block.Input);
+            var changer = new ConfChanger(_tracker, _lastIndex);
+            var joint = block.Command.Flag("autoleave")
+                ? ConfChangeTransition.JointImplicit
+                : ConfChangeTransition.JointExplicit;
             var problem = block.Command.Name switch
             {
-                "simple" => ConfChanger.TrySimple(_tracker, _lastIndex, changes),
-                "enter-joint" => ConfChanger.TryEnterJoint(
+                "simple" => changer.Simple(changes) ?? changer.Finish(),
+                "enter-joint" => ConfChanger.TryApply(
                     _tracker,
                     _lastIndex,
-                    block.Command.Flag("autoleave"),
-                    changes
+                    new() { Transition = joint, Changes = changes }
                 ),
                 "leave-joint" => changes.IsEmpty
-                    ? ConfChanger.TryLeaveJoint(_tracker, _lastIndex)
+                    ? ConfChanger.TryApply(_tracker, _lastIndex, new ConfChangeV2())
                     : "leave-joint takes no operations",
                 _ => throw new FormatException($"line {block.Line}: unknown command {block.Command.Name}"),
             };

@@ -15,6 +15,10 @@ internal sealed partial class InteractionTrace
             MaxUncommittedSize = command.NumberOf("max-uncommitted-size") ?? RaftConfig.NoLimit,
             DisableProposalForwarding = command.Flag("disable-proposal-forwarding"),
             VoteRequestsWaitForDisk = command.Flag("vote-requests-wait-for-disk"),
+
+            // The traces were recorded by etcd's library, or as it behaves.
+            ExplainRefusals = false,
+            LeaveJointAfterTransfer = false,
             RefuseConfChanges = command.Flag("refuse-conf-changes"),
             VotePromise = TimeSpan.FromMilliseconds(command.NumberOf("vote-promise") ?? 0),
             ClockDriftPercent = (int)(command.NumberOf("clock-drift-percent") ?? 10),

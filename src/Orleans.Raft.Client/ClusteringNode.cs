@@ -1,0 +1,310 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// Everything of clustering that lives in one process: links to the voters, the client of the table, and, in a voter,
+/// the voter itself. In a silo it runs from before the first read of the membership table until after the silo's row is
+/// dead (docs/safety.md#last-silo).
+/// </summary>
+internal sealed class ClusteringNode : IAsyncDisposable
+{
+    private static readonly TimeSpan BetweenReads = TimeSpan.FromSeconds(1);
+
+    private readonly ClusteringNodeSettings _settings;
+    private readonly VoterOpener? _opener;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly SemaphoreSlim _changing = new(1);
+    private volatile TableView? _last;
+    private volatile ILocalVoter? _voter;
+    private bool _isStarted;
+    private bool _isDisposed;
+
+    /// <summary>Creates a node that does nothing yet.</summary>
+    /// <param name="settings">Names, addresses and secrets.</param>
+    /// <param name="opener">Opens this process's voter; null in a process that does not vote.</param>
+    /// <param name="time">For all waits.</param>
+    /// <param name="loggers">For the links' logs.</param>
+    public ClusteringNode(
+        ClusteringNodeSettings settings,
+        VoterOpener? opener,
+        TimeProvider time,
+        ILoggerFactory loggers
+    )
+    {
+        _settings = settings;
+        _opener = opener;
+        Time = time;
+        Handshake = new Handshake(
+            ClusterId,
+            settings.Secret,
+            () => _voter?.Self ?? new PeerIdentity(Name, Guid.Empty, 0, Guid.Empty),
+            settings.IsSilo ? string.Join(',', settings.Voters.Keys) : ""
+        );
+
+        // A client is no voter, also where it has a voter's name.
+        Links = new VoterDirectory(
+            settings.IsSilo ? Name : "",
+            Handshake,
+            settings.Voters,
+            settings.ClientTls,
+            time,
+            loggers.CreateLogger<VoterDirectory>()
+        );
+        Client = new TableClient(Servers, time);
+    }
+
+    public string Name => _settings.Name;
+
+    public string ClusterId => _settings.Cluster;
+
+    public TimeProvider Time { get; }
+
+    /// <summary>Proves the secret, and exchanges identities, on each new connection.</summary>
+    public Handshake Handshake { get; }
+
+    /// <summary>The connections to the voters.</summary>
+    public VoterDirectory Links { get; }
+
+    /// <summary>Reads and changes the table.</summary>
+    public TableClient Client { get; }
+
+    /// <summary>This process's voter; null before the start, and in a process that does not vote.</summary>
+    public ILocalVoter? Voter => _voter;
+
+    /// <summary>Whether the table has been read since the start of this process.</summary>
+    public bool HasTable => _last is not null;
+
+    public bool IsStopping => _stopping.IsCancellationRequested;
+
+    /// <summary>Opens the voter, listens, and begins to dial. Does not wait for other voters.</summary>
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        await _changing.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            if (_isStarted)
+            {
+                return;
+            }
+
+            _isStarted = true;
+            if (_opener is not null)
+            {
+                await OpenVoterAsync(_opener, cancellationToken).ConfigureAwait(false);
+            }
+
+            Links.Start();
+            if (_voter is { } voter)
+            {
+                voter.Start();
+                _ = FollowUntilVotesAsync(voter);
+            }
+        }
+        finally
+        {
+            _changing.Release();
+        }
+    }
+
+    /// <summary>Shortens all waits for a majority from now on, since the silo stops.</summary>
+    public void BeginStop() => _stopping.Cancel();
+
+    /// <summary>
+    /// Runs an operation of the table within its timeout. Where the caller has cancelled it, nothing has failed, and it
+    /// ends with a cancellation.
+    /// </summary>
+    /// <param name="operation">Gets a token that is cancelled when the time is over, or by the caller.</param>
+    /// <param name="whenStopping">The time that is left as soon as the silo stops; null in a client.</param>
+    /// <param name="caller">The caller's own token.</param>
+    public async Task<T> RunAsync<T>(
+        Func<CancellationToken, Task<T>> operation,
+        TimeSpan? whenStopping,
+        CancellationToken caller
+    )
+    {
+        using var deadline = new CancellationTokenSource(_settings.OperationTimeout, Time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, caller);
+        using var stop = whenStopping is { } left
+            ? _stopping.Token.Register(() => deadline.CancelAfter(left))
+            : default;
+        try
+        {
+            return await operation(either.Token).ConfigureAwait(false);
+        }
+        catch (TableUnavailableException failure) when (caller.IsCancellationRequested)
+        {
+            throw new OperationCanceledException(failure.Message, failure, caller);
+        }
+    }
+
+    /// <summary>Takes over the addresses of voters, and the rows, from a table that was read.</summary>
+    public void Learn(TableView view)
+    {
+        _last = view;
+        Links.Learn(view.Voters.Values);
+    }
+
+    /// <summary>
+    /// Whether the table has the latest start of every voter that is connected: until then, rows of silos from before
+    /// that start may look alive.
+    /// </summary>
+    public bool KnowsAllStarts(TableView view) =>
+        view.Voters.Values.All(bound =>
+            (
+                string.Equals(bound.Name, Name, StringComparison.OrdinalIgnoreCase)
+                    ? _voter?.Self
+                    : Links.LinkTo(bound.Name)?.Peer
+            )
+                is not { } peer
+            || peer.Store != bound.Store
+            || peer.OpenCounter <= bound.OpenCounter
+        );
+
+    /// <summary>
+    /// Why the bootstrap will not use this process's list of voters: a majority of the voters that it names has another
+    /// list. Null while that is not known.
+    /// </summary>
+    /// <param name="hasWaited">True when all have had time to start: then it is enough that more of those that run have
+    /// another list than have this one.</param>
+    public string? FindWrongList(bool hasWaited)
+    {
+        var differences = Links.All.Select(static link => link.Difference).OfType<string>().ToList();
+        var alike = Links.All.Count(static link => link.Peer is not null) + (_voter is null ? 0 : 1);
+        return differences.Count * 2 > _settings.Voters.Count || (hasWaited && differences.Count > alike)
+            ? $"{Name} can't take part when the cluster is bootstrapped: {string.Join("; ", differences)}."
+            : null;
+    }
+
+    /// <summary>The voters that the process waits for, and why, as text for operators.</summary>
+    public string DescribeWaiting()
+    {
+        var own =
+            _voter is null && _settings.IsSilo
+                ? $"{Name} is none of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote. "
+            : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
+            : "";
+        var away = Links
+            .All.Where(static link => link.Peer is null)
+            .Select(static link => $"{link.Name} ({link.Trouble})")
+            .ToList();
+        return own
+            + (
+                away.Count == 0
+                    ? $"All voters are connected; last answer: {Client.Trouble}"
+                    : $"Not connected: {string.Join(", ", away)}."
+            );
+    }
+
+    /// <summary>
+    /// Address of a silo that has this silo's name, is another one, and is not dead in the table: a voter that lost its
+    /// directory must not take the vote of one that runs. Null if there is none.
+    /// </summary>
+    public string? FindDuplicate() =>
+        _last
+            ?.Rows.Values.FirstOrDefault(row =>
+                row.Status != SiloRow.Dead
+                && row.Silo != _settings.OwnSilo
+                && string.Equals(row.SiloName, Name, StringComparison.OrdinalIgnoreCase)
+            )
+            ?.Silo;
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _changing.WaitAsync().ConfigureAwait(false);
+        try
+        {
+            if (_isDisposed)
+            {
+                return;
+            }
+
+            _isDisposed = true;
+            await _stopping.CancelAsync().ConfigureAwait(false);
+            try
+            {
+                await StopVoterAsync().ConfigureAwait(false);
+            }
+            finally
+            {
+                // Also when the store can't be closed: the links would go on dialing.
+                await Links.DisposeAsync().ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            _changing.Release();
+        }
+    }
+
+    private async Task OpenVoterAsync(VoterOpener opener, CancellationToken cancellationToken)
+    {
+        _voter = await opener(this, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            // Not before the voter is set: the handshake answers with its identity.
+            _voter.Listen();
+        }
+        catch
+        {
+            await StopVoterAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    /// <summary>
+    /// Reads the table from other voters while this one has no place in the group: it has their addresses, and shows
+    /// whether another silo of the same name runs.
+    /// </summary>
+    private async Task FollowUntilVotesAsync(ILocalVoter voter)
+    {
+        while (!IsStopping && !voter.HasLeader)
+        {
+            try
+            {
+                // One that has worked with no group yet: all voters may have been created anew meanwhile.
+                var client = new TableClient(Servers, Time);
+                Learn(await client.ReadAsync(isLinearizable: true, _stopping.Token).ConfigureAwait(false));
+            }
+            catch (Exception failure) when (failure is TableUnavailableException or WireFormatException)
+            {
+                // Asked again. The voter says meanwhile that it waits for the table.
+            }
+
+            // Ends early, and without an exception, when the node stops.
+            await Task.Delay(BetweenReads, Time, _stopping.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task StopVoterAsync()
+    {
+        if (_voter is { } voter)
+        {
+            await voter.DisposeAsync().ConfigureAwait(false);
+        }
+
+        // A failed start stops the voter here, and the host disposes the node afterwards.
+        _voter = null;
+    }
+
+    // The own voter first: it answers without a connection.
+    private List<ITableServer> Servers()
+    {
+        var servers = new List<ITableServer>();
+        if (_voter is { Trouble.Length: 0 } voter)
+        {
+            servers.Add(voter);
+        }
+
+        servers.AddRange(Links.All.OrderBy(static link => link.Peer is null));
+        if (servers.Count == 0 && _voter is { } alone)
+        {
+            servers.Add(alone);
+        }
+
+        return servers;
+    }
+}

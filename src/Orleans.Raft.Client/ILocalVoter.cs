@@ -1,0 +1,32 @@
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// The voter that runs in this process, as the client of the table sees it. The silo's package has the implementation;
+/// a client has none, and needs no storage engine.
+/// </summary>
+internal interface ILocalVoter : ITableServer, IAsyncDisposable
+{
+    /// <summary>The identity that the handshake sends to other processes.</summary>
+    PeerIdentity Self { get; }
+
+    /// <summary>Why the voter takes no part in the group; empty while it does.</summary>
+    string Trouble { get; }
+
+    /// <summary>Whether the voter has a replica of the table and knows a leader.</summary>
+    bool HasLeader { get; }
+
+    /// <summary>The table as applied here; null while this process has no replica of it.</summary>
+    TableView? Table { get; }
+
+    /// <summary>Accepts connections from now on.</summary>
+    /// <exception cref="InvalidOperationException">The address can't be listened on.</exception>
+    void Listen();
+
+    /// <summary>Takes part in the group from now on.</summary>
+    void Start();
+}
+
+/// <summary>Opens the voter's data. The voter neither listens nor takes part before it is started.</summary>
+/// <param name="node">The process's links to the other voters, and its handshake.</param>
+/// <param name="cancellationToken">Ends the opening.</param>
+internal delegate Task<ILocalVoter> VoterOpener(ClusteringNode node, CancellationToken cancellationToken);

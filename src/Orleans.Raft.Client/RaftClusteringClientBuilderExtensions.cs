@@ -1,0 +1,69 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Messaging;
+using Orleans.Raft.Storage.Clustering;
+
+namespace Orleans.Hosting;
+
+/// <summary>Registers clustering without a database in clients.</summary>
+public static class RaftClusteringClientBuilderExtensions
+{
+    /// <summary>
+    /// Finds gateways through the voters that <see cref="RaftClusteringOptions.Voters"/> names, and through those they
+    /// name.
+    /// </summary>
+    /// <param name="builder">The client.</param>
+    /// <param name="configure">Sets the options.</param>
+    public static IClientBuilder UseRaftClustering(this IClientBuilder builder, Action<RaftClusteringOptions> configure)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentNullException.ThrowIfNull(configure);
+        return builder.UseRaftClustering(options => options.Configure(configure));
+    }
+
+    /// <summary>
+    /// Finds gateways through the voters that <see cref="RaftClusteringOptions.Voters"/> names, and through those they
+    /// name.
+    /// </summary>
+    /// <param name="builder">The client.</param>
+    /// <param name="configure">Sets the options, for instance from services.</param>
+    public static IClientBuilder UseRaftClustering(
+        this IClientBuilder builder,
+        Action<OptionsBuilder<RaftClusteringOptions>>? configure = null
+    )
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        return builder.ConfigureServices(services =>
+        {
+            configure?.Invoke(services.AddOptions<RaftClusteringOptions>());
+            services.ConfigureFormatter<RaftClusteringOptions>();
+            services.AddTransient<IConfigurationValidator>(static services => new RaftClusteringOptionsValidator(
+                Options(services),
+                null,
+                isSilo: false
+            ));
+            services.TryAddSingleton(TimeProvider.System);
+            services.AddSingleton<IGatewayListProvider>(static services => new RaftGatewayListProvider(
+                new ClusteringNode(
+                    ClusteringSettings.From(
+                        Options(services),
+                        services.GetRequiredService<IOptions<ClusterOptions>>().Value,
+                        Options(services).SiloName ?? "client",
+                        isSilo: false,
+                        ownSilo: ""
+                    ),
+                    opener: null,
+                    services.GetRequiredService<TimeProvider>(),
+                    services.GetRequiredService<ILoggerFactory>()
+                ),
+                services.GetRequiredService<IOptions<GatewayOptions>>()
+            ));
+        });
+    }
+
+    private static RaftClusteringOptions Options(IServiceProvider services) =>
+        services.GetRequiredService<IOptions<RaftClusteringOptions>>().Value;
+}

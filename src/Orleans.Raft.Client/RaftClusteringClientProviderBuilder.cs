@@ -1,0 +1,21 @@
+using Microsoft.Extensions.Configuration;
+using Orleans.Providers;
+using Orleans.Raft.Storage.Clustering;
+
+[assembly: RegisterProvider("Raft", "Clustering", "Client", typeof(RaftClusteringClientProviderBuilder))]
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// A client's clustering from configuration: <c>Orleans:Clustering:ProviderType = Raft</c>, further keys as the options
+/// are named.
+/// </summary>
+internal sealed class RaftClusteringClientProviderBuilder : IProviderBuilder<IClientBuilder>
+{
+    /// <inheritdoc/>
+    public void Configure(IClientBuilder builder, string? name, IConfigurationSection configurationSection)
+    {
+        RaftClusteringSection.Check(builder.Services, configurationSection);
+        builder.UseRaftClustering(options => RaftClusteringSection.Bind(configurationSection, options));
+    }
+}

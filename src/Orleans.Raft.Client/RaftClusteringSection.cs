@@ -1,0 +1,52 @@
+using System.Globalization;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>Reads <see cref="RaftClusteringOptions"/> from the configuration of a silo or client.</summary>
+internal static class RaftClusteringSection
+{
+    /// <summary>Adds the check for keys that have no effect.</summary>
+    public static void Check(IServiceCollection services, IConfigurationSection section) =>
+        RaftSectionValidator.AddFor<RaftClusteringOptions>(services, section);
+
+    /// <summary>
+    /// Sets the options that the section names. .NET's own binder is no choice: TLS options cannot come from text, and
+    /// the error about a misspelled time must name its key.
+    /// </summary>
+    /// <exception cref="OrleansConfigurationException">A time is no time.</exception>
+    public static void Bind(IConfigurationSection section, RaftClusteringOptions options)
+    {
+        options.SiloName = section[nameof(options.SiloName)] ?? options.SiloName;
+        options.DataDirectory = section[nameof(options.DataDirectory)] ?? options.DataDirectory;
+        options.BindAddress = section[nameof(options.BindAddress)] ?? options.BindAddress;
+        options.Secret = section[nameof(options.Secret)] ?? options.Secret;
+        options.HeartbeatInterval = Time(section, nameof(options.HeartbeatInterval), options.HeartbeatInterval);
+        options.ElectionTimeout = Time(section, nameof(options.ElectionTimeout), options.ElectionTimeout);
+        options.OperationTimeout = Time(section, nameof(options.OperationTimeout), options.OperationTimeout);
+        var voters = section.GetSection(nameof(options.Voters));
+        foreach (var voter in voters.GetChildren())
+        {
+            options.Voters[voter.Key] = voter.Value ?? "";
+        }
+
+        // One environment variable holds all of them as n1=host:port,n2=host:port.
+        foreach (var voter in (voters.Value ?? "").Split([.. ",; \t\r\n\"'"], StringSplitOptions.RemoveEmptyEntries))
+        {
+            var sign = voter.IndexOf('=');
+            options.Voters[voter[..Math.Max(sign, 0)]] = voter[(sign + 1)..];
+        }
+    }
+
+    private static TimeSpan Time(IConfigurationSection section, string key, TimeSpan otherwise) =>
+        section[key] is not { } text ? otherwise
+        // .NET takes a plain number for days.
+        : (text.Trim() == "0" || text.Contains(':'))
+        && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time)
+            ? time
+        : throw new OrleansConfigurationException(
+            $"{section.Path}:{key} is '{text}'; expected hours, minutes and seconds, such as 00:00:10 for ten seconds."
+        );
+}

@@ -1,0 +1,180 @@
+using System.Text;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// Reads and changes the membership table through any voter, this process's own first. A change has a nonce, so that it
+/// is done once however often it is sent.
+/// </summary>
+internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, TimeProvider time)
+{
+    // After as many attempts a read takes any voter's table, and a writer's read does not wait for its turn.
+    private const int StrictAttempts = 8;
+    private static readonly TimeSpan TryTime = TimeSpan.FromSeconds(2.5);
+    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromMilliseconds(250);
+
+    // The group whose table was read; empty before the first time.
+    private Guid _group;
+    private volatile string _preferred = "";
+
+    // The voter that did not answer last. A machine without power keeps its connections for seconds.
+    private volatile string _silent = "";
+
+    /// <summary>Why the last attempt failed.</summary>
+    public string Trouble { get; private set; } = "";
+
+    /// <summary>Reads the table.</summary>
+    /// <param name="isLinearizable">False where an older table will do, as for gateways.</param>
+    /// <param name="cancellationToken">Ends the attempts.</param>
+    /// <param name="writer">The silo that is about to change the table; it waits for its turn. Empty for none.</param>
+    /// <exception cref="TableUnavailableException">No voter has answered in time.</exception>
+    public async Task<TableView> ReadAsync(bool isLinearizable, CancellationToken cancellationToken, string writer = "")
+    {
+        var answer = await SendAsync(
+                FrameKind.Read,
+                attempt => Body(isLinearizable, attempt, writer),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        var table = TableView.Decode(answer.Body);
+        if (_group == Guid.Empty || !isLinearizable)
+        {
+            // A client that only looks for gateways follows a cluster that was created anew.
+            _group = table.Group;
+        }
+
+        return table.Group == _group
+            ? table
+            : throw new TableUnavailableException(
+                $"The clustering group is {table.Group}; this process has worked with {_group}: restart it."
+            );
+    }
+
+    /// <summary>Changes the table.</summary>
+    /// <exception cref="TableUnavailableException">No voter has answered in time, or an earlier answer was lost and
+    /// another silo has written since: the change may have been done.</exception>
+    public async Task<TableResult> ChangeAsync(TableCommand command, CancellationToken cancellationToken)
+    {
+        var named = command with { Nonce = Guid.NewGuid(), Group = _group };
+        var answer = await AskAsync(FrameKind.Submit, named.Encode(), cancellationToken).ConfigureAwait(false);
+        var result = TableOutcome.Decode(answer.Body).Result;
+        return result switch
+        {
+            TableResult.OtherGroup => throw new TableUnavailableException(
+                $"The clustering group is another one than {_group}, with which this process has worked: restart it."
+            ),
+            TableResult.Conflict when answer.IsRepeated => throw new TableUnavailableException(
+                "Whether the table was changed is not known: an answer was lost, and another silo has written since."
+            ),
+            _ => result,
+        };
+    }
+
+    /// <summary>Sends a request to one voter after the other until one has done it.</summary>
+    /// <exception cref="TableUnavailableException">None has in time, or one refuses it for good.</exception>
+    public Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
+        SendAsync(kind, _ => body, cancellationToken);
+
+    private static ReadOnlyMemory<byte> Body(bool isLinearizable, int attempt, string writer)
+    {
+        var takesAny = attempt > StrictAttempts;
+        return isLinearizable ? [(byte)ReadMode.Linearizable, .. Encoding.UTF8.GetBytes(takesAny ? "" : writer)]
+            : takesAny ? new[] { (byte)ReadMode.LocalAlone }
+            : new[] { (byte)ReadMode.Local };
+    }
+
+    private async Task<Answer> SendAsync(
+        FrameKind kind,
+        Func<int, ReadOnlyMemory<byte>> body,
+        CancellationToken cancellationToken
+    )
+    {
+        var pause = FirstPause;
+        var redirected = "";
+        var isRepeated = false;
+        for (var attempt = 1; ; attempt++)
+        {
+            var server = Choose(redirected.Length > 0 ? redirected : _preferred, attempt);
+            var answer = server is null
+                ? new Answer(AnswerStatus.NotReady) { Text = "no voter is known" }
+                : await TryAsync(server, kind, body(attempt), cancellationToken).ConfigureAwait(false);
+            switch (answer.Status)
+            {
+                case AnswerStatus.Ok:
+                    _preferred = redirected.Length > 0 ? _preferred : server!.Name;
+                    return answer with { IsRepeated = isRepeated };
+                case AnswerStatus.Refused:
+                    throw new TableUnavailableException($"Voter {server!.Name} refuses {kind}: {answer.Text}");
+                case AnswerStatus.NotLeader when answer.Leader.Length > 0 && answer.Leader != redirected:
+                    redirected = answer.Leader;
+                    continue;
+            }
+
+            redirected = "";
+            isRepeated |= answer.Status is AnswerStatus.Busy || answer.IsRepeated;
+            _preferred = answer.Status is AnswerStatus.Busy ? _preferred : "";
+            Trouble = $"{server?.Name}: {answer}";
+            await PauseAsync(pause, kind, cancellationToken).ConfigureAwait(false);
+            pause = pause * 1.5 < MaxPause ? pause * 1.5 : MaxPause;
+        }
+    }
+
+    private async Task PauseAsync(TimeSpan pause, FrameKind kind, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Task.Delay(pause, time, cancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            throw Late(kind);
+        }
+    }
+
+    // The one that answered last; else one after the other.
+    private ITableServer? Choose(string wanted, int attempt)
+    {
+        var all = servers();
+        return all.Count == 0
+            ? null
+            : all.FirstOrDefault(server => string.Equals(server.Name, wanted, StringComparison.OrdinalIgnoreCase))
+                ?? all.OrderBy(server => server.Name == _silent).ElementAt((attempt - 1) % all.Count);
+    }
+
+    private async Task<Answer> TryAsync(
+        ITableServer server,
+        FrameKind kind,
+        ReadOnlyMemory<byte> body,
+        CancellationToken cancellationToken
+    )
+    {
+        using var deadline = new CancellationTokenSource(TryTime, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
+        try
+        {
+            var answer = await server.AskAsync(kind, body, either.Token).ConfigureAwait(false);
+            _silent = _silent == server.Name ? "" : _silent;
+            return answer;
+        }
+        catch (OperationCanceledException)
+        {
+            // The next operation may have less time than one try takes; it must not spend that on the same server.
+            _silent = server.Name;
+            _preferred = _preferred == server.Name ? "" : _preferred;
+            return cancellationToken.IsCancellationRequested
+                ? throw Late(kind)
+                : Lost($"no answer within {TryTime.TotalSeconds} s");
+        }
+        catch (Exception failure) when (failure is TransportException or WireFormatException)
+        {
+            return Lost(failure.Message);
+        }
+    }
+
+    private static Answer Lost(string why) => new(AnswerStatus.NotReady) { Text = why, IsRepeated = true };
+
+    private TableUnavailableException Late(FrameKind kind) =>
+        new($"The clustering group has not answered {kind} in time. Last: {Trouble}");
+}

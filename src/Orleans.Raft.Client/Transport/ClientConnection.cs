@@ -1,0 +1,73 @@
+using System.Collections.Concurrent;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// One dialed connection after its handshake: sends messages and requests, matches answers, notices silence.
+/// </summary>
+internal sealed class ClientConnection(FrameStream stream, PeerIdentity peer, TimeProvider time)
+{
+    private readonly FrameConnection _frames = new(stream, time);
+    private readonly ConcurrentDictionary<long, TaskCompletionSource<Answer>> _waiting = new();
+    private long _lastId;
+    private volatile bool _hasEnded;
+
+    /// <summary>Identity of the voter at the other end.</summary>
+    public PeerIdentity Peer { get; } = peer;
+
+    /// <summary>Sends a frame, or drops it when too much waits.</summary>
+    public bool TrySend(in Frame frame) => _frames.TrySend(frame);
+
+    /// <summary>Asks and waits for the answer.</summary>
+    /// <exception cref="TransportException">The connection ended before the answer, or too much waits.</exception>
+    public async Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken)
+    {
+        var id = Interlocked.Increment(ref _lastId);
+        var answered = new TaskCompletionSource<Answer>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _waiting[id] = answered;
+        try
+        {
+            // The end of the connection fails the requests that wait by then; a later one has to check the flag.
+            if (_hasEnded || !_frames.TrySend(new Frame(kind, id, body)))
+            {
+                throw new TransportException($"The connection to {Peer.Silo} has ended or is clogged.");
+            }
+
+            return await answered.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            _waiting.TryRemove(id, out _);
+        }
+    }
+
+    /// <summary>Sends, reads, and keeps the connection alive until it ends; throws the reason.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        var interval = TransportLimits.HeartbeatInterval;
+        var heartbeat = new Frame(FrameKind.Heartbeat, 0, default);
+        using var heartbeats = time.CreateTimer(_ => TrySend(heartbeat), null, interval, interval);
+        try
+        {
+            await _frames.RunAsync(OnFrame, "Nothing was heard", cancellationToken).ConfigureAwait(false);
+            throw new TransportException("The other end closed the connection.");
+        }
+        finally
+        {
+            _hasEnded = true;
+            var why = $"The connection to {Peer.Silo} ended before the answer.";
+            foreach (var waiting in _waiting.Values)
+            {
+                waiting.TrySetException(new TransportException(why));
+            }
+        }
+    }
+
+    private void OnFrame(Frame frame, CancellationToken ending)
+    {
+        if (frame.Kind is FrameKind.Answer && _waiting.TryGetValue(frame.Id, out var waiting))
+        {
+            waiting.TrySetResult(Answer.Decode(frame.Body));
+        }
+    }
+}

@@ -1,0 +1,80 @@
+using System.Threading.Channels;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// Either end of a connection after its handshake. The queue of outgoing frames is bounded in frames and bytes. A frame
+/// that finds it full is dropped: Raft repeats lost messages, and callers repeat requests. A write or a silence that
+/// takes too long ends the connection.
+/// </summary>
+internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
+{
+    private readonly Channel<byte[]> _queue = Channel.CreateUnbounded<byte[]>(
+        new UnboundedChannelOptions { SingleReader = true }
+    );
+    private long _bytes;
+    private int _frames;
+
+    /// <summary>Queues a frame, or drops it and returns false: full, or the connection has ended.</summary>
+    public bool TrySend(in Frame frame)
+    {
+        if (
+            Volatile.Read(ref _frames) >= TransportLimits.MaxQueuedFrames
+            || Volatile.Read(ref _bytes) >= TransportLimits.MaxQueuedBytes
+        )
+        {
+            return false;
+        }
+
+        var bytes = frame.Encode();
+        Interlocked.Increment(ref _frames);
+        Interlocked.Add(ref _bytes, bytes.Length);
+        return _queue.Writer.TryWrite(bytes);
+    }
+
+    /// <summary>Sends and receives until the other end closes the connection; throws where it fails.</summary>
+    /// <param name="onFrame">Takes each frame, with a token that is cancelled when the connection ends.</param>
+    /// <param name="silent">What the error says of an end that sends nothing.</param>
+    /// <param name="cancellationToken">Ends the connection.</param>
+    public async Task RunAsync(
+        Action<Frame, CancellationToken> onFrame,
+        string silent,
+        CancellationToken cancellationToken
+    )
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task[] halves = [SendAsync(ending.Token), ReceiveAsync(onFrame, silent, ending.Token)];
+        var first = await Task.WhenAny(halves).ConfigureAwait(false);
+        await ending.CancelAsync().ConfigureAwait(false);
+        _queue.Writer.TryComplete();
+
+        // The half that ended second ended because of the first.
+        await Task.WhenAll(halves).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await first.ConfigureAwait(false);
+    }
+
+    private async Task SendAsync(CancellationToken ending)
+    {
+        var late = $"The other end has not taken a frame for {TransportLimits.WriteTime.TotalSeconds} s.";
+        var limit = new StepLimit(TransportLimits.WriteTime, late, time, ending);
+        await foreach (var bytes in _queue.Reader.ReadAllAsync(ending).ConfigureAwait(false))
+        {
+            await limit.RunAsync(token => stream.WriteAsync(bytes, token).AsTask()).ConfigureAwait(false);
+            Interlocked.Decrement(ref _frames);
+            Interlocked.Add(ref _bytes, -bytes.Length);
+        }
+    }
+
+    private async Task ReceiveAsync(Action<Frame, CancellationToken> onFrame, string silent, CancellationToken ending)
+    {
+        var late = $"{silent} for {TransportLimits.SilenceTime.TotalSeconds} s.";
+        var limit = new StepLimit(TransportLimits.SilenceTime, late, time, ending);
+        while (await limit.RunAsync(ReadAsync).ConfigureAwait(false) is { } bytes)
+        {
+            onFrame(Frame.Decode(bytes), ending);
+        }
+
+        Task<byte[]?> ReadAsync(CancellationToken token) =>
+            stream.ReadAsync(TransportLimits.MaxFrameBytes, token).AsTask();
+    }
+}

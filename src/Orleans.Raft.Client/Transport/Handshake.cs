@@ -1,0 +1,296 @@
+using System.Security.Cryptography;
+using System.Text;
+using Google.Protobuf;
+using Orleans.Raft.Wire;
+using Schema = Orleans.Raft.Wire.TableSchema;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>Identity of one end of a connection: one run of one process (docs/safety.md#openings,
+/// #incarnations).</summary>
+/// <param name="Silo">Name of the silo or client.</param>
+/// <param name="Store">Store of a voter; empty for others.</param>
+/// <param name="OpenCounter">Which opening of the store.</param>
+/// <param name="Incarnation">Group it belongs to; empty while it knows none.</param>
+/// <param name="Process">Random, made at that opening: a directory restored from before it counts up to the same
+/// number, and has another value here.</param>
+/// <param name="Address">Where a voter can be reached, by its own configuration; empty for others.</param>
+/// <param name="IsSilo">False for a client, which names no voters.</param>
+internal sealed record PeerIdentity(
+    string Silo,
+    Guid Store,
+    long OpenCounter,
+    Guid Incarnation,
+    Guid Process = default,
+    string Address = "",
+    bool IsSilo = false
+)
+{
+    /// <summary>True for an end that has a voter's store.</summary>
+    public bool IsVoter => Store != Guid.Empty;
+
+    /// <inheritdoc/>
+    public override string ToString() => IsVoter ? $"{Silo} (store {Store:N}#{OpenCounter})" : Silo;
+}
+
+/// <summary>
+/// Both ends prove that they have the secret by a keyed hash over both nonces and their identities; the secret itself
+/// is not sent. The server sends a challenge, the client its identity, and the server its own, or the reason of a
+/// refusal. A client without the secret gets no reason.
+/// </summary>
+/// <param name="cluster">The cluster's id.</param>
+/// <param name="secret">What both ends must know.</param>
+/// <param name="self">The present identity of this end.</param>
+/// <param name="voters">Names of the voters that a silo is configured with, separated by commas; empty in a client,
+/// whose list may be incomplete.</param>
+internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity> self, string voters = "")
+{
+    /// <summary>The most frequent cause where something else than a voter answers.</summary>
+    public const string PortHint =
+        "Voters needs the port that a voter has for clustering, which is neither its silo port nor its gateway port.";
+
+    private const int NonceBytes = 32;
+    private const byte FromClient = 1;
+    private const byte FromServer = 2;
+
+    private readonly byte[] _key = SHA256.HashData(Encoding.UTF8.GetBytes("Orleans.Raft clustering 1\n" + secret));
+
+    /// <summary>The side that dialed. <paramref name="expected"/> is the voter that must answer.</summary>
+    /// <exception cref="TransportException">The other end is not that voter, does not know the secret, or
+    /// refuses.</exception>
+    public async Task<PeerIdentity> ConnectAsync(
+        FrameStream stream,
+        string expected,
+        CancellationToken cancellationToken
+    )
+    {
+        var (protocol, theirs) = await ReadChallengeAsync(stream, cancellationToken).ConfigureAwait(false);
+        if (protocol != TransportLimits.Protocol)
+        {
+            throw new TransportException(
+                $"The other end speaks protocol {protocol}, this one {TransportLimits.Protocol}. "
+                    + TransportLimits.ProtocolHint
+            )
+            {
+                IsOtherProtocol = true,
+            };
+        }
+
+        var mine = RandomNumberGenerator.GetBytes(NonceBytes);
+        var hello = EncodeHello(self(), expected, mine);
+        await stream.WriteAsync(Seal(hello, FromClient, theirs, mine), cancellationToken).ConfigureAwait(false);
+        var welcome = await ReadAsync(
+                stream,
+                "a welcome (it closes without a word on a wrong secret)",
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        var answer = Hello.Decode(Open(welcome, FromServer, theirs, mine, out _));
+        if (Differ(answer, self()))
+        {
+            throw new OtherVotersException(answer.Peer.Silo, answer.Voters, voters);
+        }
+
+        if (answer.Refusal.Length > 0)
+        {
+            throw new TransportException($"{answer.Peer.Silo} refuses the connection: {answer.Refusal}")
+            {
+                IsRefusal = true,
+            };
+        }
+
+        return IsSame(answer.Peer.Silo, expected)
+            ? answer.Peer
+            : throw new TransportException(
+                $"At the address of {expected} answers {answer.Peer.Silo}; check Voters and the addresses."
+            );
+    }
+
+    /// <summary>The side that was dialed.</summary>
+    /// <param name="stream">The connection.</param>
+    /// <param name="admit">Null to let the peer in, else why not.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="TransportException">The other end does not know the secret, or was refused.</exception>
+    public async Task<PeerIdentity> AcceptAsync(
+        FrameStream stream,
+        Func<PeerIdentity, string?> admit,
+        CancellationToken cancellationToken
+    )
+    {
+        var mine = RandomNumberGenerator.GetBytes(NonceBytes);
+        var challenge = new Schema.Challenge
+        {
+            Protocol = TransportLimits.Protocol,
+            Nonce = ByteString.CopyFrom(mine),
+        }.ToByteArray();
+        await stream.WriteAsync(challenge, cancellationToken).ConfigureAwait(false);
+        var sealedHello = await ReadAsync(stream, "a handshake", cancellationToken).ConfigureAwait(false);
+        var (hello, theirs) = ReadHello(sealedHello, mine);
+        var me = self();
+        var refusal = Refuse(hello, me) ?? admit(hello.Peer);
+        var welcome = EncodeHello(me, hello.Peer.Silo, mine, refusal ?? "");
+        await stream.WriteAsync(Seal(welcome, FromServer, mine, theirs), cancellationToken).ConfigureAwait(false);
+        return refusal is null ? hello.Peer : throw new TransportException($"{hello.Peer} was refused: {refusal}");
+    }
+
+    private static async ValueTask<byte[]> ReadAsync(
+        FrameStream stream,
+        string what,
+        CancellationToken cancellationToken
+    ) =>
+        await stream.ReadAsync(TransportLimits.MaxHandshakeBytes, cancellationToken).ConfigureAwait(false)
+        ?? throw new TransportException($"The other end closed the connection instead of sending {what}.");
+
+    private static async ValueTask<(int Protocol, byte[] Nonce)> ReadChallengeAsync(
+        FrameStream stream,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            var challenge = await stream
+                .ReadAsync(TransportLimits.MaxHandshakeBytes, cancellationToken)
+                .ConfigureAwait(false);
+            if (challenge is not null)
+            {
+                return DecodeChallenge(challenge);
+            }
+        }
+        catch (Exception failure) when (failure is WireFormatException or TransportException)
+        {
+            throw new TransportException($"What answers there is no clustering voter. {PortHint}", failure);
+        }
+
+        throw new TransportException("The other end closed the connection instead of sending a challenge.");
+    }
+
+    private static (int Protocol, byte[] Nonce) DecodeChallenge(byte[] bytes)
+    {
+        var challenge = SchemaBytes.Read<Schema.Challenge>(bytes);
+        return challenge.Nonce.Length == NonceBytes
+            ? (challenge.Protocol.ToCount(), challenge.Nonce.ToByteArray())
+            : throw new TransportException("The challenge has no nonce.");
+    }
+
+    private (Hello Hello, byte[] Nonce) ReadHello(byte[] message, byte[] mine)
+    {
+        try
+        {
+            return (Hello.Decode(Open(message, FromClient, mine, null, out var theirs)), theirs);
+        }
+        catch (WireFormatException failure)
+        {
+            throw new TransportException(
+                $"What connects is neither a silo nor a client that has UseRaftClustering, and this port is for those "
+                    + $"alone: {failure.Message}",
+                failure
+            );
+        }
+    }
+
+    private string? Refuse(Hello hello, PeerIdentity me)
+    {
+        if (hello.Protocol != TransportLimits.Protocol)
+        {
+            return $"protocol {hello.Protocol}, here it is {TransportLimits.Protocol}. {TransportLimits.ProtocolHint}";
+        }
+
+        if (hello.Cluster != cluster)
+        {
+            return $"it belongs to cluster '{hello.Cluster}', this is '{cluster}'.";
+        }
+
+        if (!IsSame(hello.Expected, me.Silo))
+        {
+            return $"it looks for voter '{hello.Expected}', this is '{me.Silo}'.";
+        }
+
+        return Differ(hello, me) ? OtherVotersException.Describe(hello.Peer.Silo, hello.Voters, voters) : null;
+    }
+
+    // The bootstrap takes the group's voters from these lists, so they must be equal until it is done. Later they are
+    // only hints.
+    private bool Differ(Hello other, PeerIdentity me) =>
+        voters.Length > 0
+        && other.Voters.Length > 0
+        && !IsSame(other.Voters, voters)
+        && other.Peer.Incarnation == Guid.Empty
+        && me.Incarnation == Guid.Empty;
+
+    // Names of voters are keys of configurations, which have no letter case.
+    private static bool IsSame(string name, string other) =>
+        string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
+
+    private byte[] Seal(byte[] content, byte role, byte[] serverNonce, byte[] clientNonce) =>
+        new Schema.Sealed
+        {
+            Content = UnsafeByteOperations.UnsafeWrap(content),
+            Proof = UnsafeByteOperations.UnsafeWrap(Prove(content, role, serverNonce, clientNonce)),
+        }.ToByteArray();
+
+    private ReadOnlyMemory<byte> Open(
+        byte[] message,
+        byte role,
+        byte[] serverNonce,
+        byte[]? clientNonce,
+        out byte[] nonce
+    )
+    {
+        var read = SchemaBytes.Read<Schema.Sealed>(message);
+        var (content, proof) = (read.Content.Memory, read.Proof.Memory);
+        nonce = clientNonce ?? SchemaBytes.Read<Schema.Hello>(content).Nonce.ToByteArray();
+        return
+            nonce.Length == NonceBytes
+            && CryptographicOperations.FixedTimeEquals(Prove(content.Span, role, serverNonce, nonce), proof.Span)
+            ? content
+            : throw new TransportException("The other end does not prove that it knows the secret.");
+    }
+
+    private byte[] Prove(ReadOnlySpan<byte> content, byte role, byte[] serverNonce, byte[] clientNonce) =>
+        HMACSHA256.HashData(_key.AsSpan(), [role, .. serverNonce, .. clientNonce, .. content]);
+
+    private byte[] EncodeHello(PeerIdentity me, string expected, byte[] nonce, string refusal = "") =>
+        new Schema.Hello
+        {
+            Protocol = TransportLimits.Protocol,
+            Cluster = cluster,
+            Silo = me.Silo,
+            Store = me.Store.ToBytes(),
+            OpenCounter = (ulong)me.OpenCounter,
+            Incarnation = me.Incarnation.ToBytes(),
+            Expected = expected,
+            Nonce = UnsafeByteOperations.UnsafeWrap(nonce),
+            Refusal = Answer.Shortened(refusal),
+            Voters = voters,
+            Process = me.Process.ToBytes(),
+            Address = me.Address,
+        }.ToByteArray();
+
+    /// <summary>The message in which the other end has sent its identity.</summary>
+    private sealed class Hello(Schema.Hello read)
+    {
+        public PeerIdentity Peer { get; } =
+            new(
+                read.Silo.ToText(),
+                read.Store.ToIdentity(),
+                read.OpenCounter.ToNumber(),
+                read.Incarnation.ToIdentity(),
+                read.Process.ToIdentity(),
+                read.Address.ToText(),
+                IsSilo: read.Voters.Length > 0
+            );
+
+        public int Protocol { get; } = read.Protocol.ToCount();
+
+        public string Cluster { get; } = read.Cluster.ToText();
+
+        public string Expected { get; } = read.Expected.ToText();
+
+        public string Refusal { get; } = read.Refusal.ToText();
+
+        public string Voters { get; } = read.Voters.ToText();
+
+        public static Hello Decode(ReadOnlyMemory<byte> input) =>
+            SchemaBytes.Read<Schema.Hello, Hello>(input, static read => new(read));
+    }
+}

@@ -1,0 +1,13 @@
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>A voter as its callers see it: in this process, or behind a link.</summary>
+internal interface ITableServer
+{
+    /// <summary>Name of its silo.</summary>
+    string Name { get; }
+
+    /// <summary>Sends a request, once.</summary>
+    /// <exception cref="TransportException">The request could not be sent, or the connection broke before the
+    /// answer.</exception>
+    Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken);
+}

@@ -1,0 +1,277 @@
+using System.Net.Security;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// This process's connection to one voter, which is dialed again whenever it ends. Each connection belongs to one run
+/// of both processes: frames that waited on it are not sent on the next (docs/safety.md#incarnations).
+/// </summary>
+/// <param name="name">The voter that must answer.</param>
+/// <param name="handshake">Opens each connection.</param>
+/// <param name="addresses">Addresses of a voter as <c>host:port</c>; called before each dialing.</param>
+/// <param name="tls">For TLS, or none.</param>
+/// <param name="time">For waits.</param>
+/// <param name="logger">For failures, each once.</param>
+internal sealed partial class Link(
+    string name,
+    Handshake handshake,
+    Func<string, IReadOnlyList<string>> addresses,
+    SslClientAuthenticationOptions? tls,
+    TimeProvider time,
+    ILogger logger
+) : ITableServer, IAsyncDisposable
+{
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Lock _lock = new();
+    private TaskCompletionSource<ClientConnection> _connecting = NewAttempt();
+    private Task _running = Task.CompletedTask;
+    private volatile TaskCompletionSource _dialNow = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly StartLogPolicy _startLogs = new();
+    private readonly long _createdAt = time.GetTimestamp();
+    private volatile string? _otherProtocol;
+
+    /// <inheritdoc/>
+    public string Name { get; } = name;
+
+    /// <summary>Identity of the voter while a connection stands; null without one.</summary>
+    public PeerIdentity? Peer => Current?.Peer;
+
+    /// <summary>Why it could not be reached the last time; empty while a connection stands.</summary>
+    public string Trouble { get; private set; } = "not dialed yet";
+
+    /// <summary>How the lists of voters of both ends differ before the bootstrap; null where they don't.</summary>
+    public string? Difference { get; private set; }
+
+    /// <summary>Why the voter refuses this process; null while it does not, or does not answer.</summary>
+    public string? Refusal { get; private set; }
+
+    private ClientConnection? Current => Connecting is { IsCompletedSuccessfully: true } done ? done.Result : null;
+
+    private Task<ClientConnection> Connecting
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _connecting.Task;
+            }
+        }
+    }
+
+    /// <summary>Starts to dial.</summary>
+    public void Start() => _running = Task.Run(RunAsync);
+
+    /// <summary>Starts to dial; returns after the first attempt how the voter's protocol differs, if it does.</summary>
+    public async Task<string?> ProbeProtocolAsync()
+    {
+        Task attempt = _connecting.Task;
+        Start();
+        await attempt.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return _otherProtocol;
+    }
+
+    /// <summary>Dials at once if no connection stands.</summary>
+    public void DialNow() => _dialNow.TrySetResult();
+
+    /// <summary>Sends a message of the group if a connection stands; else it is lost, as on any network.</summary>
+    public bool TrySend(ReadOnlyMemory<byte> body) => Current?.TrySend(new Frame(FrameKind.Message, 0, body)) ?? false;
+
+    /// <inheritdoc/>
+    public async Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken)
+    {
+        var connection = await Connecting.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return await connection.AskAsync(kind, body, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _running.ConfigureAwait(false);
+        Fail("The link is closed.");
+        _stopping.Dispose();
+    }
+
+    private static TaskCompletionSource<ClientConnection> NewAttempt()
+    {
+        var attempt = new TaskCompletionSource<ClientConnection>(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        // A failure that no request waits for is observed here.
+        attempt.Task.Ignore();
+        return attempt;
+    }
+
+    private async Task RunAsync()
+    {
+        var backOff = TransportLimits.FirstBackOff;
+        while (!_stopping.IsCancellationRequested)
+        {
+            _dialNow = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            if (await ConnectAnyAsync().ConfigureAwait(false))
+            {
+                backOff = TransportLimits.FirstBackOff;
+            }
+
+            // A random part keeps voters that restart together from dialing in step.
+            var pause = Task.Delay(backOff * (0.5 + Random.Shared.NextDouble()), time, _stopping.Token);
+            await Task.WhenAny(pause, _dialNow.Task).ConfigureAwait(false);
+            if (_stopping.IsCancellationRequested)
+            {
+                return;
+            }
+
+            backOff = backOff * 2 < TransportLimits.MaxBackOff ? backOff * 2 : TransportLimits.MaxBackOff;
+            lock (_lock)
+            {
+                _connecting = NewAttempt();
+            }
+        }
+    }
+
+    /// <summary>Tries the addresses in turn; stays until the connection has ended. False when there was none.</summary>
+    private async Task<bool> ConnectAnyAsync()
+    {
+        var troubles = new List<string>();
+        string? difference = null;
+        string? refusal = null;
+        var stood = false;
+        var isTrouble = false;
+        foreach (var address in addresses(Name))
+        {
+            try
+            {
+                await ConnectAsync(address, () => stood = true).ConfigureAwait(false);
+                troubles.Add($"{address}: the connection was closed.");
+            }
+            catch (Exception) when (_stopping.IsCancellationRequested)
+            {
+                Fail("The link is closed.");
+                return false;
+            }
+            catch (Exception failure)
+            {
+                // Of any kind: the user's own code checks certificates, and an exception that ended the loop would end
+                // the link for good without a sign.
+                troubles.Add($"{address}: {failure.Message}");
+                difference ??= (failure as OtherVotersException)?.Message;
+                refusal ??= failure is TransportException { IsRefusal: true } ? failure.Message : null;
+                _otherProtocol ??= failure is TransportException { IsOtherProtocol: true } ? failure.Message : null;
+                isTrouble |= failure is not SocketException && !stood;
+            }
+
+            if (stood)
+            {
+                break;
+            }
+        }
+
+        (Difference, Refusal) = (difference, refusal);
+        Fail(
+            troubles.Count == 0 ? $"No address of voter {Name} is known." : string.Join("; ", troubles),
+            isTrouble || troubles.Count == 0
+        );
+        return stood;
+    }
+
+    private void Fail(string trouble, bool isTrouble = false)
+    {
+        Trouble = trouble;
+        var failed = NewAttempt();
+        failed.SetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
+        TaskCompletionSource<ClientConnection> attempt;
+        lock (_lock)
+        {
+            attempt = _connecting;
+            _connecting = failed;
+        }
+
+        attempt.TrySetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
+        if (
+            !_stopping.IsCancellationRequested
+            && _startLogs.HasNews("", isTrouble, time.GetElapsedTime(_createdAt), out var isWarning)
+        )
+        {
+            LogUnreachable(isWarning ? LogLevel.Warning : LogLevel.Information, Name, trouble);
+        }
+    }
+
+    private async Task ConnectAsync(string address, Action stands)
+    {
+        if (!ClusteringSettings.TryParseAddress(address, out var host, out var port))
+        {
+            throw new TransportException("That is no host:port.");
+        }
+
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        await Within(TransportLimits.ConnectTime)
+            .RunAsync(token => socket.ConnectAsync(host, port, token).AsTask())
+            .ConfigureAwait(false);
+        await using var network = new NetworkStream(socket, ownsSocket: false);
+        await using Stream stream = tls is null ? network : new SslStream(network, leaveInnerStreamOpen: true);
+        if (stream is SslStream ssl)
+        {
+            await Within(TransportLimits.HandshakeTime)
+                .RunAsync(token => ssl.AuthenticateAsClientAsync(OptionsFor(tls!, host), token))
+                .ConfigureAwait(false);
+        }
+
+        const string Hint =
+            $" Whatever answers there does not speak as a clustering voter does. {Handshake.PortHint} If the "
+            + "voters have ServerTls, this process needs ClientTls.";
+        var frames = new FrameStream(stream);
+        var peer = await Within(TransportLimits.HandshakeTime, Hint)
+            .RunAsync(token => handshake.ConnectAsync(frames, Name, token))
+            .ConfigureAwait(false);
+        var connection = new ClientConnection(frames, peer, time);
+        (Trouble, Difference, Refusal) = ("", null, null);
+        lock (_lock)
+        {
+            _connecting.TrySetResult(connection);
+        }
+
+        stands();
+        _startLogs.End();
+        LogConnected(peer.ToString(), address);
+        await connection.RunAsync(_stopping.Token).ConfigureAwait(false);
+    }
+
+    /// <summary>The user's options for one host; the object itself may be in use on another connection.</summary>
+    internal static SslClientAuthenticationOptions OptionsFor(SslClientAuthenticationOptions given, string host)
+    {
+        var options = new SslClientAuthenticationOptions
+        {
+            TargetHost = string.IsNullOrEmpty(given.TargetHost) ? host : given.TargetHost,
+            AllowRenegotiation = given.AllowRenegotiation,
+            AllowTlsResume = given.AllowTlsResume,
+            ApplicationProtocols = given.ApplicationProtocols,
+            ClientCertificates = given.ClientCertificates,
+            ClientCertificateContext = given.ClientCertificateContext,
+            CipherSuitesPolicy = given.CipherSuitesPolicy,
+            RemoteCertificateValidationCallback = given.RemoteCertificateValidationCallback,
+            LocalCertificateSelectionCallback = given.LocalCertificateSelectionCallback,
+            EnabledSslProtocols = given.EnabledSslProtocols,
+            EncryptionPolicy = given.EncryptionPolicy,
+            CertificateRevocationCheckMode = given.CertificateRevocationCheckMode,
+            CertificateChainPolicy = given.CertificateChainPolicy,
+        };
+        if (OperatingSystem.IsLinux() || OperatingSystem.IsWindows())
+        {
+            options.AllowRsaPkcs1Padding = given.AllowRsaPkcs1Padding;
+            options.AllowRsaPssPadding = given.AllowRsaPssPadding;
+        }
+
+        return options;
+    }
+
+    private StepLimit Within(TimeSpan limit, string hint = "") =>
+        new(limit, $"It took longer than {limit.TotalSeconds} s.{hint}", time, _stopping.Token);
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "Clustering voter {Peer} is connected at {Address}.")]
+    private partial void LogConnected(string peer, string address);
+
+    [LoggerMessage(Message = "Clustering voter {Voter} cannot be reached, trying on: {Trouble}")]
+    private partial void LogUnreachable(LogLevel level, string voter, string trouble);
+}

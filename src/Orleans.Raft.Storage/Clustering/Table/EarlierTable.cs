@@ -1,0 +1,162 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+using Schema = Orleans.Raft.Wire.TableSchema;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// Opens the directory of a voter as release 0397ad7 has left it: the log and the snapshots of the membership table
+/// were two groups of their own there. What it holds becomes the log and the state of a control group, position by
+/// position, so that every voter comes to the same without asking another. All of it is one write: a crash leaves the
+/// old or the new.
+/// </summary>
+internal static class EarlierTable
+{
+    /// <summary>The group of the table's log.</summary>
+    public static readonly RaftGroupId LogGroup = new("clustering", 0);
+
+    /// <summary>The group whose last entry was the saved state.</summary>
+    public static readonly RaftGroupId StateGroup = new("clustering-state", 0);
+
+    /// <summary>Converts the directory, if it is one of these.</summary>
+    /// <param name="store">The voter's log.</param>
+    /// <param name="states">Its saved states.</param>
+    /// <param name="cluster">The cluster's id.</param>
+    /// <param name="cancellationToken">Ends the opening.</param>
+    public static async Task ConvertAsync(
+        ILogStore store,
+        IStateStore states,
+        string cluster,
+        CancellationToken cancellationToken
+    )
+    {
+        if (!store.Groups.Contains(LogGroup))
+        {
+            return;
+        }
+
+        var former = await store.OpenAsync(LogGroup, cancellationToken).ConfigureAwait(false);
+        var saved = await store.OpenAsync(StateGroup, cancellationToken).ConfigureAwait(false);
+        var batch = new WriteBatch();
+        var note = Schema.VoterMetadata.Parser.ParseFrom(former.Metadata.Span);
+
+        // A voter that was added and has received nothing yet joins anew, with the place that it was given.
+        if (ReadState(saved.Reader) is { } state)
+        {
+            var catalog = CatalogOf(state.Table, former.Reader.InitialState.ConfState);
+            var control = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken).ConfigureAwait(false);
+            await SaveAsync(states, control, former.Reader, state, catalog, cluster, cancellationToken)
+                .ConfigureAwait(false);
+            CopyLog(batch, former.Reader, control);
+            batch.SetMetadata(control, MetaCodec.Encode(RecordOf(catalog, note)));
+        }
+
+        batch.RemoveGroup(former);
+        batch.RemoveGroup(saved);
+        await store.WriteAsync(batch).ConfigureAwait(false);
+    }
+
+    private static (long Term, Schema.State Table)? ReadState(ILogReader saved)
+    {
+        if (saved.LastIndex == 0)
+        {
+            return null;
+        }
+
+        var last = Read(StateGroup, saved, saved.LastIndex)[0];
+        return (last.Term, Schema.State.Parser.ParseFrom(last.Data.Span));
+    }
+
+    // A voter that only the outgoing half of a joint configuration has counts as removed, as it does for a voter that
+    // reads the change from its log.
+    private static Catalog CatalogOf(Schema.State state, ConfState members) =>
+        EarlierVoters.Of(
+            state.Incarnation.ToIdentity(),
+            state.Applied.ToNumber(),
+            state.Voters.Select(VoterBinding.Of).Select(EarlierVoters.Place),
+            members.Learners,
+            state
+                .Removed.Select(static replica => new ReplicaId(replica.ToNumber()))
+                .Union(members.VotersOutgoing.Except(members.Voters))
+        );
+
+    private static MetaRecord RecordOf(Catalog catalog, Schema.VoterMetadata note) =>
+        new(
+            new Genesis(catalog.Cluster, catalog.Silos),
+            [],
+            new ReplicaId(note.Replica.ToNumber()),
+            catalog.PlacementOf(CatalogGroups.MetaId)!.Replicas
+        )
+        {
+            // These directories don't note their introductions.
+            Introduced = null,
+        };
+
+    private static async Task SaveAsync(
+        IStateStore states,
+        GroupLog control,
+        ILogReader log,
+        (long Term, Schema.State Table) saved,
+        Catalog catalog,
+        string cluster,
+        CancellationToken cancellationToken
+    )
+    {
+        var catalogMachine = new MetaMachine(new Genesis(catalog.Cluster, catalog.Silos));
+        var machine = new TableMachine(catalogMachine, cluster);
+        machine.Restore(MetaCodec.Encode(catalog), saved.Table);
+        await new MemoryReplicaState(machine, states, control.Generation)
+            .SaveAsync(new EntryId(saved.Term, saved.Table.Applied.ToNumber()), log.InitialState.ConfState)
+            .ConfigureAwait(false);
+        await states.FlushAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    // What a nonce does today it did not do there, and voters that have saved their states since would not agree with
+    // those that read the log.
+    private static Entry Convert(Entry entry)
+    {
+        if (entry is not { Type: EntryType.EntryNormal, Data.IsEmpty: false })
+        {
+            return entry;
+        }
+
+        var command = TableMachine.Wrap((TableCommand.Decode(entry.Data) with { Nonce = Guid.Empty }).Encode());
+        return new Entry(entry.Term, entry.Index, entry.Type, CommandCodec.Encode([new Command(0, 0, 0, command)]));
+    }
+
+    // Terms and positions stay, so that logs of converted voters agree wherever they did before.
+    private static void CopyLog(WriteBatch batch, ILogReader former, GroupLog control)
+    {
+        var initial = former.InitialState;
+        var compacted = former.FirstIndex - 1;
+        if (compacted > 0 && former.TryGetTerm(compacted, out var term))
+        {
+            batch.ResetTo(control, new EntryId(term, compacted), initial.ConfState);
+        }
+
+        batch.Append(control, Read(LogGroup, former, former.FirstIndex).ConvertAll(Convert));
+        if (initial.HardState != default)
+        {
+            batch.SetHardState(control, initial.HardState);
+        }
+    }
+
+    // An entry that is left out would be a decision that this voter has acknowledged and forgets.
+    private static List<Entry> Read(RaftGroupId group, ILogReader log, long first)
+    {
+        var entries = new List<Entry>();
+        if (log.LastIndex >= first)
+        {
+            log.TryRead(first, log.LastIndex + 1, long.MaxValue, entries);
+        }
+
+        return entries.Count == log.LastIndex + 1 - first
+            ? entries
+            : throw new InvalidOperationException(
+                $"The voter's group {group} has entries {first} to {log.LastIndex}, and {entries.Count} can be read. The "
+                    + "directory was not converted and is as it was."
+            );
+    }
+}

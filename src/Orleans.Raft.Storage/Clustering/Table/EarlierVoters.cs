@@ -1,0 +1,91 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// The voters of release 0397ad7 as a catalog. Each voter has saved its state at another entry and reads the later
+/// changes from its log, so both ways lead through one function (docs/safety.md#earlier-directories).
+/// </summary>
+internal static class EarlierVoters
+{
+    /// <summary>
+    /// True until the first silo introduces itself, which comes after all entries of the earlier release. From then on
+    /// the configuration follows the catalog.
+    /// </summary>
+    public static bool FollowsConfiguration(Catalog catalog) => catalog.Silos.All(static silo => silo.OpenCounter == 0);
+
+    /// <summary>A voter's replica.</summary>
+    public static PlacedReplica Place(VoterBinding voter) =>
+        new(voter.Replica, voter.Key, voter.Store, IsLeaving: false);
+
+    /// <summary>The catalog after a change in the log, which has the binding of a new voter as its context.</summary>
+    public static Catalog Change(Catalog catalog, long index, ConfChangeV2 change)
+    {
+        var placement = catalog.PlacementOf(CatalogGroups.MetaId)!;
+        var replicas = change.Context.IsEmpty
+            ? placement.Replicas
+            : placement.Replicas.Add(Place(VoterBinding.Decode(change.Context)));
+        var learners = placement
+            .Replicas.GroupBy(static replica => replica.Silo)
+            .Where(static same => same.First().IsLeaving)
+            .Select(static same => same.Last().Replica)
+            .Union(Named(ConfChangeType.AddLearnerNode))
+            .Except(Named(ConfChangeType.AddNode));
+        return Of(
+            catalog.Cluster,
+            index,
+            replicas,
+            learners,
+            placement.Removed.Union(Named(ConfChangeType.RemoveNode))
+        );
+
+        IEnumerable<ReplicaId> Named(ConfChangeType type) =>
+            change.Changes.Where(single => single.Type == type).Select(static single => single.Replica);
+    }
+
+    /// <summary>The catalog of a configuration.</summary>
+    /// <param name="cluster">The group's incarnation.</param>
+    /// <param name="index">Entry as of which it is.</param>
+    /// <param name="replicas">The replicas in the order of their numbers; removed ones may be among them.</param>
+    /// <param name="learners">Those that have no vote yet.</param>
+    /// <param name="removed">Numbers that are over.</param>
+    public static Catalog Of(
+        Guid cluster,
+        long index,
+        IEnumerable<PlacedReplica> replicas,
+        IEnumerable<ReplicaId> learners,
+        IEnumerable<ReplicaId> removed
+    )
+    {
+        var present = replicas.ExceptBy(removed, static replica => replica.Replica).ToArray();
+        var bySilo = present.ToLookup(static replica => replica.Silo);
+        var placement = new GroupPlacement(
+            CatalogGroups.MetaId,
+            removed.Append(present[^1].Replica).Max(static replica => replica.Value) + 1,
+            [.. present.Select(replica => replica with { IsLeaving = IsLeaving(replica) })],
+            [.. removed.Order()]
+        );
+
+        // Without openings: starts in the log don't change the catalog. The table has them, and voters admit by it.
+        var silos = bySilo
+            .Select(static same => same.Last())
+            .Select(static latest => new SiloBinding(latest.Replica, latest.Silo, latest.Store, 0, default));
+        return new Catalog(
+            cluster,
+            index,
+            [.. silos],
+            [],
+            ImmutableDictionary<RaftGroupId, GroupPlacement>.Empty.Add(CatalogGroups.MetaId, placement)
+        );
+
+        // A replacement under the same name goes on. Which voter a learner of another name was to replace is not
+        // stored: it leaves, since it would be one voter more.
+        bool IsLeaving(PlacedReplica replica) =>
+            bySilo[replica.Silo].Count() > 1
+                ? replica != bySilo[replica.Silo].Last()
+                : learners.Contains(replica.Replica);
+    }
+}

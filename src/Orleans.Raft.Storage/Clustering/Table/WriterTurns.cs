@@ -1,0 +1,59 @@
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// Gives silos turns to change the table: a silo reads it and then writes against what it has read, and of many that do
+/// so at once only one would succeed. A turn ends with the write, or after a while.
+/// </summary>
+/// <param name="turn">Longest turn.</param>
+/// <param name="time">Measures it.</param>
+internal sealed class WriterTurns(TimeSpan turn, TimeProvider time)
+{
+    private readonly Lock _gate = new();
+    private TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private string _holder = "";
+    private long _begun;
+
+    /// <summary>
+    /// Completes when it is the silo's turn. After two turns of waiting it may read all the same: the worst that can
+    /// come of it is a conflict.
+    /// </summary>
+    public async Task WaitAsync(string silo, CancellationToken cancellationToken)
+    {
+        var since = time.GetTimestamp();
+        while (time.GetElapsedTime(since) < 2 * turn)
+        {
+            Task ended;
+            TimeSpan left;
+            lock (_gate)
+            {
+                left = turn - time.GetElapsedTime(_begun);
+                if (_holder.Length == 0 || _holder == silo || left <= TimeSpan.Zero)
+                {
+                    (_holder, _begun) = (silo, time.GetTimestamp());
+                    return;
+                }
+
+                ended = _ended.Task;
+            }
+
+            await Task.WhenAny(ended, Task.Delay(left, time, cancellationToken)).ConfigureAwait(false);
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+    }
+
+    /// <summary>A silo has written: its turn ends.</summary>
+    public void End(string silo)
+    {
+        lock (_gate)
+        {
+            if (silo.Length == 0 || silo != _holder)
+            {
+                return;
+            }
+
+            _holder = "";
+            _ended.TrySetResult();
+            _ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        }
+    }
+}

@@ -1,0 +1,585 @@
+using System.Net.Sockets;
+using Google.Protobuf;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// A voter: this silo's replica of the control group that holds the membership table, over TCP and in a directory of
+/// its own, since it must run before Orleans does. Serves the silos and clients that ask for the table.
+/// </summary>
+internal sealed partial class Voter : ILocalVoter, ITransportHandler
+{
+    // Batches that wait to be taken; more are lost, as on any network.
+    private const int MaxQueued = 4096;
+
+    // Entries that a table may be behind which is given without asking a majority.
+    private const int MaxLag = 8;
+
+    // From a silo's read to its write: a round trip, and a fsync. A silo that stops waits for two seconds in all.
+    private static readonly TimeSpan WriterTurn = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan BetweenSteps = TimeSpan.FromMilliseconds(100);
+
+    private readonly VoterSettings _settings;
+    private readonly ILogStore _store;
+    private readonly VoterDirectory _voters;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly RaftSilo _silo;
+    private readonly RaftSiloSettings _siloSettings;
+    private readonly WriterTurns _turns;
+    private readonly SerialScheduler _channels;
+    private readonly Listener _listener;
+    private readonly CancellationTokenSource _stopping = new();
+    private volatile TableMachine? _machine;
+    private Task _starting = Task.CompletedTask;
+    private int _queued;
+
+    private Voter(
+        VoterSettings settings,
+        ILogStore store,
+        IStateStore states,
+        ClusteringNode node,
+        ILoggerFactory loggers
+    )
+    {
+        (_settings, _store, _voters, _time) = (settings, store, node.Links, node.Time);
+        _logger = loggers.CreateLogger<Voter>();
+        _listener = new Listener(node.Handshake, this, settings.ServerTls, _time, loggers.CreateLogger<Listener>());
+        _turns = new WriterTurns(WriterTurn, _time);
+        _channels = new SerialScheduler(failure => LogFailed(failure, Name));
+        _siloSettings = NewSettings();
+        var groups = new GroupRegistry(_time, _siloSettings.Errors);
+        var progress = new SiloProgress();
+        var members = new VoterMembers(node);
+        _silo = new RaftSilo(
+            _siloSettings,
+            store,
+            states,
+            members,
+            members,
+            members,
+            groups,
+            new GroupFinder(_siloSettings, groups, progress),
+            progress
+        );
+    }
+
+    /// <inheritdoc/>
+    public string Name => _settings.Process.Name;
+
+    /// <summary>What this voter says of itself to others.</summary>
+    public PeerIdentity Self =>
+        new(
+            Name,
+            _store.Identity.StoreId,
+            _store.Identity.OpenCounter,
+            _silo.Record.Genesis?.Incarnation ?? default,
+            _siloSettings.Process,
+            _settings.Process.Voters.GetValueOrDefault(Name, "")
+        );
+
+    /// <summary>Why it takes no part; empty while it does.</summary>
+    public string Trouble =>
+        Replica is { Fault: { } fault } ? $"Voter {Name} of the clustering group has stopped: {fault}"
+        : _silo.Progress.Refusal is { } refusal ? refusal
+        : HasLeader ? ""
+        : _voters.All.Select(static link => link.Refusal).FirstOrDefault(static refusal => refusal is not null)
+            ?? (
+                Replica is not null ? ""
+                : _silo.Introduction.IsDone
+                    ? "it is none of the group's voters. It votes when it takes another one's place "
+                        + "(IRaftClusteringManagement.ReplaceVoterAsync)"
+                : _silo.Progress.WaitsFor
+            );
+
+    /// <summary>Whether it votes and knows a leader.</summary>
+    public bool HasLeader => Replica?.WhyNotReady(long.MaxValue) is null && Replica is not null;
+
+    /// <summary>Whether it leads the group.</summary>
+    public bool IsLeader => Replica is { IsLeader: true };
+
+    /// <summary>The table as applied here; null while this silo has no replica of the group.</summary>
+    public TableView? Table => Replica is null ? null : _machine?.View;
+
+    private Replica? Replica => _silo.Groups.ReplicaOf(CatalogGroups.MetaId);
+
+    /// <summary>Connections of other processes that are open.</summary>
+    public int ConnectionCount => _listener.ConnectionCount;
+
+    /// <summary>How a process opens its voter; null where it has none.</summary>
+    /// <param name="settings">The voter's settings; null in a silo that does not vote.</param>
+    /// <param name="stores">Opens the log.</param>
+    /// <param name="stateStores">Opens the saved states.</param>
+    /// <param name="loggers">For the logs of voter and listener.</param>
+    public static VoterOpener? Opener(
+        VoterSettings? settings,
+        ILogStoreFactory stores,
+        IStateStoreFactory stateStores,
+        ILoggerFactory loggers
+    ) =>
+        settings is null
+            ? null
+            : async (node, cancellationToken) =>
+                await OpenAsync(settings, stores, stateStores, node, loggers, cancellationToken).ConfigureAwait(false);
+
+    /// <summary>Opens a voter's directory. The voter takes no part before <see cref="Start"/>.</summary>
+    /// <exception cref="InvalidOperationException">The directory must not be used.</exception>
+    private static async Task<Voter> OpenAsync(
+        VoterSettings settings,
+        ILogStoreFactory stores,
+        IStateStoreFactory stateStores,
+        ClusteringNode node,
+        ILoggerFactory loggers,
+        CancellationToken cancellationToken
+    )
+    {
+        var directory = new LogStoreSettings(settings.Directory, settings.ServiceId, settings.Process.Name);
+        var store = await stores.OpenAsync(directory, cancellationToken).ConfigureAwait(false);
+        IStateStore? states = null;
+        try
+        {
+            // The earlier release can't read a converted directory: its cluster would have lost this vote for good.
+            if (
+                store.Groups.Contains(EarlierTable.LogGroup)
+                && await node.Links.FindOtherProtocolAsync().ConfigureAwait(false) is { } other
+            )
+            {
+                throw new OrleansConfigurationException($"{other} {settings.Directory} was not converted.");
+            }
+
+            states = await stateStores.OpenAsync(directory, store, cancellationToken).ConfigureAwait(false);
+            await EarlierTable
+                .ConvertAsync(store, states, settings.Process.Cluster, cancellationToken)
+                .ConfigureAwait(false);
+            var voter = new Voter(settings, store, states, node, loggers);
+            return await voter._silo.OpenAsync(cancellationToken).ConfigureAwait(false) is { } reason
+                ? throw new InvalidOperationException(reason)
+                : voter;
+        }
+        catch
+        {
+            if (states is not null)
+            {
+                await states.DisposeAsync().ConfigureAwait(false);
+            }
+
+            await store.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Listen()
+    {
+        try
+        {
+            _listener.Start(_settings.Listen);
+        }
+        catch (SocketException failure)
+        {
+            throw new InvalidOperationException(
+                $"Clustering voter {Name} cannot listen on {_settings.Listen}: {failure.Message}. Its port is its own, "
+                    + "beside silo and gateway port; see RaftClusteringOptions.Voters and BindAddress.",
+                failure
+            );
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Start()
+    {
+        // The saved state may name voters that the configuration does not, and no entry is applied without them.
+        _voters.Learn(Table?.Voters.Values ?? []);
+        _silo.StartReplicas(_channels);
+        _silo.Start();
+        _silo.IsInService = true;
+        _starting = Task.Run(AnnounceAsync);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _starting.ConfigureAwait(false);
+        await _silo.Exit.HandOverAsync(CancellationToken.None).ConfigureAwait(false);
+        try
+        {
+            await _silo.CloseAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            // The port is free again also when the store can't be closed.
+            await _listener.DisposeAsync().ConfigureAwait(false);
+        }
+
+        _stopping.Dispose();
+    }
+
+    /// <inheritdoc/>
+    public string? Admit(PeerIdentity peer)
+    {
+        var mine = Self.Incarnation;
+        if (mine != Guid.Empty && peer.Incarnation != Guid.Empty && peer.Incarnation != mine)
+        {
+            return $"it belongs to group {peer.Incarnation}, this voter to {mine}; two clusters of one name were "
+                + $"created. Keep one, empty the directories of the other.";
+        }
+
+        if (!peer.IsVoter)
+        {
+            return null;
+        }
+
+        if (peer.Store == _store.Identity.StoreId)
+        {
+            return $"it has this voter's own store {peer.Store:N}: the data directory was copied. Empty the copy.";
+        }
+
+        if (
+            _voters.LinkTo(peer.Silo)?.Peer is { } live
+            && live.Store == peer.Store
+            && live.OpenCounter < peer.OpenCounter
+        )
+        {
+            // After a power cut this ends with the old connection, some seconds later; the newcomer asks again.
+            return $"opening {live.OpenCounter} of store {peer.Store:N} still answers at its address, this is "
+                + $"{peer.OpenCounter}: its directory was copied, or it has only just ended.";
+        }
+
+        if (
+            Table?.Voters.Values.FirstOrDefault(voter => voter.Store == peer.Store) is { } last
+            && last.IsAheadOf(peer.OpenCounter, peer.Process)
+        )
+        {
+            return $"store {peer.Store:N} was opened as number {last.OpenCounter} before and comes as "
+                + $"{peer.OpenCounter}: its directory was restored or copied.";
+        }
+
+        _voters.OnConnected(peer);
+        return null;
+    }
+
+    /// <inheritdoc/>
+    public void OnBatch(PeerIdentity peer, ReadOnlyMemory<byte> body)
+    {
+        if (!peer.IsVoter)
+        {
+            throw new TransportException($"{peer} has no store, and sends a message of the group.");
+        }
+
+        if (Interlocked.Increment(ref _queued) > MaxQueued)
+        {
+            Interlocked.Decrement(ref _queued);
+            return;
+        }
+
+        _channels.Post(
+            static state =>
+            {
+                var (voter, batch) = ((Voter, byte[]))state!;
+                Interlocked.Decrement(ref voter._queued);
+                voter._silo.Router.Channels?.Receive(batch);
+            },
+            (this, body.ToArray())
+        );
+    }
+
+    /// <inheritdoc/>
+    public Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
+        AnswerAsync(Self, kind, body, cancellationToken);
+
+    /// <inheritdoc/>
+    public async Task<Answer> AnswerAsync(
+        PeerIdentity peer,
+        FrameKind kind,
+        ReadOnlyMemory<byte> body,
+        CancellationToken cancellationToken
+    )
+    {
+        if (kind is FrameKind.Peer)
+        {
+            var request = SchemaBytes.Read<PeerRequest>(body);
+            var answer = await _silo.AnswerAsync(request).ConfigureAwait(false);
+            return new Answer(AnswerStatus.Ok) { Body = answer.ToByteArray() };
+        }
+
+        if (_stopping.IsCancellationRequested || !_silo.Groups.TryFind(CatalogGroups.MetaId, out var group))
+        {
+            return new Answer(AnswerStatus.NotReady)
+            {
+                Text = _stopping.IsCancellationRequested ? "the silo is stopping" : _silo.Progress.WaitsFor,
+            };
+        }
+
+        try
+        {
+            return kind switch
+            {
+                FrameKind.Read => await ReadAsync(group, body, cancellationToken).ConfigureAwait(false),
+                FrameKind.Submit => await ChangeAsync(peer, group, body, cancellationToken).ConfigureAwait(false),
+                FrameKind.Replace => FindLeader(group)
+                    ?? await ReplaceAsync(VoterBinding.Decode(body), cancellationToken).ConfigureAwait(false),
+                _ => throw new TransportException(
+                    $"A request of kind {(int)kind} is not known here; upgrade this voter."
+                ),
+            };
+        }
+        catch (TableUnavailableException unavailable)
+        {
+            return Later(unavailable.Message);
+        }
+    }
+
+    private async Task<Answer> ReadAsync(
+        GroupRuntime group,
+        ReadOnlyMemory<byte> body,
+        CancellationToken cancellationToken
+    )
+    {
+        var mode = body.IsEmpty ? ReadMode.Linearizable : (ReadMode)body.Span[0];
+        if (mode is ReadMode.Local or ReadMode.LocalAlone && Table is { } table)
+        {
+            return mode is ReadMode.LocalAlone || Replica?.WhyNotReady(MaxLag) is null
+                ? new Answer(AnswerStatus.Ok) { Body = table.Encode() }
+                : new Answer(AnswerStatus.NotReady) { Text = $"{Name} knows no leader, or has not caught up" };
+        }
+
+        // A voter that has no replica any more, or none yet, asks those that have one.
+
+        if (body.Length is > 1 and <= SchemaBytes.MaxTextBytes)
+        {
+            // All that write take turns at one voter: the leader's.
+            if (FindLeader(group) is { } elsewhere)
+            {
+                return elsewhere;
+            }
+
+            var writer = System.Text.Encoding.UTF8.GetString(body.Span[1..]);
+            await _turns.WaitAsync(writer, cancellationToken).ConfigureAwait(false);
+        }
+
+        return new Answer(AnswerStatus.Ok)
+        {
+            Body = await group.Client.ReadAsync(TableMachine.TableQuery, cancellationToken).ConfigureAwait(false),
+        };
+    }
+
+    // Where the leader is, if that is not here.
+    private Answer? FindLeader(GroupRuntime group)
+    {
+        if (IsLeader)
+        {
+            return null;
+        }
+
+        var leader = group.Descriptor.SiloOf(group.Client.Leader);
+        return leader is null || leader == _siloSettings.Silo
+            ? Later("the group has no leader")
+            : new Answer(AnswerStatus.NotLeader) { Leader = leader };
+    }
+
+    private static async Task<Answer> ChangeAsync(
+        PeerIdentity peer,
+        GroupRuntime group,
+        ReadOnlyMemory<byte> body,
+        CancellationToken cancellationToken
+    )
+    {
+        var command = TableCommand.Decode(body);
+        if (command.Kind is TableCommandKind.VoterStarted or TableCommandKind.OpenSession || command.Session != 0)
+        {
+            throw new TransportException($"{peer} may not submit {command.Kind}.");
+        }
+
+        if (command.Row is { } row && !TableMapping.IsReadable(row))
+        {
+            throw new TransportException($"{peer} submits a row that is no silo's: '{row.Silo}'.");
+        }
+
+        return new Answer(AnswerStatus.Ok)
+        {
+            Body = await group
+                .Client.ProposeAsync(TableMachine.Wrap(body.Span), cancellationToken)
+                .ConfigureAwait(false),
+        };
+    }
+
+    // One step of replacing a voter. The client asks again until it is done. The leader does it: it is the one that the
+    // newcomer has to find, and does once it is called.
+    private async Task<Answer> ReplaceAsync(VoterBinding request, CancellationToken cancellationToken)
+    {
+        var catalog = await _silo.Control.ReadAsync(cancellationToken).ConfigureAwait(false);
+        var placement = catalog.PlacementOf(CatalogGroups.MetaId)!;
+        var newcomer = request.Name.ToLowerInvariant();
+        var old = placement.Replicas.FirstOrDefault(placed => placed.Replica == request.Replica);
+        if (old is { IsLeaving: true } && !placement.IsOn(newcomer))
+        {
+            return Refused(
+                $"{old.Silo} is being replaced already. If its successor is lost, replace that one by {request.Name}; "
+                    + $"the latest newcomer is {placement.Replicas[^1].Silo}"
+            );
+        }
+
+        if (old is null && placement.Replicas.All(static placed => !placed.IsLeaving))
+        {
+            return placement.IsOn(newcomer)
+                ? new Answer(AnswerStatus.Ok)
+                : Refused($"replica {request.Replica} is none of the voters");
+        }
+
+        if (old is null || old.IsLeaving)
+        {
+            return Later($"{request.Name} takes the place of replica {request.Replica}");
+        }
+
+        _voters.Learn([request]);
+        if (await _silo.Peers.AskBootstrapAsync(newcomer).ConfigureAwait(false) is not { } answer)
+        {
+            return Later($"{request.Name} does not answer: {_voters.LinkTo(newcomer)?.Trouble}");
+        }
+
+        var store = answer.Store.ToIdentity();
+        var isSameName = old.Silo == newcomer;
+        if (isSameName && store == old.Store)
+        {
+            return Refused($"{request.Name} is alive and has the store that votes");
+        }
+
+        if (!isSameName && catalog.BindingOf(newcomer) is null)
+        {
+            return Later($"{request.Name} has not introduced itself yet");
+        }
+
+        var command = isSameName
+            ? new MetaCommand { Announce = new SiloBinding(default, newcomer, store, 0, default), Former = old.Store }
+            : new MetaCommand { Changes = [new PlacementChange(CatalogGroups.MetaId, [newcomer], [old.Silo])] };
+        var (isDecided, refusal) = await _silo
+            .Control.TryProposeAsync(command, cancellationToken)
+            .ConfigureAwait(false);
+        return refusal is not null ? Refused(refusal)
+            : isDecided ? Later("the voter is being replaced")
+            : Later("the group has not answered in time");
+    }
+
+    private static Answer Refused(string why) => new(AnswerStatus.Refused) { Text = why };
+
+    private static Answer Later(string why) => new(AnswerStatus.Busy) { Text = why };
+
+    // Records in the table where this voter is, and in which silo: the silos of its earlier processes are dead.
+    private async Task AnnounceAsync()
+    {
+        var start = new TableCommand
+        {
+            Kind = TableCommandKind.VoterStarted,
+            Nonce = _siloSettings.Process,
+            Cluster = _settings.Process.Cluster,
+            Voter = new VoterBinding
+            {
+                Name = Name,
+                Store = _store.Identity.StoreId,
+                OpenCounter = _store.Identity.OpenCounter,
+                Process = _siloSettings.Process,
+                Address = Self.Address,
+            },
+            OwnSilo = _settings.KeepsEarlierRows ? "" : _settings.Process.OwnSilo,
+        };
+        try
+        {
+            while (!_stopping.IsCancellationRequested && !await TryAnnounceAsync(start).ConfigureAwait(false))
+            {
+                await Task.Delay(BetweenSteps, _time, _stopping.Token).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // Stopped before; its next process says it for both.
+        }
+    }
+
+    private async Task<bool> TryAnnounceAsync(TableCommand start)
+    {
+        try
+        {
+            if (!_silo.Introduction.IsDone || !_silo.Groups.TryFind(CatalogGroups.MetaId, out var group))
+            {
+                return false;
+            }
+
+            // A conflict is final: the name has another store by now, or this store a later opening.
+            await group.Client.ProposeAsync(TableMachine.Wrap(start.Encode()), _stopping.Token).ConfigureAwait(false);
+            return true;
+        }
+        catch (TableUnavailableException)
+        {
+            // No majority has answered; said again in a moment.
+            return false;
+        }
+    }
+
+    private RaftSiloSettings NewSettings()
+    {
+        var name = Name.ToLowerInvariant();
+        return new RaftSiloSettings
+        {
+            Silo = name,
+            Address = name,
+            ServiceId = $"clustering\n{_settings.Process.Cluster}",
+            DataDirectory = _settings.Directory,
+            Voters = [.. _settings.Process.Voters.Keys.Select(static voter => voter.ToLowerInvariant())],
+            ControlMachine = NewMachine,
+            Errors = new TableErrors(),
+            Node = _ => new RaftConfig
+            {
+                Id = default,
+                ElectionTicks = _settings.ElectionTicks,
+                HeartbeatTicks = VoterSettings.HeartbeatTicks,
+                PreVote = true,
+                CheckQuorum = true,
+
+                MaxSizePerMessage = 1 << 20,
+                MaxInflightMessages = 64,
+                MaxUncommittedSize = 16 << 20,
+            },
+            TickInterval = _settings.Tick,
+            ElectionTicks = _settings.ElectionTicks,
+            RequestTimeout = _settings.RequestTimeout,
+            ReplacementDelay = _settings.ReplacementDelay,
+            AnyLeadsFirst = true,
+            LastResort =
+                "empty the clustering directories of all voters and start them together: silos write the table anew",
+            MaxWaiting = 2048,
+            MaxRequestBytes = TransportLimits.MaxFrameBytes / 4,
+            MaxFrameBytes = TransportLimits.MaxFrameBytes / 2,
+            MaxEntryBytes = 1 << 20,
+            WindowBytes = (int)TransportLimits.MaxQueuedBytes / 2,
+            CompactionEntries = _settings.SnapshotEntries,
+            TailEntries = _settings.TailEntries,
+            Time = _time,
+            Metrics = RaftMetrics.Unobserved,
+            Logger = _logger,
+        };
+    }
+
+    private TableMachine NewMachine(MetaMachine catalog)
+    {
+        var machine = new TableMachine(catalog, _settings.Process.Cluster);
+        machine.Changed += silo =>
+        {
+            _voters.Learn(machine.View.Voters.Values);
+            _turns.End(silo);
+        };
+        _machine = machine;
+        return machine;
+    }
+
+    [LoggerMessage(
+        Level = LogLevel.Error,
+        Message = "Clustering voter {Voter}: a message could not be taken, and counts as lost."
+    )]
+    private partial void LogFailed(Exception failure, string voter);
+}

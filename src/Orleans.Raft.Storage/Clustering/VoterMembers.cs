@@ -1,0 +1,81 @@
+using Google.Protobuf;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// The links between voters as the control group needs them: the voters are the cluster's members, and the links carry
+/// its channels. The group has all names in small letters.
+/// </summary>
+internal sealed class VoterMembers(ClusteringNode node) : IClusterMembers, IChannelTransport, IPeers
+{
+    /// <inheritdoc/>
+    public string? WhyDuplicateUnknown =>
+        node.HasTable
+            ? null
+            : "the membership table has not answered, which may have another silo of its name. A majority of the voters that "
+                + "have their directories must run";
+
+    /// <inheritdoc/>
+    public IReadOnlyCollection<string> Others => [];
+
+    /// <inheritdoc/>
+    public string? Duplicate => node.FindDuplicate();
+
+    /// <inheritdoc/>
+    public string? EarlierDuplicate => null;
+
+    /// <inheritdoc/>
+    public string? Find(string silo) => node.Links.LinkTo(silo) is null ? null : silo;
+
+    /// <inheritdoc/>
+    public bool IsActive(string silo) => node.Links.LinkTo(silo) is { Peer: not null };
+
+    /// <inheritdoc/>
+    public bool IsGone(string silo) => !IsActive(silo);
+
+    // The cluster layer asks this for silos without Raft only, and each link leads to a voter.
+    /// <inheritdoc/>
+    public Task<bool> IsInServiceAsync(string address) => Task.FromResult(false);
+
+    /// <inheritdoc/>
+    public void Heard(string silo, string? address)
+    {
+        // The handshake has brought the address before.
+    }
+
+    /// <inheritdoc/>
+    public void Send(string peer, byte[] batch)
+    {
+        if (node.Links.LinkTo(peer)?.TrySend(batch) is not true)
+        {
+            throw new TransportException($"No connection to the voter {peer} takes a message now.");
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task<PeerAnswer?> AskAsync(string address, PeerRequest request)
+    {
+        if (node.Links.LinkTo(address) is not { } link)
+        {
+            return new PeerAnswer { Failure = $"no address of the voter {address} is known" };
+        }
+
+        try
+        {
+            using var deadline = new CancellationTokenSource(TransportLimits.HandshakeTime, node.Time);
+            var answer = await link.AskAsync(FrameKind.Peer, request.ToByteArray(), deadline.Token)
+                .ConfigureAwait(false);
+            return answer.Status is AnswerStatus.Ok
+                ? SchemaBytes.Read<PeerAnswer>(answer.Body)
+                : new PeerAnswer { Failure = answer.ToString() };
+        }
+        catch (Exception failure)
+            when (failure is TransportException or OperationCanceledException or WireFormatException)
+        {
+            return new PeerAnswer { Failure = failure.Message };
+        }
+    }
+}

@@ -1,0 +1,109 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using Orleans.Configuration;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>What a voter needs beside the settings of its process: address, directory, and the group's times.</summary>
+internal sealed record VoterSettings
+{
+    // A tick is half a heartbeat interval, so that elections are spread in steps finer than it.
+    public const int HeartbeatTicks = 2;
+
+    /// <summary>The process that the voter runs in.</summary>
+    public required ClusteringNodeSettings Process { get; init; }
+
+    /// <summary>Address that the voter listens on.</summary>
+    public required IPEndPoint Listen { get; init; }
+
+    /// <summary>Where the voter's data is.</summary>
+    public string Directory { get; init; } = "";
+
+    /// <summary>The service that the data belongs to.</summary>
+    public string ServiceId { get; init; } = "";
+
+    /// <summary>TLS of incoming connections; null for none.</summary>
+    public SslServerAuthenticationOptions? ServerTls { get; init; }
+
+    /// <summary>True when the voter's start does not declare the silos of its earlier processes dead.</summary>
+    public bool KeepsEarlierRows { get; init; }
+
+    /// <summary>Length of a tick.</summary>
+    public TimeSpan Tick { get; init; } = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>Ticks without a leader after which a voter campaigns.</summary>
+    public int ElectionTicks { get; init; } = 20;
+
+    /// <summary>How long a request may take within the group.</summary>
+    public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>How long a voter with an empty directory runs before it asks for its place.</summary>
+    public TimeSpan ReplacementDelay { get; init; } = RaftOptions.DefaultReplacementDelay;
+
+    /// <summary>Entries after which the state is saved and the log is cut.</summary>
+    public int SnapshotEntries { get; init; } = 500;
+
+    /// <summary>Entries that are kept for voters that are a little behind.</summary>
+    public int TailEntries { get; init; } = 100;
+
+    /// <summary>The settings of a silo's voter; null where the options name the silo as no voter.</summary>
+    /// <param name="options">Validated options.</param>
+    /// <param name="process">Settings of the silo's process.</param>
+    /// <param name="serviceId">The service that the data belongs to.</param>
+    /// <param name="dataDirectory">Where the silo's other data is, if that is configured.</param>
+    /// <param name="replacementDelay">How long a voter that lost its directory waits for its place.</param>
+    public static VoterSettings? From(
+        RaftClusteringOptions options,
+        ClusteringNodeSettings process,
+        string serviceId,
+        string? dataDirectory,
+        TimeSpan replacementDelay
+    )
+    {
+        if (ClusteringSettings.OwnKey(options, process.Name) is not { } own)
+        {
+            return null;
+        }
+
+        var tick = options.HeartbeatInterval / HeartbeatTicks;
+        return new VoterSettings
+        {
+            Process = process,
+            Listen = Bind(options, options.Voters[own]),
+            Directory = Path.Combine(
+                options.DataDirectory ?? dataDirectory ?? Path.Combine("raft-data", process.Name),
+                "clustering"
+            ),
+            ServiceId = serviceId,
+            ServerTls = options.ServerTls,
+            KeepsEarlierRows = options.KeepsEarlierRows,
+            Tick = tick,
+            ElectionTicks = (int)Math.Ceiling(options.ElectionTimeout / tick),
+            RequestTimeout = options.OperationTimeout,
+            ReplacementDelay = replacementDelay,
+        };
+    }
+
+    private static IPEndPoint Bind(RaftClusteringOptions options, string own)
+    {
+        ClusteringSettings.TryParseAddress(own, out var host, out var port);
+        if (options.BindAddress is not null && ClusteringSettings.TryParseBind(options.BindAddress, port, out var bind))
+        {
+            return bind;
+        }
+
+        if (!IPAddress.TryParse(host, out var ip))
+        {
+            ip = host.Equals("localhost", StringComparison.OrdinalIgnoreCase) ? IPAddress.Loopback : IPAddress.Any;
+        }
+
+        // There are many loopback addresses: a connection to one does not reach a listener on another.
+        return new IPEndPoint(
+            IPAddress.IsLoopback(ip) ? ip
+                : ip.AddressFamily is AddressFamily.InterNetworkV6 ? IPAddress.IPv6Any
+                : IPAddress.Any,
+            port
+        );
+    }
+}

@@ -1,0 +1,238 @@
+namespace Orleans.Raft.Storage.Engine;
+
+/// <summary>
+/// The segments of the log, oldest first, and the manifest that lists them. The writer appends to the active one and
+/// moves on to the next; maintenance, usually on another thread, prepares the next one and removes those without live
+/// entries.
+/// </summary>
+internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, long segmentBytes) : IDisposable
+{
+    // Held while files are made, listed or taken away: by maintenance, and by a writer that finds no segment ready.
+    private readonly Lock _maintenance = new();
+
+    // Guards the fields below. Never held during I/O.
+    private readonly Lock _lock = new();
+    private readonly List<Segment> _segments = [];
+    private readonly List<Segment> _retired = [];
+    private readonly Queue<(Segment Segment, List<IndexItem> Items)> _toIndex = new();
+    private readonly Stack<List<IndexItem>> _itemLists = new();
+    private Segment? _ready;
+
+    // Maintenance only: a segment that is made and not listed yet, and whether the list lacks anything.
+    private Segment? _unlisted;
+    private bool _isManifestDue;
+
+    // Written by the writer only: the entries' metadata in the active segment, for its index file.
+    private List<IndexItem> _items = NewItems(segmentBytes);
+
+    // Writer only: how large the directory may be with the next segment while it is too large anyway; 0 while it is
+    // not.
+    private long _largest;
+
+    // Bytes with which a segment begins: the state of all groups. They count as used up when entries are moved.
+    private long _carryBytes;
+
+    /// <summary>Raised by the writer when there is something for maintenance to do.</summary>
+    public event Action? MaintenanceNeeded;
+
+    /// <summary>
+    /// Called when the writer needs a file for which there is no room: returns when it is worth trying again, or false
+    /// to give up. None gives up at once.
+    /// </summary>
+    public Func<NoRoomException, bool>? WaitForRoom { get; set; }
+
+    /// <summary>True while the writer waits for a file.</summary>
+    public bool IsAwaited => files.IsAwaited;
+
+    /// <summary>The segment being written. Writer only.</summary>
+    public Segment Active { get; private set; } = null!;
+
+    /// <summary>Takes over what recovery found.</summary>
+    /// <param name="segments">Segments, oldest first; the last one is written on.</param>
+    /// <param name="ready">An empty one that follows, if there is.</param>
+    /// <param name="items">What full readings found in segments that have no index file yet.</param>
+    public void Adopt(
+        IReadOnlyList<Segment> segments,
+        Segment? ready,
+        IReadOnlyDictionary<Segment, List<IndexItem>> items
+    )
+    {
+        _segments.AddRange(segments);
+        _ready = ready;
+        Active = _segments[^1];
+        foreach (var segment in _segments)
+        {
+            if (segment == Active)
+            {
+                _items = items.GetValueOrDefault(segment) ?? NewItems(segmentBytes);
+            }
+            else if (items.TryGetValue(segment, out var found) && segment.FirstSequence != 0)
+            {
+                _toIndex.Enqueue((segment, found));
+            }
+        }
+    }
+
+    /// <summary>Makes the first segment of a new store.</summary>
+    public void Begin()
+    {
+        Maintain();
+        Take();
+    }
+
+    /// <summary>Writer: notes an entry's metadata in the active segment.</summary>
+    public void Note(in IndexItem item) => _items.Add(item);
+
+    /// <summary>
+    /// Writer: goes on to the next segment, which has room for the carried state and a batch of the given size.
+    /// </summary>
+    public void Advance(long batchBytes, long carryBytes)
+    {
+        Volatile.Write(ref _carryBytes, carryBytes);
+        var bytes = SegmentHeader.Size + carryBytes + batchBytes;
+        if (Active.FirstSequence == 0)
+        {
+            GiveBack();
+        }
+
+        if (!IsReady(bytes))
+        {
+            MaintainNow(bytes);
+        }
+
+        Take();
+        MaintenanceNeeded?.Invoke();
+    }
+
+    /// <summary>Writer: what can't wait for the keeper, or is waited for while the keeper does it.</summary>
+    /// <param name="bytes">As for <see cref="Maintain"/>.</param>
+    public void MaintainNow(long bytes = 0)
+    {
+        files.IsAwaited = true;
+        try
+        {
+            while (!TryMaintain(bytes)) { }
+        }
+        finally
+        {
+            files.IsAwaited = false;
+        }
+    }
+
+    /// <summary>
+    /// Writer: requests maintenance if the oldest segment holds nothing any more, or should be emptied.
+    /// </summary>
+    public void CheckForDead()
+    {
+        bool isNeeded;
+        lock (_lock)
+        {
+            isNeeded = IsOldestUnused_NeedsLock() || ShouldEmptyOldest_NeedsLock();
+        }
+
+        if (isNeeded)
+        {
+            MaintenanceNeeded?.Invoke();
+        }
+    }
+
+    public SegmentFigures GetFigures()
+    {
+        lock (_lock)
+        {
+            var retired = 0L;
+            foreach (var segment in _retired)
+            {
+                // While the manifest that lets go of it is written it is in both lists.
+                retired += segment.Id < _segments[0].Id ? segment.Size + segment.IndexBytes : 0;
+            }
+
+            return new SegmentFigures(
+                _segments.Count,
+                Used_NeedsLock(pendingIndexes: false) + (_ready?.Size ?? 0) + retired + files.SpareBytes,
+                Live_NeedsLock()
+            );
+        }
+    }
+
+    public void Dispose()
+    {
+        lock (_maintenance)
+        {
+            foreach (var segment in _segments.Concat(_retired))
+            {
+                segment.Dispose();
+            }
+
+            _ready?.Dispose();
+            _unlisted?.Dispose();
+        }
+    }
+
+    /// <summary>
+    /// Room for a segment full of records of a kilobyte; smaller ones make the list grow once, and it is used again.
+    /// </summary>
+    private static List<IndexItem> NewItems(long bytes) => new((int)Math.Clamp(bytes / 1024, 1024, 64 << 10));
+
+    private bool TryMaintain(long bytes)
+    {
+        try
+        {
+            Maintain(bytes);
+            return true;
+        }
+        catch (NoRoomException refusal) when (WaitForRoom?.Invoke(refusal) == true)
+        {
+            return false;
+        }
+    }
+
+    private bool IsReady(long bytes)
+    {
+        lock (_lock)
+        {
+            return _ready is not null && _ready.Size >= bytes;
+        }
+    }
+
+    /// <summary>
+    /// Makes the active segment the next one again: what it was taken for was refused, and what comes now is too large
+    /// for it. Were an empty one left in the middle, none before it could be let go.
+    /// </summary>
+    private void GiveBack()
+    {
+        lock (_maintenance)
+        {
+            lock (_lock)
+            {
+                // Its number is given again.
+                _ready?.Dispose();
+                _ready = Active;
+                _segments.Remove(Active);
+                Active = null!;
+            }
+        }
+    }
+
+    private void Take()
+    {
+        lock (_lock)
+        {
+            if (Active is not null)
+            {
+                _toIndex.Enqueue((Active, _items));
+                _items = _itemLists.TryPop(out var list) ? list : NewItems(segmentBytes);
+            }
+
+            Active = _ready!;
+            _segments.Add(Active);
+            _ready = null;
+        }
+    }
+}
+
+/// <summary>Figures of a log's files.</summary>
+/// <param name="SegmentCount">Segments in use.</param>
+/// <param name="TotalBytes">Bytes of all files: segments, their indexes, ready and spare ones.</param>
+/// <param name="LiveBytes">Bytes of records whose entries can be read.</param>
+internal readonly record struct SegmentFigures(int SegmentCount, long TotalBytes, long LiveBytes);

@@ -1,0 +1,65 @@
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What an import has done with one item; see <see cref="RaftImportProgress"/>.</summary>
+internal enum ImportOutcome
+{
+    Absent,
+    Written,
+    Restored,
+    Kept,
+    Cleared,
+}
+
+/// <summary>What imports of states and of reminders have in common: several items at once, and the counts.</summary>
+internal static class ImportRun
+{
+    /// <summary>How often the write of one item is tried.</summary>
+    public const int MaxAttempts = 10;
+
+    private const int Parallelism = 16;
+
+    /// <summary>Checks a caller's argument.</summary>
+    public static void RequireDefined(RaftImportMode mode)
+    {
+        if (!Enum.IsDefined(mode))
+        {
+            throw new ArgumentOutOfRangeException(nameof(mode), mode, "That is no import mode.");
+        }
+    }
+
+    /// <summary>Writes all items, and reports after each.</summary>
+    public static async Task<RaftImportProgress> RunAsync<T>(
+        IAsyncEnumerable<T> items,
+        Func<T, CancellationToken, Task<ImportOutcome>> write,
+        IProgress<RaftImportProgress>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var gate = new Lock();
+        RaftImportProgress counts = default;
+        await Parallel.ForEachAsync(
+            items,
+            new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = cancellationToken },
+            async (item, stopping) =>
+            {
+                var outcome = await write(item, stopping);
+                lock (gate)
+                {
+                    counts = Add(counts with { Read = counts.Read + 1 }, outcome);
+                    progress?.Report(counts);
+                }
+            }
+        );
+        return counts;
+    }
+
+    private static RaftImportProgress Add(RaftImportProgress counts, ImportOutcome outcome) =>
+        outcome switch
+        {
+            ImportOutcome.Absent => counts with { Absent = counts.Absent + 1 },
+            ImportOutcome.Written => counts with { Written = counts.Written + 1 },
+            ImportOutcome.Restored => counts with { Written = counts.Written + 1, Restored = counts.Restored + 1 },
+            ImportOutcome.Kept => counts with { Kept = counts.Kept + 1 },
+            ImportOutcome.Cleared => counts with { Cleared = counts.Cleared + 1 },
+        };
+}

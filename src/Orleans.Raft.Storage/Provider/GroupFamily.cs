@@ -1,0 +1,32 @@
+using Orleans.Raft.Hosting;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>A family of groups over which keys are spread, as the catalog has it: the same on every silo.</summary>
+/// <param name="Groups">All its groups.</param>
+/// <param name="Rule">How slots follow from keys.</param>
+internal sealed record GroupFamily(IRaftGroup[] Groups, SlotRule Rule)
+{
+    /// <summary>
+    /// Whether reminders are placed by slots, too: each slot is an equal part of the ring of hashes. In older families each
+    /// group is.
+    /// </summary>
+    public bool HasSlotsOfRing => Rule is not SlotRule.State;
+
+    /// <summary>Waits, within the request budget, until the catalog has the family.</summary>
+    /// <exception cref="RaftException">It was not there in time.</exception>
+    public static async Task<GroupFamily> FindAsync(
+        IRaftGroupFactory factory,
+        string name,
+        CancellationToken cancellationToken
+    )
+    {
+        var count = await factory.CountGroupsAsync(name, cancellationToken);
+
+        // Factories of users' tests know no catalog.
+        var rule = factory is IFamilyCatalog catalog
+            ? (await catalog.FindFamilyAsync(name, cancellationToken)).SlotRule
+            : SlotRule.State;
+        return new GroupFamily([.. Enumerable.Range(0, count).Select(index => factory.GetGroup(name, index))], rule);
+    }
+}

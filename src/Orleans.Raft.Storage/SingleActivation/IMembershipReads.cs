@@ -1,0 +1,17 @@
+namespace Orleans.Raft.Storage.SingleActivation;
+
+/// <summary>What the lease needs of the membership table.</summary>
+internal interface IMembershipReads
+{
+    /// <summary>
+    /// Reads all rows as a majority of the voters has them: no change that was acknowledged before the call is missing.
+    /// </summary>
+    /// <exception cref="TimeoutException">No majority has answered in time.</exception>
+    Task<IReadOnlyList<SiloStanding>> ReadAsync(CancellationToken cancellationToken);
+}
+
+/// <summary>One row of the membership table, as far as the lease is concerned.</summary>
+/// <param name="Silo">The silo's address, in its parsable form.</param>
+/// <param name="Status">Its status.</param>
+/// <param name="Mark">What <see cref="LeaseMark"/> says of it.</param>
+internal sealed record SiloStanding(string Silo, Runtime.SiloStatus Status, LeaseMark Mark);

@@ -1,0 +1,203 @@
+using Microsoft.Extensions.Logging;
+using Orleans.GrainDirectory;
+using Orleans.Runtime;
+
+namespace Orleans.Raft.Storage.SingleActivation;
+
+/// <summary>
+/// Asks the voters again and again whether this silo was declared dead, and extends or ends its lease by the answer. Asks
+/// Orleans to write the status <c>Dead</c> of other silos that were declared dead when their leases are over: any silo
+/// does, so that one that ends meanwhile leaves nothing undone.
+/// </summary>
+internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+{
+    private const int QuestionsInLease = 10;
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(10);
+
+    private readonly IMembershipReads _reads;
+    private readonly SiloLease _lease;
+    private readonly Declarations _declarations;
+    private readonly IClusterMembershipService _membership;
+    private readonly SiloAddress _self;
+    private readonly string _silo;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly TaskCompletionSource _confirmed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private bool _isMember;
+    private Task _keeping = Task.CompletedTask;
+
+    /// <summary>Creates a keeper that does nothing yet.</summary>
+    /// <param name="reads">Asks the voters.</param>
+    /// <param name="lease">This silo's lease.</param>
+    /// <param name="declarations">Silos that were declared dead.</param>
+    /// <param name="membership">Orleans' own view.</param>
+    /// <param name="self">This silo.</param>
+    /// <param name="time">For waits.</param>
+    /// <param name="logger">For what does not work.</param>
+    public LeaseKeeper(
+        IMembershipReads reads,
+        SiloLease lease,
+        Declarations declarations,
+        IClusterMembershipService membership,
+        SiloAddress self,
+        TimeProvider time,
+        ILogger<LeaseKeeper> logger
+    )
+    {
+        _reads = reads;
+        _lease = lease;
+        _declarations = declarations;
+        _membership = membership;
+        _self = self;
+        _silo = self.ToParsableString();
+        _time = time;
+        _logger = logger;
+    }
+
+    /// <summary>Time between two questions.</summary>
+    public static TimeSpan Pause(TimeSpan lease) =>
+        lease / QuestionsInLease < MaxPause ? lease / QuestionsInLease : MaxPause;
+
+    /// <inheritdoc/>
+    public void Participate(ISiloLifecycle lifecycle)
+    {
+        lifecycle.Subscribe(nameof(LeaseKeeper), ServiceLifecycleStage.AfterRuntimeGrainServices, Start, StopAsync);
+
+        // The silo becomes a member that serves with a lease, and not before.
+        lifecycle.Subscribe(
+            nameof(LeaseKeeper),
+            ServiceLifecycleStage.BecomeActive - 1,
+            cancellationToken => _confirmed.Task.WaitAsync(cancellationToken),
+            static _ => Task.CompletedTask
+        );
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _stopping.Dispose();
+
+    private Task Start(CancellationToken cancellationToken)
+    {
+        LogSum(_lease.Length, LeaseMark.Drift, LeaseMark.Resolution, LeaseMark.HoldOf(_lease.Length));
+        _keeping = Task.Run(KeepAsync, CancellationToken.None);
+        return Task.CompletedTask;
+    }
+
+    private async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _keeping.ConfigureAwait(false);
+    }
+
+    private async Task KeepAsync()
+    {
+        while (!_stopping.IsCancellationRequested)
+        {
+            var pause = Pause(_lease.Length);
+            try
+            {
+                pause = await AskAsync(pause).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+            {
+                return;
+            }
+            catch (Exception failure)
+            {
+                _lease.NoteTrouble(failure.Message);
+                LogTrouble(failure);
+            }
+
+            await Task.WhenAny(Task.Delay(pause, _time, _stopping.Token), _declarations.Changed).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Asks once; returns when to ask next.</summary>
+    private async Task<TimeSpan> AskAsync(TimeSpan pause)
+    {
+        // An answer that takes longer than a lease confirms nothing.
+        using var limit = new CancellationTokenSource(_lease.Length, _time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stopping.Token);
+        var asked = _lease.Now();
+        var silos = await _reads.ReadAsync(either.Token).ConfigureAwait(false);
+        var own = silos.FirstOrDefault(silo => silo.Silo == _silo);
+        _isMember |= own is not null;
+        if (own is null && _isMember)
+        {
+            _lease.End("The membership table no longer has this silo.");
+        }
+        else if (own is { Mark.IsDeclaredDead: true } or { Status: SiloStatus.Stopping or SiloStatus.Dead })
+        {
+            _lease.End("This silo was declared dead.");
+        }
+        else
+        {
+            _lease.Confirm(asked);
+            _confirmed.TrySetResult();
+        }
+
+        if (_lease.IsOver)
+        {
+            await EndAsync(own).ConfigureAwait(false);
+        }
+
+        return await FollowAsync(silos, pause).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// A silo that was declared dead says in the table that it serves no more, which frees its grains at once, and is
+    /// ended by Orleans, as any that finds itself dead there.
+    /// </summary>
+    private async Task EndAsync(SiloStanding? own)
+    {
+        if (own is { Mark.IsDeclaredDead: true, Status: not SiloStatus.Dead })
+        {
+            await _membership.TryKill(_self).WaitAsync(_stopping.Token).ConfigureAwait(false);
+        }
+        else
+        {
+            await _membership.Refresh(default, _stopping.Token).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<TimeSpan> FollowAsync(IReadOnlyList<SiloStanding> silos, TimeSpan pause)
+    {
+        var declared = silos
+            .Where(silo => silo.Mark.IsDeclaredDead && silo.Status is not SiloStatus.Dead && silo.Silo != _silo)
+            .Select(static silo => (Address: SiloAddress.FromParsableString(silo.Silo), silo.Mark))
+            .ToList();
+        _declarations.Keep([
+            .. silos
+                .Where(static silo => silo.Status is not SiloStatus.Dead)
+                .Select(static silo => SiloAddress.FromParsableString(silo.Silo)),
+        ]);
+        foreach (var (silo, mark) in declared)
+        {
+            _declarations.Note(silo, mark);
+            var remaining = _declarations.Remaining(silo);
+            if (remaining == TimeSpan.Zero)
+            {
+                await _membership.TryKill(silo).WaitAsync(_stopping.Token).ConfigureAwait(false);
+            }
+            else if (remaining < pause)
+            {
+                pause = remaining > MinPause ? remaining : MinPause;
+            }
+        }
+
+        return pause;
+    }
+
+    [LoggerMessage(
+        EventId = 1,
+        Level = LogLevel.Information,
+        Message = "Single activation: this silo serves grain calls for {Lease} after a majority of the clustering voters "
+            + "has confirmed it. If it is declared dead, its grains are free after {Lease} × (1 + {Drift} for clocks that "
+            + "run at different rates) + {Resolution} = {Hold}"
+    )]
+    private partial void LogSum(TimeSpan lease, double drift, TimeSpan resolution, TimeSpan hold);
+
+    [LoggerMessage(EventId = 2, Level = LogLevel.Debug, Message = "The lease was not confirmed")]
+    private partial void LogTrouble(Exception failure);
+}

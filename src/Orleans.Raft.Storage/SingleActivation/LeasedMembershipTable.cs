@@ -1,0 +1,273 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Storage.Clustering;
+using Orleans.Runtime;
+
+namespace Orleans.Raft.Storage.SingleActivation;
+
+/// <summary>
+/// Makes a silo's death known to Orleans only when the silo serves no more. A silo that the others evict is declared
+/// dead first, by a mark in its row that ends its lease; its status becomes <c>Dead</c> after the lease is surely over.
+/// Whatever Orleans frees when it sees that status (entries of the grain directory, ranges of it, connections) is free in
+/// fact, on whichever silo and however late it sees it. A silo that ends itself refuses calls before its row says so.
+/// </summary>
+internal sealed partial class LeasedMembershipTable : IMembershipTable
+{
+    private static readonly TimeSpan BetweenReads = TimeSpan.FromMilliseconds(250);
+
+    private readonly IMembershipTable _table;
+    private readonly SiloLease _lease;
+    private readonly Declarations _declarations;
+    private readonly SiloAddress _self;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private volatile bool _hasJoined;
+
+    /// <summary>Creates the table.</summary>
+    /// <param name="table">Where the rows are.</param>
+    /// <param name="lease">This silo's lease.</param>
+    /// <param name="declarations">Silos that were declared dead.</param>
+    /// <param name="self">This silo.</param>
+    /// <param name="time">For waits.</param>
+    /// <param name="logger">For declarations.</param>
+    public LeasedMembershipTable(
+        IMembershipTable table,
+        SiloLease lease,
+        Declarations declarations,
+        SiloAddress self,
+        TimeProvider time,
+        ILogger<LeasedMembershipTable> logger
+    )
+    {
+        _table = table;
+        _lease = lease;
+        _declarations = declarations;
+        _self = self;
+        _time = time;
+        _logger = logger;
+    }
+
+    /// <inheritdoc/>
+    public Task<bool> InsertRowAsync(
+        MembershipEntry entry,
+        TableVersion tableVersion,
+        CancellationToken cancellationToken
+    )
+    {
+        if (entry.SiloAddress.Equals(_self))
+        {
+            // The entry itself, which Orleans keeps.
+            entry.FaultZone = LeaseMark.Of(_lease.Length).Value;
+
+            // Before the answer: where that is lost, Orleans finds the row and does not insert it again.
+            _hasJoined = true;
+        }
+
+        return _table.InsertRowAsync(entry, tableVersion, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public Task<bool> UpdateRowAsync(
+        MembershipEntry entry,
+        string etag,
+        TableVersion tableVersion,
+        CancellationToken cancellationToken
+    )
+    {
+        var mark = new LeaseMark(entry.FaultZone);
+        if (entry.SiloAddress.Equals(_self))
+        {
+            // The others ask a silo that is stopping for none of its grains any more.
+            if (entry.Status is SiloStatus.Stopping or SiloStatus.Dead)
+            {
+                _lease.End($"This silo is {entry.Status}.");
+            }
+        }
+        else if (_hasJoined && !mark.IsDeclaredDead && !_lease.MaySuspect)
+        {
+            // Orleans votes again after each further probe that fails.
+            return Task.FromResult(false);
+        }
+        else if (mark.HasLease && entry.Status is SiloStatus.Dead)
+        {
+            return !_hasJoined ? EvictAsync(entry.SiloAddress, cancellationToken)
+                : _declarations.Remaining(entry.SiloAddress) == TimeSpan.Zero
+                    ? _table.UpdateRowAsync(entry, etag, tableVersion, cancellationToken)
+                : mark.IsDeclaredDead ? Task.FromResult(false)
+                : DeclareAsync(entry.SiloAddress, etag, cancellationToken);
+        }
+        else if (mark.IsDeclaredDead)
+        {
+            // Another vote adds nothing, and Orleans stops a silo that finds enough votes and no death.
+            return Task.FromResult(false);
+        }
+
+        return _table.UpdateRowAsync(entry, etag, tableVersion, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) =>
+        _table.InitializeMembershipTableAsync(tryInitTableVersion, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken) =>
+        _table.DeleteMembershipTableEntriesAsync(clusterId, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken) =>
+        _table.CleanupDefunctSiloEntriesAsync(beforeDate, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<MembershipTableData> ReadRowAsync(SiloAddress key, CancellationToken cancellationToken) =>
+        _table.ReadRowAsync(key, cancellationToken);
+
+    /// <summary>
+    /// Waits until a majority answers, the caller cancels or the silo stops. Orleans' directory reads the table while
+    /// it collects the entries of a range. If that read fails it serves the range without them, and grains that are
+    /// active get a second activation (docs/safety.md#single-activation).
+    /// </summary>
+    public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
+    {
+        for (var level = LogLevel.Warning; ; level = LogLevel.Debug)
+        {
+            try
+            {
+                return await _table.ReadAllAsync(cancellationToken).ConfigureAwait(false);
+            }
+            catch (TableUnavailableException failure) when (_hasJoined)
+            {
+                LogReadWaits(level, failure.Message);
+            }
+
+            await Task.Delay(BetweenReads, _time, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <inheritdoc/>
+    public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) =>
+        _table.UpdateIAmAliveAsync(entry, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task InitializeMembershipTable(bool tryInitTableVersion) =>
+        InitializeMembershipTableAsync(tryInitTableVersion, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task DeleteMembershipTableEntries(string clusterId) =>
+        DeleteMembershipTableEntriesAsync(clusterId, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) =>
+        CleanupDefunctSiloEntriesAsync(beforeDate, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task<MembershipTableData> ReadRow(SiloAddress key) => ReadRowAsync(key, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task<MembershipTableData> ReadAll() => ReadAllAsync(CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) =>
+        InsertRowAsync(entry, tableVersion, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
+        UpdateRowAsync(entry, etag, tableVersion, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, CancellationToken.None);
+
+    /// <summary>
+    /// Marks the row that Orleans has decided on, if it is still as it was; other rows may have changed. Orleans is
+    /// answered that the silo is not dead; <see cref="LeaseKeeper"/> asks it for that when the time has come.
+    /// </summary>
+    private async Task<bool> DeclareAsync(SiloAddress silo, string etag, CancellationToken cancellationToken)
+    {
+        bool isSettled;
+        do
+        {
+            // Orleans takes a silo that was declared dead for active, and would let it evict those that evicted it.
+            var found = await _table.ReadAllAsync(cancellationToken).ConfigureAwait(false);
+            isSettled =
+                found.TryGet(silo) is not { } row
+                || row.Item2 != etag
+                || found.TryGet(_self) is not { } own
+                || new LeaseMark(own.Item1.FaultZone).IsDeclaredDead
+                || !_lease.MaySuspect
+                || await MarkAsync(found, row, cancellationToken).ConfigureAwait(false);
+        } while (!isSettled);
+
+        return false;
+    }
+
+    /// <summary>
+    /// Ends an earlier incarnation of this silo, which Orleans wants dead before the silo joins. That the silo has
+    /// started anew proves nothing of the earlier one, so the start waits until its lease is over.
+    /// </summary>
+    private async Task<bool> EvictAsync(SiloAddress silo, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var found = await _table.ReadRowAsync(silo, cancellationToken).ConfigureAwait(false);
+            if (found.TryGet(silo) is not { Item1.Status: not SiloStatus.Dead } row)
+            {
+                return false;
+            }
+
+            if (!new LeaseMark(row.Item1.FaultZone).IsDeclaredDead)
+            {
+                await MarkAsync(found, row, cancellationToken).ConfigureAwait(false);
+                continue;
+            }
+
+            _declarations.Note(silo, new LeaseMark(row.Item1.FaultZone));
+            var remaining = _declarations.Remaining(silo);
+            if (remaining > TimeSpan.Zero)
+            {
+                await Task.Delay(remaining, _time, cancellationToken).ConfigureAwait(false);
+                continue;
+            }
+
+            row.Item1.Status = SiloStatus.Dead;
+            row.Item1.AddSuspector(_self, _time.GetUtcNow().UtcDateTime);
+            if (
+                await _table
+                    .UpdateRowAsync(row.Item1, row.Item2, found.Version.Next(), cancellationToken)
+                    .ConfigureAwait(false)
+            )
+            {
+                return true;
+            }
+        }
+    }
+
+    private async Task<bool> MarkAsync(
+        MembershipTableData found,
+        Tuple<MembershipEntry, string> row,
+        CancellationToken cancellationToken
+    )
+    {
+        var (entry, etag) = row;
+        var mark = new LeaseMark(entry.FaultZone).DeclaredDead;
+
+        // Without the votes: see UpdateRowAsync.
+        (entry.FaultZone, entry.SuspectTimes) = (mark.Value, []);
+        if (!await _table.UpdateRowAsync(entry, etag, found.Version.Next(), cancellationToken).ConfigureAwait(false))
+        {
+            return false;
+        }
+
+        _declarations.Note(entry.SiloAddress, mark);
+        LogDeclared(entry.SiloName, entry.SiloAddress, mark.Hold);
+        return true;
+    }
+
+    [LoggerMessage(
+        EventId = 1,
+        Level = LogLevel.Information,
+        Message = "Silo {Name} ({Silo}) was declared dead. Its grains can be activated elsewhere when its lease is surely "
+            + "over, in {Hold}, or as soon as it has ended itself"
+    )]
+    private partial void LogDeclared(string name, SiloAddress silo, TimeSpan hold);
+
+    [LoggerMessage(EventId = 2, Message = "A read of the membership table waits for a majority of voters. {Reason}")]
+    private partial void LogReadWaits(LogLevel level, string reason);
+}

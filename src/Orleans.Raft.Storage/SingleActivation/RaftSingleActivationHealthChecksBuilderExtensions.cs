@@ -1,0 +1,27 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Raft.Storage.SingleActivation;
+
+namespace Orleans.Hosting;
+
+/// <summary>Registers the health check of <c>UseRaftSingleActivation</c>.</summary>
+public static class RaftSingleActivationHealthChecksBuilderExtensions
+{
+    /// <summary>
+    /// Adds the check <c>raft-single-activation</c>, tagged <c>ready</c>. It is unhealthy while the silo refuses grain
+    /// calls, and says why; otherwise it says how long the silo serves without a further confirmation.
+    /// </summary>
+    /// <param name="builder">The health checks of a host whose silo has <c>UseRaftSingleActivation</c>.</param>
+    public static IHealthChecksBuilder AddRaftSingleActivation(this IHealthChecksBuilder builder)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        return builder.Add(
+            new HealthCheckRegistration(
+                "raft-single-activation",
+                static services => new SingleActivationHealthCheck(services.GetRequiredService<SiloLease>()),
+                HealthStatus.Unhealthy,
+                ["raft", "ready"]
+            )
+        );
+    }
+}

@@ -1,0 +1,143 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Storage.SingleActivation;
+using Orleans.Runtime;
+using Orleans.Timers;
+
+namespace Orleans.Hosting;
+
+/// <summary>Registers single activation.</summary>
+public static class RaftSingleActivationHostingExtensions
+{
+    /// <summary>
+    /// Makes sure that no call of a grain begins on one silo after the grain may have been activated on another, also
+    /// while silos are cut off or frozen. It costs availability: without a majority of the clustering voters no silo
+    /// serves grain calls longer than <see cref="RaftSingleActivationOptions.Lease"/>, and the grains of a killed silo
+    /// come back as much later. Does not apply to stateless workers. Call it after <c>UseRaftClustering</c>, on all
+    /// silos; the promise holds when the last one has it.
+    /// </summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="configure">Sets the options; may be null.</param>
+    /// <exception cref="InvalidOperationException"><c>UseRaftClustering</c> was not called before.</exception>
+    public static ISiloBuilder UseRaftSingleActivation(
+        this ISiloBuilder builder,
+        Action<RaftSingleActivationOptions>? configure = null
+    )
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        var services = builder.Services;
+        if (configure is not null)
+        {
+            services.Configure(configure);
+        }
+
+        if (services.Any(static service => service.ServiceType == typeof(SiloLease)))
+        {
+            return builder;
+        }
+
+        if (services.All(static service => service.ServiceType != typeof(ClusteringNode)))
+        {
+            throw new InvalidOperationException(
+                "UseRaftSingleActivation needs the voters of UseRaftClustering. Call UseRaftClustering before it."
+            );
+        }
+
+        services.AddOptions<RaftSingleActivationOptions>();
+        services.ConfigureFormatter<RaftSingleActivationOptions>();
+        services.AddTransient<IConfigurationValidator, RaftSingleActivationOptionsValidator>();
+
+        // That a voter has started anew is no proof that the calls of its last process are over.
+        services.Configure<RaftClusteringOptions>(static clustering => clustering.KeepsEarlierRows = true);
+
+        // The lease of a dead silo is over when its status says so: the directory has nothing more to wait for.
+        services.Configure<GrainDirectoryOptions>(static directory => directory.RangeLeaseDuration = TimeSpan.Zero);
+#pragma warning disable ORLEANSEXP003 // The only directory of Orleans that keeps a grain's entry through changes of silos.
+        builder.AddDistributedGrainDirectory();
+#pragma warning restore ORLEANSEXP003
+        return builder.AddLease();
+    }
+
+    private static ISiloBuilder AddLease(this ISiloBuilder builder)
+    {
+        var services = builder.Services;
+        services.AddSingleton(static services => new LeaseMetrics(services.GetService<IMeterFactory>()));
+        services.TryAddKeyedSingleton<TimeProvider>(typeof(SiloLease), BootClock.Instance);
+        services.AddSingleton(static services => new SiloLease(
+            services.GetRequiredService<IOptions<RaftSingleActivationOptions>>().Value.Lease,
+            services.GetRequiredKeyedService<TimeProvider>(typeof(SiloLease)),
+            services.GetRequiredService<LeaseMetrics>(),
+            services.GetRequiredService<ILogger<SiloLease>>()
+        ));
+        services.AddSingleton(static services => new Declarations(
+            services.GetRequiredKeyedService<TimeProvider>(typeof(SiloLease))
+        ));
+        services.AddSingleton<IMembershipReads>(static services => new ClusteringReads(
+            services.GetRequiredService<ClusteringNode>()
+        ));
+        services.AddSingleton(static services => new LeaseKeeper(
+            services.GetRequiredService<IMembershipReads>(),
+            services.GetRequiredService<SiloLease>(),
+            services.GetRequiredService<Declarations>(),
+            services.GetRequiredService<IClusterMembershipService>(),
+            services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
+            services.GetRequiredService<TimeProvider>(),
+            services.GetRequiredService<ILogger<LeaseKeeper>>()
+        ));
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static services =>
+            services.GetRequiredService<LeaseKeeper>()
+        );
+        services.AddSingleton(static services => new RangeRecoveries(
+            services.GetRequiredService<IClusterMembershipService>(),
+            services.GetRequiredService<ILocalSiloDetails>().SiloAddress
+        ));
+        services.AddSingleton<IConfigureGrainContextProvider, LeasedActivations>();
+        services.Replace<IMembershipTable>(
+            static (services, table) =>
+                new LeasedMembershipTable(
+                    table,
+                    services.GetRequiredService<SiloLease>(),
+                    services.GetRequiredService<Declarations>(),
+                    services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
+                    services.GetRequiredService<TimeProvider>(),
+                    services.GetRequiredService<ILogger<LeasedMembershipTable>>()
+                )
+        );
+        services.AddSingleton<Deactivations>();
+        services.AddSingleton<IActivationWorkingSetObserver>(static services =>
+            services.GetRequiredService<Deactivations>()
+        );
+        services.Replace<ITimerRegistry>(
+            static (services, timers) =>
+                new LeasedTimerRegistry(
+                    timers,
+                    services.GetRequiredService<SiloLease>(),
+                    services.GetRequiredService<Deactivations>()
+                )
+        );
+        return builder.AddIncomingGrainCallFilter<LeaseFilter>();
+    }
+
+    /// <summary>Puts a service around the one that is registered.</summary>
+    private static void Replace<T>(this IServiceCollection services, Func<IServiceProvider, T, T> around)
+        where T : class
+    {
+        var inner = services.Last(static service => service.ServiceType == typeof(T) && !service.IsKeyedService);
+        services.Remove(inner);
+        services.AddSingleton(provider =>
+            around(
+                provider,
+                (T)(
+                    inner.ImplementationInstance
+                    ?? inner.ImplementationFactory?.Invoke(provider)
+                    ?? ActivatorUtilities.CreateInstance(provider, inner.ImplementationType!)
+                )
+            )
+        );
+    }
+}

@@ -1,0 +1,46 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Providers;
+using Orleans.Raft.Storage.SingleActivation;
+using Orleans.Runtime;
+
+[assembly: RegisterProvider(
+    "RaftSingleActivation",
+    "GrainDirectory",
+    "Silo",
+    typeof(RaftSingleActivationProviderBuilder)
+)]
+
+namespace Orleans.Raft.Storage.SingleActivation;
+
+/// <summary>
+/// Single activation from configuration: <c>Orleans:GrainDirectory:Default:ProviderType = RaftSingleActivation</c>, beside
+/// <c>Orleans:Clustering:ProviderType = Raft</c>; further keys as the options are named.
+/// </summary>
+internal sealed class RaftSingleActivationProviderBuilder : IProviderBuilder<ISiloBuilder>
+{
+    /// <inheritdoc/>
+    public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
+    {
+        if (!string.Equals(name, "Default", StringComparison.OrdinalIgnoreCase))
+        {
+            throw new OrleansConfigurationException(
+                $"{configurationSection.Path}:ProviderType is RaftSingleActivation; it can only be the default grain "
+                    + "directory. Write Orleans:GrainDirectory:Default:ProviderType."
+            );
+        }
+
+        builder.Services.AddTransient<IConfigurationValidator>(services => new RaftSectionValidator(
+            services,
+            configurationSection,
+            typeof(RaftSingleActivationOptions),
+            "ProviderType",
+            "ServiceKey"
+        ));
+        builder.Services.AddOptions<RaftSingleActivationOptions>().Bind(configurationSection);
+        builder.UseRaftSingleActivation();
+    }
+}

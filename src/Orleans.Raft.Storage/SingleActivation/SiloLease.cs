@@ -1,0 +1,176 @@
+using System.Globalization;
+using Microsoft.Extensions.Logging;
+using Orleans.Runtime;
+
+namespace Orleans.Raft.Storage.SingleActivation;
+
+/// <summary>
+/// The time in which this silo may begin grain calls. Each confirmation that the silo was not declared dead extends it,
+/// reckoned from the moment before the question: a later declaration is made known to the others only after the lease is
+/// over.
+/// </summary>
+internal sealed partial class SiloLease
+{
+    // Longer than an election with the default timeout.
+    private static readonly TimeSpan LongSilence = TimeSpan.FromSeconds(3);
+
+    // Orleans queues a suspicion for each failed probe, 100 at most, and works each off with a read of the table.
+    private static readonly TimeSpan MaxBacklog = TimeSpan.FromSeconds(10);
+
+    private readonly TimeProvider _clock;
+    private readonly LeaseMetrics _metrics;
+    private readonly ILogger _logger;
+    private readonly Lock _lock = new();
+    private long _end = long.MinValue;
+    private long _asked = long.MinValue;
+    private long? _answered;
+    private long _suspectsFrom = long.MinValue;
+    private string _over = "";
+    private string _trouble = "";
+    private long _refused;
+
+    /// <summary>Creates a lease that has not begun.</summary>
+    /// <param name="length">Its length.</param>
+    /// <param name="clock">Runs on while the machine is suspended.</param>
+    /// <param name="metrics">Count refused calls.</param>
+    /// <param name="logger">For the reason why calls are refused.</param>
+    public SiloLease(TimeSpan length, TimeProvider clock, LeaseMetrics metrics, ILogger<SiloLease> logger)
+    {
+        (Length, _clock, _metrics, _logger) = (length, clock, metrics, logger);
+        metrics.Observe(() => Left.TotalSeconds);
+    }
+
+    /// <summary>Length of the lease.</summary>
+    public TimeSpan Length { get; }
+
+    /// <summary>Whether a grain call may begin now.</summary>
+    public bool IsValid => _clock.GetTimestamp() < Volatile.Read(ref _end);
+
+    /// <summary>Whether it has ended for good.</summary>
+    public bool IsOver => Volatile.Read(ref _over).Length > 0;
+
+    /// <summary>
+    /// Whether this silo may vote against others. What it has noticed while no majority answered is out of date when
+    /// one does, and would evict the very voters that have come back. So it abstains for half as long again.
+    /// </summary>
+    public bool MaySuspect
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _over.Length == 0
+                    && _answered is { } answered
+                    && _clock.GetElapsedTime(answered) < LongSilence
+                    && Now() >= _suspectsFrom;
+            }
+        }
+    }
+
+    /// <summary>Time left; 0 when calls are refused.</summary>
+    public TimeSpan Left
+    {
+        get
+        {
+            var (now, end) = (_clock.GetTimestamp(), Volatile.Read(ref _end));
+            return end > now ? _clock.GetElapsedTime(now, end) : TimeSpan.Zero;
+        }
+    }
+
+    /// <summary>Why calls are refused, or would be if the lease were over.</summary>
+    public string Reason
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _over.Length > 0 ? $"{_over} It serves no grain calls any more, and ends."
+                    : _asked == long.MinValue
+                        ? "No majority of the clustering voters has confirmed yet that this silo is a member."
+                    : string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"No majority of the clustering voters has confirmed for {_clock.GetElapsedTime(_asked).TotalSeconds:0.0} s that this silo was not declared dead; its lease is {Length.TotalSeconds:0.###} s. It serves again when one does. Last answer: {(_trouble.Length > 0 ? _trouble : "none since")}"
+                    );
+            }
+        }
+    }
+
+    /// <summary>A timestamp to take before a question is asked.</summary>
+    public long Now() => _clock.GetTimestamp();
+
+    /// <summary>Extends the lease: a read that was begun at that moment says that the silo was not declared dead.</summary>
+    public void Confirm(long asked)
+    {
+        long refused;
+        lock (_lock)
+        {
+            if (_over.Length > 0 || asked <= _asked)
+            {
+                return;
+            }
+
+            var now = Now();
+            if (_answered is { } answered && _clock.GetElapsedTime(answered, now) >= LongSilence)
+            {
+                var backlog = Math.Min((now - answered) / 2, ToTimestamps(MaxBacklog));
+                _suspectsFrom = Math.Max(_suspectsFrom, now + backlog);
+            }
+
+            (_asked, _answered, _trouble) = (asked, now, "");
+            Volatile.Write(ref _end, asked + ToTimestamps(Length));
+            refused = IsValid ? Interlocked.Exchange(ref _refused, 0) : 0;
+        }
+
+        if (refused > 0)
+        {
+            LogServes(refused);
+        }
+    }
+
+    /// <summary>Notes why there was no confirmation.</summary>
+    public void NoteTrouble(string trouble)
+    {
+        lock (_lock)
+        {
+            _trouble = trouble;
+        }
+    }
+
+    /// <summary>Ends the lease at once and for good.</summary>
+    public void End(string reason)
+    {
+        lock (_lock)
+        {
+            if (_over.Length == 0)
+            {
+                Volatile.Write(ref _end, long.MinValue);
+                Volatile.Write(ref _over, reason);
+            }
+        }
+    }
+
+    /// <summary>The answer to a call that may not begin; the first one since the silo last served is logged.</summary>
+    public SiloUnavailableException Refuse()
+    {
+        var reason = Reason;
+        _metrics.Refused();
+        if (Interlocked.Increment(ref _refused) == 1)
+        {
+            LogRefuses(reason);
+        }
+
+        return new SiloUnavailableException($"The call was refused before it began. {reason}");
+    }
+
+    private long ToTimestamps(TimeSpan time) => (long)(time.TotalSeconds * _clock.TimestampFrequency);
+
+    [LoggerMessage(EventId = 1, Level = LogLevel.Warning, Message = "Grain calls are refused. {Reason}")]
+    private partial void LogRefuses(string reason);
+
+    [LoggerMessage(
+        EventId = 2,
+        Level = LogLevel.Information,
+        Message = "Grain calls are served again; {Refused} were refused"
+    )]
+    private partial void LogServes(long refused);
+}

@@ -1,0 +1,83 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Brings a silo to the catalog's desired state: with each change, and once a second, since a change may also be needed
+/// here that no other silo knows of.
+/// </summary>
+/// <param name="settings">The silo.</param>
+/// <param name="record">Its record.</param>
+/// <param name="catalog">What is decided.</param>
+/// <param name="introduction">Introduces the silo's store.</param>
+/// <param name="keeper">Makes and erases replicas.</param>
+/// <param name="skipper">Passes over commands.</param>
+/// <param name="creator">Has new families created.</param>
+internal sealed partial class CatalogFollower(
+    RaftSiloSettings settings,
+    SiloRecord record,
+    CatalogView catalog,
+    StoreIntroduction introduction,
+    ReplicaKeeper keeper,
+    CommandSkipper skipper,
+    FamilyCreator creator
+)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private int _rounds;
+    private bool _isTooNew;
+
+    /// <summary>Follows the catalog until the silo stops.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        while (!stopping.IsCancellationRequested)
+        {
+            var change = catalog.NextChange();
+            await RunOnceAsync(stopping);
+            await Task.WhenAny(change, Task.Delay(Interval, settings.Time, stopping));
+        }
+    }
+
+    private async Task RunOnceAsync(CancellationToken stopping)
+    {
+        // A silo without a replica of the control group has to fetch the catalog; one that holds one fetches it too,
+        // now and then, since it may have been removed without hearing of it.
+        if (!catalog.IsFollowed || _rounds++ % 5 == 0)
+        {
+            await catalog.FetchAsync(record.Value.Genesis);
+        }
+
+        if (catalog.Current is not { } known)
+        {
+            return;
+        }
+
+        introduction.Check(known);
+        if (known.FeatureLevel > FeatureLevels.Known && !_isTooNew)
+        {
+            _isTooNew = true;
+            LogClusterTooNew(settings.Logger, settings.Silo, known.FeatureLevel, FeatureLevels.Known);
+        }
+
+        await keeper.FollowAsync(known, stopping);
+        introduction.OnFollowed();
+        await skipper.FollowAsync(known, stopping);
+        await introduction.RunAsync(known, stopping);
+        if (introduction.IsDone)
+        {
+            await introduction.ReadmitAsync(known, stopping);
+            await creator.RunAsync(known, stopping);
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.NeedsUpgrade,
+        Level = LogLevel.Error,
+        Message = "Raft on {Silo}: the cluster's feature level is {Level}, and this silo's binaries know {Known}. Its "
+            + "replicas stop where they meet something newer. Upgrade the silo."
+    )]
+    private static partial void LogClusterTooNew(ILogger logger, string silo, int level, int known);
+}

@@ -1,0 +1,157 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>The groups of a cluster, as the catalog's few numbers spell them out.</summary>
+internal static class CatalogGroups
+{
+    /// <summary>The meta group, whose first members are the founders.</summary>
+    public static readonly RaftGroupId MetaId = new("$meta", 0);
+
+    /// <summary>The catalog with which a cluster begins.</summary>
+    public static Catalog Begin(Genesis genesis) =>
+        new(genesis.Incarnation, 0, genesis.Silos, [], ImmutableDictionary<RaftGroupId, GroupPlacement>.Empty);
+
+    /// <summary>The control group with which a cluster begins.</summary>
+    public static GroupDescriptor Meta(Genesis genesis) =>
+        new(MetaId, 0, [.. genesis.Silos.Select(silo => new GroupMember(silo.Replica, silo.Silo))]);
+
+    /// <summary>One group of a family as it is created: its first replicas are on the family's silos in turn.</summary>
+    public static GroupDescriptor Group(CatalogFamily family, int index)
+    {
+        var members = new GroupMember[family.ReplicationFactor];
+        for (var i = 0; i < family.ReplicationFactor; i++)
+        {
+            var position = (index + i) % family.Silos.Length;
+            members[i] = new GroupMember(new ReplicaId(position + 1), family.Silos[position]);
+        }
+
+        return new GroupDescriptor(new RaftGroupId(family.Name, index), family.Incarnation, members);
+    }
+
+    /// <summary>Replicas that a group has where nothing else is configured.</summary>
+    public const int DefaultReplicationFactor = 3;
+
+    /// <summary>
+    /// A family as it is made now: on all silos in service, with fewer replicas where there are fewer.
+    /// </summary>
+    public static CatalogFamily Create(Catalog catalog, CatalogFamily planned)
+    {
+        var silos = catalog.Silos.Where(silo => !silo.IsRetired).Select(silo => silo.Silo).ToImmutableArray();
+        return planned with { ReplicationFactor = Math.Min(planned.ReplicationFactor, silos.Length), Silos = silos };
+    }
+
+    /// <summary>
+    /// Silos that keep a group of a new family from having a leader. Without one its replicas can't be replaced either:
+    /// those on silos that don't know the family yet never ran, and are lost with what a silo keeps in memory.
+    /// </summary>
+    public static ImmutableArray<string> FindLeaderless(CatalogFamily family, Func<string, bool> knows) =>
+        [
+            .. Enumerable
+                .Range(0, Math.Min(family.Groups, family.Silos.Length))
+                .Select(index => Group(family, index).Members.Select(member => member.Silo).ToArray())
+                .Where(silos => silos.Count(knows) <= silos.Length / 2)
+                .SelectMany(silos => silos)
+                .Where(silo => !knows(silo))
+                .Distinct(StringComparer.Ordinal),
+        ];
+
+    /// <summary>All groups of the cluster.</summary>
+    public static IEnumerable<RaftGroupId> All(Catalog catalog) =>
+        catalog
+            .Families.SelectMany(family =>
+                Enumerable.Range(0, family.Groups).Select(i => new RaftGroupId(family.Name, i))
+            )
+            .Prepend(MetaId);
+
+    /// <summary>Where the replicas of all groups are.</summary>
+    public static IEnumerable<GroupPlacement> Placements(Catalog catalog) =>
+        All(catalog).Select(group => PlacementOf(catalog, group)!);
+
+    /// <summary>A silo's place among the catalog's silos; -1 if it is not there.</summary>
+    public static int PlaceOf(this Catalog catalog, string silo)
+    {
+        for (var i = 0; i < catalog.Silos.Length; i++)
+        {
+            if (catalog.Silos[i].Silo == silo)
+            {
+                return i;
+            }
+        }
+
+        return -1;
+    }
+
+    /// <summary>A silo's binding; null if the catalog does not know it.</summary>
+    public static SiloBinding? BindingOf(this Catalog catalog, string silo) =>
+        PlaceOf(catalog, silo) is var place and >= 0 ? catalog.Silos[place] : null;
+
+    /// <summary>Where a group's replicas are; null if the catalog does not know the group.</summary>
+    public static GroupPlacement? PlacementOf(this Catalog catalog, RaftGroupId group)
+    {
+        if (catalog.Placements.TryGetValue(group, out var placement))
+        {
+            return placement;
+        }
+
+        // No replica was ever moved: every store is still the one that the group began on, else it had been written
+        // down.
+        if (group == MetaId)
+        {
+            var founders = catalog.Silos.Where(silo => !silo.Replica.IsNone).ToArray();
+            return new GroupPlacement(
+                MetaId,
+                founders.Max(silo => silo.Replica.Value) + 1,
+                [.. founders.Select(silo => new PlacedReplica(silo.Replica, silo.Silo, silo.Store, false))],
+                []
+            );
+        }
+
+        var family = catalog.Families.FirstOrDefault(family => family.Name == group.Name);
+        return family is null || group.Index >= family.Groups ? null : FirstPlacement(catalog, family, group);
+    }
+
+    /// <summary>Replicas of a group that run or may come back: those whose store is still their silo's.</summary>
+    public static IEnumerable<PlacedReplica> MayRun(this Catalog catalog, RaftGroupId group) =>
+        PlacementOf(catalog, group)!
+            .Replicas.Where(replica => BindingOf(catalog, replica.Silo)?.Store == replica.Store);
+
+    /// <summary>Commands that a group passes over, or for which that is requested.</summary>
+    public static ImmutableArray<SkippedCommand> SkippedBy(this Catalog catalog, RaftGroupId group) =>
+        [.. catalog.Skipped.Where(skipped => skipped.Group == group)];
+
+    /// <summary>Whether two placements say the same.</summary>
+    public static bool IsSame(GroupPlacement left, GroupPlacement right) =>
+        ReferenceEquals(left, right)
+        || (
+            left.NextReplica == right.NextReplica
+            && left.Replicas.SequenceEqual(right.Replicas)
+            && left.Removed.SequenceEqual(right.Removed)
+        );
+
+    /// <summary>The group as its placement has it.</summary>
+    public static GroupDescriptor Describe(GroupPlacement placement, long incarnation) =>
+        new(placement.Group, incarnation, placement.Replicas.Select(Member).ToArray()) { Removed = placement.Removed };
+
+    /// <summary>The group as a silo has noted it beside its log.</summary>
+    public static GroupDescriptor Describe(
+        RaftGroupId group,
+        long incarnation,
+        ImmutableArray<PlacedReplica> members
+    ) => new(group, incarnation, members.Select(Member).ToArray());
+
+    private static GroupMember Member(PlacedReplica replica) =>
+        new(replica.Replica, replica.Silo) { Store = replica.Store, IsLeaving = replica.IsLeaving };
+
+    private static GroupPlacement FirstPlacement(Catalog catalog, CatalogFamily family, RaftGroupId group)
+    {
+        var replicas = Group(family, group.Index).Members.Select(Place);
+        return new GroupPlacement(group, family.Silos.Length + 1, [.. replicas], []);
+
+        PlacedReplica Place(GroupMember member) =>
+            new(member.Replica, member.Silo, catalog.BindingOf(member.Silo)?.Store ?? default, IsLeaving: false);
+    }
+}

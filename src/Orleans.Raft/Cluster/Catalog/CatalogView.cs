@@ -1,0 +1,162 @@
+using Google.Protobuf;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// The catalog as a silo knows it: as its own replica of the control group has it after whole entries, or as fetched
+/// from another silo, whichever is newer. The own replica may lag, or have been removed.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="members">Knows where other silos are.</param>
+/// <param name="peers">Sends them requests.</param>
+/// <param name="progress">Takes why no catalog can be had.</param>
+internal sealed class CatalogView(
+    RaftSiloSettings settings,
+    IClusterMembers members,
+    PeerClient peers,
+    SiloProgress progress
+)
+{
+    private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(1);
+
+    // Requests without an answer yet. A silo that does not answer in time gets no second request: it would send the
+    // whole catalog again, and where that always takes longer than the timeout it would never arrive. By name and
+    // address, since a restarted silo knows nothing of the request to its former process.
+    private readonly Dictionary<(string Silo, string Address), Task<PeerAnswer?>> _asked = [];
+    private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile Catalog? _own;
+    private volatile Catalog? _fetched;
+
+    /// <summary>The newest catalog that is known; null before there is one.</summary>
+    public Catalog? Current => _own is { } own && own.Version >= (_fetched?.Version ?? -1) ? own : _fetched;
+
+    /// <summary>True while the silo's own replica of the control group follows the catalog.</summary>
+    public bool IsFollowed => _own is not null;
+
+    /// <summary>The next change; taken before the present catalog is looked at, no change is missed.</summary>
+    public Task NextChange()
+    {
+        var next = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Volatile.Write(ref _changed, next);
+        return next.Task;
+    }
+
+    /// <summary>Takes the catalog of the silo's own replica.</summary>
+    public void Follow(Catalog catalog)
+    {
+        _own = catalog;
+        Volatile.Read(ref _changed).TrySetResult();
+    }
+
+    /// <summary>The silo's own replica is no more; what it knew still counts.</summary>
+    public void Unfollow()
+    {
+        _fetched = Current;
+        _own = null;
+    }
+
+    /// <summary>Takes a catalog from elsewhere, unless a newer one is known.</summary>
+    public void Take(Catalog catalog)
+    {
+        if (catalog.Version > (Current?.Version ?? -1))
+        {
+            _fetched = catalog;
+        }
+    }
+
+    /// <summary>What this silo answers to another one that knows the catalog up to a version.</summary>
+    public CatalogAnswer Answer(long knownVersion) =>
+        new()
+        {
+            Catalog =
+                Current is { } catalog && catalog.Version > knownVersion
+                    ? UnsafeByteOperations.UnsafeWrap(MetaCodec.Encode(catalog))
+                    : ByteString.Empty,
+            IsComplete = progress.HasCatalog,
+        };
+
+    /// <summary>
+    /// Fetches the catalog from other silos, one after the other, until one has reached the control group. Any silo
+    /// that membership shows may know the way (docs/safety.md#finding-groups): the initial ones may all be gone.
+    /// </summary>
+    public async Task FetchAsync(Genesis genesis)
+    {
+        foreach (var (name, address) in _asked.Where(call => call.Value.IsCompleted).Select(call => call.Key).ToArray())
+        {
+            if (await TryFetchAsync(genesis, name, address))
+            {
+                return;
+            }
+        }
+
+        var names = genesis
+            .Silos.Concat(Current?.Silos ?? [])
+            .Select(binding => binding.Silo)
+            .Concat(members.Others ?? [])
+            .Distinct(StringComparer.Ordinal);
+        foreach (var name in names.OrderBy(_ => Random.Shared.Next()))
+        {
+            if (
+                name != settings.Silo
+                && members.Find(name) is { } address
+                && await TryFetchAsync(genesis, name, address)
+            )
+            {
+                return;
+            }
+        }
+    }
+
+    // False where another silo may know more.
+    private async Task<bool> TryFetchAsync(Genesis genesis, string name, string address)
+    {
+        if (await AskAsync(name, address) is not { Catalog: { } answer })
+        {
+            return false;
+        }
+
+        if (!answer.Catalog.IsEmpty)
+        {
+            var catalog = MetaCodec.ReadCatalog(answer.Catalog.Memory);
+            if (catalog.Cluster != genesis.Incarnation)
+            {
+                progress.WaitsFor =
+                    $"the silo {name} belongs to another Raft cluster, {catalog.Cluster}; this one is of "
+                    + $"{genesis.Incarnation}";
+                return false;
+            }
+
+            Take(catalog);
+        }
+
+        progress.HasCatalog |= answer.IsComplete;
+        return answer.IsComplete;
+    }
+
+    private async Task<PeerAnswer?> AskAsync(string name, string address)
+    {
+        if (!_asked.TryGetValue((name, address), out var call))
+        {
+            var request = new PeerRequest { Catalog = Current?.Version ?? -1 };
+            _asked.Add((name, address), call = peers.AskAtAsync(address, request, Timeout.InfiniteTimeSpan));
+        }
+
+        await Task.WhenAny(call, Task.Delay(AnswerTimeout, settings.Time));
+        if (!call.IsCompleted)
+        {
+            progress.WaitsFor =
+                $"the catalog of the silo {name} could not be had: it has not come within {AnswerTimeout}";
+            return null;
+        }
+
+        _asked.Remove((name, address));
+        var answer = await call;
+        if (answer?.Catalog is null)
+        {
+            progress.WaitsFor = $"the catalog of the silo {name} could not be had: {answer?.Failure}";
+        }
+
+        return answer;
+    }
+}

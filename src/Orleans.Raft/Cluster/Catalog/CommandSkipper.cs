@@ -1,0 +1,168 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// This silo's part in passing over commands on which a state machine throws (docs/safety.md#skipped-commands). A
+/// promise is written beside the log before it is given, and a decision before the replica goes past the entry.
+/// </summary>
+/// <param name="settings">The silo.</param>
+/// <param name="store">Its log.</param>
+/// <param name="groups">Its groups.</param>
+/// <param name="keeper">Notes promises, and starts replicas anew.</param>
+/// <param name="control">Decides.</param>
+/// <param name="progress">Shows whether the silo's store is refused.</param>
+internal sealed partial class CommandSkipper(
+    RaftSiloSettings settings,
+    ILogStore store,
+    GroupRegistry groups,
+    ReplicaKeeper keeper,
+    ControlGroup control,
+    SiloProgress progress
+)
+{
+    private readonly ILogger _logger = settings.Logger;
+
+    /// <summary>Answers requests to pass over a command, and has replicas pass over what is decided.</summary>
+    public async Task FollowAsync(Catalog known, CancellationToken cancellationToken)
+    {
+        if (progress.Refusal is not null)
+        {
+            // Its replicas were stopped because they may lack what they acknowledged; none of them starts anew.
+            return;
+        }
+
+        foreach (var group in groups.All)
+        {
+            if (
+                group is not { Replica: { } replica, Log: not null }
+                || group.Descriptor.Id == CatalogGroups.MetaId
+                || replica.Ending is { IsCompleted: false }
+            )
+            {
+                continue;
+            }
+
+            if (replica.Ending is not null)
+            {
+                await RestartAsync(group, replica, cancellationToken);
+                continue;
+            }
+
+            // Looked at once a second, and nearly always there is nothing to pass over in any of thousands of groups.
+            if (!known.Skipped.IsEmpty || !group.Skipped.IsEmpty || replica.HasWithdrawnPromise(known))
+            {
+                await FollowAsync(known, group, replica, cancellationToken);
+            }
+        }
+    }
+
+    private async Task FollowAsync(
+        Catalog known,
+        GroupRuntime group,
+        Replica replica,
+        CancellationToken cancellationToken
+    )
+    {
+        var id = group.Descriptor.Id;
+        foreach (
+            var request in known
+                .SkippedBy(id)
+                .Where(request => !request.IsDecided && !request.Agreed.Contains(replica.Id))
+        )
+        {
+            await AnswerAsync(known, group, replica, request, cancellationToken);
+        }
+
+        // A note that the catalog no longer has was withdrawn, unless the catalog is from before it.
+        var notes = group
+            .Skipped.Select(note =>
+                note.IsDecided
+                    ? note
+                    : known.Skipped.FirstOrDefault(note.IsSameRequest)
+                        ?? (known.Version < note.RequestIndex ? note : null)
+            )
+            .OfType<SkippedCommand>()
+            .ToImmutableArray();
+        if (
+            notes.Length != group.Skipped.Length
+            || notes.Count(note => note.IsDecided) != group.Skipped.Count(note => note.IsDecided)
+            || replica.HasWithdrawnPromise(known)
+        )
+        {
+            group.Skipped = notes;
+            await keeper.NoteMembersAsync(group, known.PlacementOf(id)!);
+            await RestartAsync(group, replica, cancellationToken);
+        }
+    }
+
+    private async Task AnswerAsync(
+        Catalog known,
+        GroupRuntime group,
+        Replica replica,
+        SkippedCommand request,
+        CancellationToken cancellationToken
+    )
+    {
+        var isNoted = group.Skipped.Any(request.IsSameRequest);
+        bool isPromised;
+        try
+        {
+            isPromised =
+                isNoted
+                || await replica.PromiseAsync(request).WaitAsync(PeerClient.Timeout, settings.Time, cancellationToken);
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            // Neither a promise nor a refusal; requested again with the next round.
+            LogRequestFailed(request.Group, replica.Id, exception.Message);
+            return;
+        }
+
+        if (isPromised && !isNoted)
+        {
+            group.Skipped = group.Skipped.Add(request);
+            await keeper.NoteMembersAsync(group, known.PlacementOf(request.Group)!);
+        }
+
+        var command = isPromised
+            ? new MetaCommand { Skip = request, SkipAgreed = replica.Id }
+            : new MetaCommand { Skip = request, SkipRefused = replica.Id };
+        await control.TryProposeAsync(command, cancellationToken);
+    }
+
+    // A state machine that threw may have changed a part of what it wanted to: another one starts from what is stored,
+    // as after a restart of the silo.
+    private async Task RestartAsync(GroupRuntime group, Replica former, CancellationToken cancellationToken)
+    {
+        // It may hang, and the other groups must not wait for it. With each look at the catalog it is tried again.
+        var ending = former.EndAsync();
+        if (await Task.WhenAny(ending, Task.Delay(PeerClient.Timeout, settings.Time, cancellationToken)) != ending)
+        {
+            return;
+        }
+
+        await ending;
+        var log = await store.OpenAsync(former.Group, cancellationToken);
+        keeper.StartReplica(group, log, former.Id);
+        LogStartsAnew(former.Group, former.Id, settings.Silo, string.Join(", ", group.Skipped));
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.ReplicaStartsAnew,
+        Level = LogLevel.Warning,
+        Message = "Replica {Group} {Replica} on {Silo}: starts anew. Decided, or still open: {Skipped}."
+    )]
+    private partial void LogStartsAnew(RaftGroupId group, ReplicaId replica, string silo, string skipped);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.RequestFailed,
+        Level = LogLevel.Debug,
+        Message = "Replica {Group} {Replica}: the request for a promise to pass over a command failed: {Reason}."
+    )]
+    private partial void LogRequestFailed(RaftGroupId group, ReplicaId replica, string reason);
+}

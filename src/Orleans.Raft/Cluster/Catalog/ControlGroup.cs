@@ -1,0 +1,67 @@
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// The group that holds the catalog, as the rest of the silo uses it. All of its commands may be repeated, so a command
+/// without an answer is simply proposed again later.
+/// </summary>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="finder">Waits for the group.</param>
+/// <param name="progress">Takes why the group did not answer.</param>
+/// <param name="errors">Makes the errors of operators' requests.</param>
+internal sealed class ControlGroup(GroupRegistry groups, GroupFinder finder, SiloProgress progress, IGroupErrors errors)
+{
+    /// <summary>True while this silo knows a leader of the group.</summary>
+    public bool HasLeader => groups.TryFind(CatalogGroups.MetaId, out var group) && !group.Client.Leader.IsNone;
+
+    /// <summary>Proposes a command. Not decided where no majority has answered in time.</summary>
+    public async Task<(bool IsDecided, string? Refusal)> TryProposeAsync(
+        MetaCommand command,
+        CancellationToken stopping
+    ) =>
+        await TryAsync(client => client.ProposeAsync(MetaCodec.Encode(command), stopping), stopping) is { } answer
+            ? (true, MetaMachine.RefusalOf(answer))
+            : (false, null);
+
+    /// <summary>The catalog as decided by now; null where no majority has answered in time.</summary>
+    public async Task<Catalog?> TryReadAsync(CancellationToken stopping) =>
+        await TryAsync(client => client.ReadAsync(default, stopping), stopping) is { } answer
+            ? MetaCodec.ReadCatalog(answer)
+            : null;
+
+    /// <summary>Proposes what an operator asks for. Completes when it is decided, not when it is carried out.</summary>
+    public async Task ProposeAsync(MetaCommand command, CancellationToken cancellationToken)
+    {
+        var group = await finder.FindAsync(CatalogGroups.MetaId, cancellationToken);
+        var answer = await group.Client.ProposeAsync(MetaCodec.Encode(command), cancellationToken);
+        if (MetaMachine.RefusalOf(answer) is { } refusal)
+        {
+            throw errors.Refused(refusal + ". Nothing was changed.");
+        }
+    }
+
+    /// <summary>The catalog as decided by now.</summary>
+    public async Task<Catalog> ReadAsync(CancellationToken cancellationToken)
+    {
+        var group = await finder.FindAsync(CatalogGroups.MetaId, cancellationToken);
+        return MetaCodec.ReadCatalog(await group.Client.ReadAsync(default, cancellationToken));
+    }
+
+    private async Task<ReadOnlyMemory<byte>?> TryAsync(
+        Func<GroupClient, Task<ReadOnlyMemory<byte>>> call,
+        CancellationToken stopping
+    )
+    {
+        try
+        {
+            return groups.TryFind(CatalogGroups.MetaId, out var group) ? await call(group.Client) : null;
+        }
+        catch (Exception exception) when (!stopping.IsCancellationRequested)
+        {
+            progress.WaitsFor = exception.Message;
+            return null;
+        }
+    }
+}

@@ -1,0 +1,75 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Finds groups for callers. Handles of groups are used before the silo is open and before a family is created, so
+/// callers wait, within their request's budget, for what may yet come; what will never come is an error at once.
+/// </summary>
+/// <param name="settings">The silo, with the families that it has registered.</param>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="progress">Gets what the silo waits for.</param>
+internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry groups, SiloProgress progress)
+{
+    private readonly ConcurrentDictionary<string, CatalogFamily> _created = new(StringComparer.Ordinal);
+
+    /// <summary>Families that the cluster has, as far as this silo knows.</summary>
+    public IEnumerable<CatalogFamily> Created => _created.Values;
+
+    /// <summary>A family was created. False if it is known already.</summary>
+    public bool Add(CatalogFamily family) => _created.TryAdd(family.Name, family);
+
+    /// <summary>Finds a family that the cluster has.</summary>
+    public bool TryGet(string name, [NotNullWhen(true)] out CatalogFamily? family) =>
+        _created.TryGetValue(name, out family);
+
+    /// <summary>Finds a group.</summary>
+    public Task<GroupRuntime> FindAsync(RaftGroupId id, CancellationToken cancellationToken) =>
+        WaitAsync(
+            () => groups.TryFind(id, out var group) ? group : ThrowIfNever(id),
+            id.Name,
+            id.ToString(),
+            cancellationToken
+        );
+
+    /// <summary>How many groups a family has: what was decided at its creation, whatever is configured now.</summary>
+    public async ValueTask<int> CountAsync(string family, CancellationToken cancellationToken) =>
+        (await FindFamilyAsync(family, cancellationToken)).Groups;
+
+    /// <summary>Waits for a family as it was created.</summary>
+    public async ValueTask<CatalogFamily> FindFamilyAsync(string family, CancellationToken cancellationToken) =>
+        await WaitAsync(() => _created.GetValueOrDefault(family), family, family, cancellationToken);
+
+    private Task<T> WaitAsync<T>(Func<T?> find, string family, string what, CancellationToken cancellationToken)
+        where T : class =>
+        groups.WaitAsync(
+            find,
+            settings.TimeoutOf(family),
+            () => $"{what}: not there in time. Nothing was done. The silo {settings.Silo} waits: {progress.WaitsFor}.",
+            cancellationToken
+        );
+
+    // Null while the group may yet come.
+    private GroupRuntime? ThrowIfNever(RaftGroupId id)
+    {
+        // A family is known before all of its groups are open: those are waited for.
+        if (TryGet(id.Name, out var family))
+        {
+            return id.Index < family.Groups
+                ? null
+                : throw settings.Errors.Refused(
+                    $"{id}: the family {family.Name} has {family.Groups} groups, numbered from 0."
+                );
+        }
+
+        return settings.Families.ContainsKey(id.Name) || !progress.HasCatalog
+            ? null
+            : throw settings.Errors.Refused(
+                $"{id}: no such family of groups. This silo has {string.Join(", ", settings.Families.Keys)}; register "
+                    + "others with AddRaftGroup on every silo."
+            );
+    }
+}

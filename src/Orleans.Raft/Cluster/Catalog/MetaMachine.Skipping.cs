@@ -1,0 +1,71 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <content>
+/// Passing over a command on which a state machine throws. It is decided once every replica that could ever run has
+/// promised not to apply it, so that no two replicas differ and nothing is passed over that a replica has answered
+/// (docs/safety.md#skipped-commands).
+/// </content>
+internal sealed partial class MetaMachine
+{
+    private string? Skip(CommandPosition position, MetaCommand command, SkippedCommand request)
+    {
+        var known = _catalog.Skipped.FirstOrDefault(request.IsSameCommand);
+        if (command.SkipAgreed.IsNone && command.SkipRefused.IsNone)
+        {
+            return known is null ? Request(position, request) : Agree(position, known, ReplicaId.None);
+        }
+
+        // An answer to a request that was withdrawn is none to the next one.
+        if (known is not { IsDecided: false } || known.RequestIndex != request.RequestIndex)
+        {
+            return null;
+        }
+
+        if (!command.SkipAgreed.IsNone)
+        {
+            return Agree(position, known, command.SkipAgreed);
+        }
+
+        Change(_catalog with { Version = position.Index, Skipped = _catalog.Skipped.Remove(known) });
+        return null;
+    }
+
+    private string? Request(CommandPosition position, SkippedCommand request)
+    {
+        if (_catalog.FeatureLevel < FeatureLevels.SkippedCommands)
+        {
+            return "some silos run older binaries, which would apply what others pass over; upgrade them first";
+        }
+
+        if (request.Group == CatalogGroups.MetaId || _catalog.PlacementOf(request.Group) is null)
+        {
+            return $"there is no group {request.Group} of a state machine of yours";
+        }
+
+        if (_catalog.Skipped.FirstOrDefault(skip => skip.Group == request.Group && !skip.IsDecided) is { } other)
+        {
+            return $"it is not decided yet whether {other} is passed over";
+        }
+
+        var noted = new SkippedCommand(request.Group, request.Index, request.Offset) { RequestIndex = position.Index };
+        Change(_catalog with { Version = position.Index, Skipped = _catalog.Skipped.Add(noted) });
+        return null;
+    }
+
+    // Evaluated also without a new promise: a replica that has not promised may have gone meanwhile.
+    private string? Agree(CommandPosition position, SkippedCommand known, ReplicaId replica)
+    {
+        var agreed = replica.IsNone || known.Agreed.Contains(replica) ? known.Agreed : known.Agreed.Add(replica);
+        var isDecided = known.IsDecided || _catalog.MayRun(known.Group).All(placed => agreed.Contains(placed.Replica));
+        if (agreed != known.Agreed || isDecided != known.IsDecided)
+        {
+            var next = known with { Agreed = agreed, IsDecided = isDecided };
+            Change(_catalog with { Version = position.Index, Skipped = _catalog.Skipped.Replace(known, next) });
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,162 @@
+using System.Buffers;
+using System.Text;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// State of the meta group: which families of groups were created, where their replicas are, and which store belongs
+/// to which silo. The answer to a command is a byte for success or refusal; after a refusal the reason
+/// follows.
+/// </summary>
+internal sealed partial class MetaMachine : ISnapshotStateMachine
+{
+    private static readonly byte[] Accepted = [1];
+
+    private volatile Catalog _catalog;
+
+    public MetaMachine(Genesis genesis) => _catalog = CatalogGroups.Begin(genesis);
+
+    /// <summary>Raised on the replica's scheduler after a change.</summary>
+    public event Action<Catalog>? Changed;
+
+    /// <summary>The catalog as applied here.</summary>
+    public Catalog Catalog => _catalog;
+
+    /// <summary>Why a command was not done, or null if it was.</summary>
+    public static string? RefusalOf(ReadOnlyMemory<byte> answer) =>
+        answer.Span.SequenceEqual(Accepted) ? null : Encoding.UTF8.GetString(answer.Span[1..]);
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command)
+    {
+        MetaCommand value;
+        try
+        {
+            value = MetaCodec.ReadCommand(command);
+        }
+        catch (WireFormatException exception)
+        {
+            // Nothing can pass over a command of this group. Were it thrown on, the group would stop on every silo, for
+            // good; and all replicas find the same bytes.
+            return Refusal(exception.Message);
+        }
+
+        if (value.Create is { } family)
+        {
+            Create(position, family);
+        }
+
+        var refusal = value.Announce is { } silo ? Announce(position, silo, value.Former) : null;
+        refusal ??= Move(position, value);
+        refusal ??= value.Skip is null ? null : Skip(position, value, value.Skip);
+        if (!value.Left.IsDefault)
+        {
+            Forget(position, value.Left, value.LeftReplica);
+        }
+
+        return refusal is null ? Accepted : Refusal(refusal);
+    }
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Query(ReadOnlyMemory<byte> query) => MetaCodec.Encode(_catalog);
+
+    /// <inheritdoc/>
+    public void Snapshot(IBufferWriter<byte> output) => output.Write(MetaCodec.Encode(_catalog));
+
+    /// <inheritdoc/>
+    public void Restore(ReadOnlySequence<byte> snapshot)
+    {
+        // A state that was saved before a recovery names the former cluster.
+        Change(MetaCodec.ReadCatalog(snapshot.ToArray()) with { Cluster = _catalog.Cluster });
+    }
+
+    /// <summary>Replaces the catalog, for a machine around this one that reads it off older formats.</summary>
+    public void Set(Catalog catalog) => Change(catalog);
+
+    private static byte[] Refusal(string reason) => Encoding.UTF8.GetBytes('\0' + reason);
+
+    // The first to create a family decides its numbers; what others have configured differently is theirs to report.
+    private void Create(CommandPosition position, CatalogFamily family)
+    {
+        if (_catalog.Families.Any(known => known.Name == family.Name))
+        {
+            return;
+        }
+
+        var created = CatalogGroups.Create(_catalog, family) with { Incarnation = position.Index };
+
+        // Silos that don't know the rule have another version of the protocol, and take no part.
+        var level = created.SlotRule is SlotRule.State ? 0 : FeatureLevels.SlotsOfGrains;
+        Change(
+            _catalog with
+            {
+                Version = position.Index,
+                Families = _catalog.Families.Add(created),
+                FeatureLevel = Math.Max(_catalog.FeatureLevel, level),
+            }
+        );
+    }
+
+    // A counter that does not rise is a directory that went back in time, or two processes on one
+    // (docs/safety.md#openings).
+    private string? Announce(CommandPosition position, SiloBinding silo, Guid former)
+    {
+        var place = _catalog.PlaceOf(silo.Silo);
+        if (place < 0)
+        {
+            var added = _catalog.Silos.Add(silo with { Replica = default });
+            Change(Raised(_catalog with { Version = position.Index, Silos = added }));
+            return null;
+        }
+
+        var known = _catalog.Silos[place];
+        if (known.Store == silo.Store && known.OpenCounter == silo.OpenCounter && known.Process == silo.Process)
+        {
+            return null;
+        }
+
+        if (known.Store != silo.Store && known.Store != former)
+        {
+            return $"the silo {silo.Silo} is bound to the store {known.Store:N}; {silo.Store:N} is another one";
+        }
+
+        if (known.Store == silo.Store && silo.OpenCounter <= known.OpenCounter)
+        {
+            return $"opening {silo.OpenCounter} of the store {silo.Store:N} was announced, and opening "
+                + $"{known.OpenCounter} is known already";
+        }
+
+        var catalog = known.Store == silo.Store ? _catalog : Replace(silo);
+        var bound = known with
+        {
+            Store = silo.Store,
+            OpenCounter = silo.OpenCounter,
+            Process = silo.Process,
+            FeatureLevel = silo.FeatureLevel,
+        };
+        Change(Raised(catalog with { Version = position.Index, Silos = catalog.Silos.SetItem(place, bound) }));
+        return null;
+    }
+
+    // Never lowered: what was written at a level stays in the logs. A silo that knows less comes too late, and its
+    // replicas stop where they meet it.
+    private static Catalog Raised(Catalog catalog)
+    {
+        var known = catalog
+            .Silos.Where(silo => !silo.IsRetired)
+            .Select(silo => silo.FeatureLevel)
+            .DefaultIfEmpty()
+            .Min();
+        return known > catalog.FeatureLevel ? catalog with { FeatureLevel = known } : catalog;
+    }
+
+    private void Change(Catalog catalog)
+    {
+        if (!ReferenceEquals(catalog, _catalog))
+        {
+            _catalog = catalog;
+            Changed?.Invoke(catalog);
+        }
+    }
+}

@@ -1,0 +1,450 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Makes and erases this silo's replicas by the catalog, never because a message arrived
+/// (docs/safety.md#replica-numbers), and opens at the start those that the store has.
+/// </summary>
+/// <param name="settings">The silo.</param>
+/// <param name="store">Its log.</param>
+/// <param name="states">Its state store.</param>
+/// <param name="record">Its record.</param>
+/// <param name="catalog">What is decided.</param>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="finder">The families that are known.</param>
+/// <param name="factory">Makes replicas.</param>
+/// <param name="progress">Shows whether the silo's store is refused.</param>
+internal sealed partial class ReplicaKeeper(
+    RaftSiloSettings settings,
+    ILogStore store,
+    IStateStore states,
+    SiloRecord record,
+    CatalogView catalog,
+    GroupRegistry groups,
+    GroupFinder finder,
+    ReplicaFactory factory,
+    SiloProgress progress
+)
+{
+    private readonly ILogger _logger = settings.Logger;
+
+    // Placements that this silo has followed.
+    private readonly Dictionary<RaftGroupId, GroupPlacement> _followed = [];
+
+    // Removed replicas that take long to end. Until then their groups get no other one here.
+    private readonly Dictionary<RaftGroupId, Task> _erasing = [];
+
+    // Families whose settings were compared with what was created, and whose logs were reported to grow for ever.
+    private readonly HashSet<string> _compared = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _uncut = new(StringComparer.Ordinal);
+
+    /// <summary>Opens the control group, and its replica where the silo holds one.</summary>
+    public void OpenControlGroup()
+    {
+        var group = factory.NewGroup(CatalogGroups.Describe(CatalogGroups.MetaId, 0, record.Value.Members));
+        if (!record.Value.Replica.IsNone)
+        {
+            StartControlReplica(group);
+        }
+
+        groups.Add([group]);
+    }
+
+    /// <summary>Opens the groups that the store has.</summary>
+    public async Task OpenOthersAsync(CancellationToken cancellationToken)
+    {
+        var generations = new HashSet<long> { record.Log.Generation };
+        foreach (var id in store.Groups.Where(id => id != CatalogGroups.MetaId).ToArray())
+        {
+            var log = await store.OpenAsync(id, cancellationToken);
+            if (log.Metadata.IsEmpty)
+            {
+                // Opened once and never written: a crash came between. The catalog will say again that it is to be
+                // made.
+                continue;
+            }
+
+            generations.Add(log.Generation);
+            var note = MetaCodec.ReadGroupRecord(log.Metadata);
+            finder.Add(note.Family);
+            AddGroup(
+                CatalogGroups.Describe(id, note.Family.Incarnation, note.Members),
+                log,
+                note.Replica,
+                note.Skipped
+            );
+        }
+
+        foreach (var family in finder.Created)
+        {
+            AddClients(family, id => CatalogGroups.Group(family, id.Index));
+        }
+
+        await DeleteOrphansAsync(generations);
+    }
+
+    /// <summary>Brings this silo's groups and replicas to the catalog's desired state.</summary>
+    public async Task FollowAsync(Catalog known, CancellationToken cancellationToken)
+    {
+        foreach (var family in known.Families)
+        {
+            if (finder.Add(family) || !groups.TryFind(new RaftGroupId(family.Name, family.Groups - 1), out _))
+            {
+                await MakeFamilyAsync(known, family, cancellationToken);
+            }
+
+            ReportDifference(family);
+        }
+
+        foreach (var (id, placement) in known.Placements)
+        {
+            if (
+                (_followed.TryGetValue(id, out var followed) && CatalogGroups.IsSame(followed, placement))
+                || !groups.TryFind(id, out var group)
+            )
+            {
+                continue;
+            }
+
+            group.Update(CatalogGroups.Describe(placement, group.Descriptor.Incarnation));
+            await EraseRemovedAsync(group, placement);
+            if (!_erasing.ContainsKey(id))
+            {
+                await MakePlacedAsync(known, group, placement, cancellationToken);
+                await NoteMembersAsync(group, placement);
+                _followed[id] = placement;
+            }
+        }
+    }
+
+    /// <summary>
+    /// Notes where a group's replicas are, and its skipped commands: after a restart the silo must find the others
+    /// before it has a catalog.
+    /// </summary>
+    public async Task NoteMembersAsync(GroupRuntime group, GroupPlacement placement)
+    {
+        if (placement.Group == CatalogGroups.MetaId)
+        {
+            await record.WriteAsync(record.Value with { Members = placement.Replicas });
+        }
+        else if (group is { Log: { } log, Replica: { } replica } && finder.TryGet(placement.Group.Name, out var family))
+        {
+            var batch = new WriteBatch();
+            var note = new GroupRecord(family, replica.Id, placement.Replicas) { Skipped = group.Skipped };
+            batch.SetMetadata(log, MetaCodec.Encode(note));
+            await store.WriteAsync(batch);
+        }
+    }
+
+    /// <summary>Starts this silo's replica of a group, unless the group's family is not registered here.</summary>
+    public void StartReplica(GroupRuntime group, GroupLog log, ReplicaId replica)
+    {
+        var id = group.Descriptor.Id;
+        if (!settings.Families.TryGetValue(id.Name, out var family) || !finder.TryGet(id.Name, out var created))
+        {
+            LogFamilyNotRegistered(id, settings.Silo);
+            return;
+        }
+
+        var machine = family.Create(
+            new GroupOrigin(id, created.Groups, record.Value.Genesis.Origin, group.Descriptor.Incarnation)
+            {
+                SlotRule = created.SlotRule,
+            }
+        );
+        if (machine is IStateMachine and not ISnapshotStateMachine && _uncut.Add(family.Name))
+        {
+            LogNeverCut(settings.Silo, family.Name, machine.GetType());
+        }
+
+        factory.Start(group, log, machine, replica);
+    }
+
+    private void StartControlReplica(GroupRuntime group)
+    {
+        var machine = new MetaMachine(record.Value.Genesis);
+        var replica = factory.Start(group, record.Log, settings.ControlMachine(machine), record.Value.Replica);
+
+        // Looked at between two pieces of the replica's work, never inside an entry. The commands of one entry give the
+        // catalog one version: a silo that has it with some of them would not ask for the rest.
+        Action look = () => catalog.Follow(machine.Catalog);
+        machine.Changed += _ => replica.Post(new ReplicaWork(ReplicaWorkKind.Action, Payload: look));
+        look();
+    }
+
+    private void AddGroup(
+        GroupDescriptor descriptor,
+        GroupLog log,
+        ReplicaId replica,
+        ImmutableArray<SkippedCommand> skipped
+    )
+    {
+        var group = factory.NewGroup(descriptor);
+        group.Skipped = skipped;
+        StartReplica(group, log, replica);
+        groups.Add([group]);
+    }
+
+    // Groups of which this silo holds no replica are used all the same.
+    private void AddClients(CatalogFamily family, Func<RaftGroupId, GroupDescriptor> describe) =>
+        groups.Add([
+            .. Enumerable
+                .Range(0, family.Groups)
+                .Select(index => new RaftGroupId(family.Name, index))
+                .Where(id => !groups.TryFind(id, out _))
+                .Select(id => factory.NewGroup(describe(id))),
+        ]);
+
+    // Rows of snapshots that never became current, and of states that they replaced (docs/safety.md#snapshots).
+    private async Task DeleteOrphansAsync(HashSet<long> generations)
+    {
+        try
+        {
+            foreach (var orphan in states.Generations.Where(generation => !generations.Contains(generation)).ToArray())
+            {
+                await states.DeleteAsync(orphan);
+            }
+        }
+        catch (IOException exception) when (exception is not LogStoreException)
+        {
+            // They only take room, whether the disk gives something else or nothing. A replica whose own rows are
+            // damaged finds out when it reads them.
+            RoundLoop.LogFailed(settings.Logger, settings.Silo, "deleting rows that no group has any more", exception);
+        }
+    }
+
+    // Makes the first replicas that the catalog places on this silo, all in one write together with the note that they
+    // were made.
+    private async Task MakeFamilyAsync(Catalog known, CatalogFamily family, CancellationToken cancellationToken)
+    {
+        var first = new WriteBatch();
+        var made = new List<(GroupDescriptor Group, GroupLog Log, ReplicaId Replica)>();
+        var wasMade = record.Value.CreatedFamilies.Contains(family.Name);
+        for (var index = 0; index < family.Groups; index++)
+        {
+            var placement = known.PlacementOf(new RaftGroupId(family.Name, index))!;
+            if (
+                FindOwn(placement) is not { } own
+                || own.Replica.Value > family.Silos.Length
+                || groups.TryFind(placement.Group, out _)
+            )
+            {
+                continue;
+            }
+
+            if (wasMade)
+            {
+                // It existed and is not there any more: made anew, it would lack its votes
+                // (docs/safety.md#openings).
+                LogReplicaLost(placement.Group, settings.Silo);
+                continue;
+            }
+
+            var log = await store.OpenAsync(placement.Group, cancellationToken);
+            AddFirst(first, log, known, family, placement, own.Replica);
+            made.Add((CatalogGroups.Describe(placement, family.Incarnation), log, own.Replica));
+        }
+
+        if (made.Count > 0)
+        {
+            var created = record.Value.CreatedFamilies.Add(family.Name);
+            await record.WriteAsync(record.Value with { CreatedFamilies = created }, first);
+        }
+
+        foreach (var (group, log, replica) in made)
+        {
+            AddGroup(group, log, replica, known.SkippedBy(group.Id));
+        }
+
+        AddClients(family, id => CatalogGroups.Describe(known.PlacementOf(id)!, family.Incarnation));
+    }
+
+    // Only a number that is over for good ends a replica here: a catalog that does not name it may just be old.
+    private async Task EraseRemovedAsync(GroupRuntime group, GroupPlacement placement)
+    {
+        if (group.Replica is not { } replica || !placement.Removed.Contains(replica.Id))
+        {
+            if (_erasing.TryGetValue(placement.Group, out var begun) && begun.IsCompleted)
+            {
+                _erasing.Remove(placement.Group);
+                await begun;
+            }
+
+            return;
+        }
+
+        group.Replica = null;
+        group.Log = null;
+        if (placement.Group == CatalogGroups.MetaId)
+        {
+            await record.EraseReplicaAsync(replica);
+            catalog.Unfollow();
+        }
+        else
+        {
+            // Its state machine may hang, and the other groups must not wait for it.
+            var erasing = replica.EraseAsync();
+            if (await Task.WhenAny(erasing, Task.Delay(PeerClient.Timeout, settings.Time)) != erasing)
+            {
+                _erasing[placement.Group] = erasing;
+                return;
+            }
+
+            await erasing;
+        }
+
+        LogErased(replica.Group, replica.Id, settings.Silo);
+    }
+
+    private async Task MakePlacedAsync(
+        Catalog known,
+        GroupRuntime group,
+        GroupPlacement placement,
+        CancellationToken cancellationToken
+    )
+    {
+        var id = placement.Group;
+        if (
+            group.Replica is not null
+            || FindOwn(placement) is not { } own
+            || store.GetRemovedReplicas(id).Contains(own.Replica)
+        )
+        {
+            return;
+        }
+
+        if (id == CatalogGroups.MetaId)
+        {
+            if (!record.Value.Genesis.Silos.Any(binding => binding.Replica == own.Replica))
+            {
+                await record.AddReplicaAsync(own.Replica);
+                StartControlReplica(group);
+                LogPlaced(id, own.Replica, settings.Silo);
+            }
+
+            return;
+        }
+
+        var family = known.Families.First(family => family.Name == id.Name);
+        if (own.Replica.Value > family.Silos.Length)
+        {
+            var log = await store.OpenAsync(id, cancellationToken);
+            if (log.Metadata.IsEmpty)
+            {
+                // Else it was made before, and does not run because its family is not registered here.
+                var first = new WriteBatch();
+                AddFirst(first, log, known, family, placement, own.Replica);
+                await store.WriteAsync(first);
+            }
+
+            group.Skipped = known.SkippedBy(id);
+            StartReplica(group, log, own.Replica);
+            LogPlaced(id, own.Replica, settings.Silo);
+        }
+    }
+
+    // A replica that joins later starts from the group's first members, too: the log, or a snapshot, brings what has
+    // changed since.
+    private static void AddFirst(
+        WriteBatch batch,
+        GroupLog log,
+        Catalog known,
+        CatalogFamily family,
+        GroupPlacement placement,
+        ReplicaId replica
+    )
+    {
+        var first = CatalogGroups.Group(family, placement.Group.Index).Members;
+        batch.SetConfState(log, ConfState.Of(first.Select(member => member.Replica)));
+        var note = new GroupRecord(family, replica, placement.Replicas) { Skipped = known.SkippedBy(placement.Group) };
+        batch.SetMetadata(log, MetaCodec.Encode(note));
+    }
+
+    private PlacedReplica? FindOwn(GroupPlacement placement) =>
+        progress.Refusal is not null
+            ? null
+            : placement.Replicas.FirstOrDefault(replica =>
+                !replica.IsLeaving && replica.Store == store.Identity.StoreId && replica.Silo == settings.Silo
+            );
+
+    private void ReportDifference(CatalogFamily created)
+    {
+        if (
+            _compared.Add(created.Name)
+            && settings.Families.TryGetValue(created.Name, out var own)
+            && (
+                own.Groups != created.Groups
+                || Math.Min(own.ReplicationFactor, created.Silos.Length) != created.ReplicationFactor
+            )
+        )
+        {
+            LogDiffers(
+                settings.Silo,
+                created.Name,
+                own.Groups,
+                own.ReplicationFactor,
+                created.Groups,
+                created.ReplicationFactor
+            );
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.ConfigurationDiffers,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: family {Family} is configured with {Groups} groups of {Factor} replicas; it was "
+            + "created with {CreatedGroups} of {CreatedFactor}, and that counts."
+    )]
+    private partial void LogDiffers(
+        string silo,
+        string family,
+        int groups,
+        int factor,
+        int createdGroups,
+        int createdFactor
+    );
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.FamilyNotRegistered,
+        Level = LogLevel.Error,
+        Message = "Replica {Group} on {Silo}: is in the store, but its family is not registered; it does not run. "
+            + "Call AddRaftGroup for it."
+    )]
+    private partial void LogFamilyNotRegistered(RaftGroupId group, string silo);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.NeverCut,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: the state machine of {Family}, {Machine}, has no snapshots. Its groups' logs are never "
+            + "cut: they grow with every command, and every start applies all of them. Implement ISnapshotStateMachine, "
+            + "or IStoredStateMachine."
+    )]
+    private partial void LogNeverCut(string silo, string family, Type machine);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.ReplicaLost,
+        Level = LogLevel.Critical,
+        Message = "Replica {Group} on {Silo}: was made here once and its log is gone. It is not made anew, since it "
+            + "would lack its votes; replace it."
+    )]
+    private partial void LogReplicaLost(RaftGroupId group, string silo);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.ReplicaPlaced,
+        Level = LogLevel.Information,
+        Message = "Replica {Group} {Replica} on {Silo}: is made, to join its group."
+    )]
+    private partial void LogPlaced(RaftGroupId group, ReplicaId replica, string silo);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.ReplicaErased,
+        Level = LogLevel.Information,
+        Message = "Replica {Group} {Replica} on {Silo}: has left its group; its data is deleted."
+    )]
+    private partial void LogErased(RaftGroupId group, ReplicaId replica, string silo);
+}

@@ -1,0 +1,67 @@
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Decides whose items this silo accepts. A sender is checked for its identity, not for its membership: a replica that
+/// this silo does not know yet may well lead (docs/safety.md#replica-numbers). But a silo that lost its store, or got
+/// an old one back, sends for none of its former replicas (docs/safety.md#bootstrap, #openings).
+/// </summary>
+internal static class SenderGuard
+{
+    /// <summary>Why a replica's item is refused, or null.</summary>
+    /// <param name="catalog">What the meta group has decided, as known here.</param>
+    /// <param name="group">The replica's group.</param>
+    /// <param name="item">The item.</param>
+    /// <param name="source">The process that sent it.</param>
+    public static string? WhyRefused(Catalog? catalog, GroupDescriptor group, in ChannelItem item, PeerProcess source)
+    {
+        if (group.Removed.Contains(item.From))
+        {
+            return "which was removed";
+        }
+
+        if (
+            !group.TryFind(item.From, out var member)
+            || catalog is null
+            || catalog.BindingOf(member.Silo) is not { } binding
+        )
+        {
+            return null;
+        }
+
+        var store = member.Store == default ? binding.Store : member.Store;
+        if (store != item.FromIncarnation.Store)
+        {
+            return $"whose store is {store:N} and not {item.FromIncarnation.Store:N}";
+        }
+
+        if (store != binding.Store)
+        {
+            return null;
+        }
+
+        if (item.FromIncarnation.OpenCounter > binding.OpenCounter)
+        {
+            // With only the counter an earlier copy would pass that was started often enough. What older binaries
+            // introduced meanwhile is not noted in the directory.
+            return source.Introduced < binding.OpenCounter && binding.FeatureLevel >= FeatureLevels.NotedIntroductions
+                ? $"whose directory last introduced itself in opening {source.Introduced}, and {binding.OpenCounter} "
+                    + $"is known: an earlier copy was put back"
+                : null;
+        }
+
+        if (item.FromIncarnation.OpenCounter < binding.OpenCounter)
+        {
+            return $"whose store has been opened since its incarnation {item.FromIncarnation}";
+        }
+
+        // The counter of a directory that was put back from its last copy but one is that of the incarnation that the
+        // cluster knows.
+        return binding.Process != default && binding.Process != source.Process
+            ? $"whose opening {binding.OpenCounter} was announced by another process: its directory was copied, or an "
+                + $"earlier copy was put back"
+            : null;
+    }
+}

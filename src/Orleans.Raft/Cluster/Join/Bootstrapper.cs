@@ -1,0 +1,319 @@
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text;
+using Google.Protobuf;
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Decides whether a silo without a history may take part in the bootstrap of a cluster (docs/safety.md#bootstrap,
+/// #one-cluster). Exactly one thing is created from configuration, once: the genesis, by the first of the initial
+/// silos, after every one of them has answered in one round that it is fresh and plans the same, and with them all
+/// others that membership shows. A majority is enough to run, never to begin.
+/// </summary>
+internal sealed class Bootstrapper
+{
+    private const int Format = 1;
+
+    private readonly string _silo;
+    private readonly StoreIdentity _store;
+    private readonly ImmutableArray<string> _initial;
+    private readonly ImmutableArray<string> _voters;
+    private readonly IClusterMembers _members;
+    private readonly PeerClient _peers;
+
+    // A genesis was made here and may not be on the disk yet.
+    private volatile bool _isBeginning;
+
+    public Bootstrapper(RaftSiloSettings settings, StoreIdentity store, IClusterMembers members, PeerClient peers)
+    {
+        _silo = settings.Silo;
+        _store = store;
+        _initial = [.. settings.InitialSilos];
+        _voters = _initial.IsEmpty ? [.. settings.Voters.Order(StringComparer.OrdinalIgnoreCase)] : [];
+        _members = members;
+        _peers = peers;
+        var plan = _voters.IsEmpty
+            ? $"{Format}\n{settings.ServiceId}\n{string.Join('\n', _initial)}"
+            : $"{Format}\n{settings.ServiceId}\nvoters\n{string.Join('\n', _voters).ToUpperInvariant()}";
+        Plan = Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(plan)).AsSpan(0, 16));
+    }
+
+    /// <summary>Hash of the cluster that this silo is configured to make.</summary>
+    public string Plan { get; }
+
+    /// <summary>What this silo answers others.</summary>
+    public BootstrapAnswer Answer(Genesis? genesis, IEnumerable<string> families) =>
+        new()
+        {
+            Silo = _silo,
+            Store = _store.StoreId.ToBytes(),
+            Plan = Plan,
+            IsBeginning = genesis is null && _isBeginning,
+            Genesis = genesis is null ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(MetaCodec.Encode(genesis)),
+            Families = { families },
+            Protocol = ChannelCodec.ProtocolVersion,
+        };
+
+    /// <summary>
+    /// The answer to a silo with another version of the protocol: nothing but this silo's version.
+    /// </summary>
+    public static BootstrapAnswer RefuseProtocol(string silo) =>
+        new() { Silo = silo, Protocol = ChannelCodec.ProtocolVersion };
+
+    /// <summary>
+    /// Why this silo must not start among these, which may run since an earlier release; null if it may. One answer is
+    /// enough: those that run have one version.
+    /// </summary>
+    public async Task<string?> FindOtherProtocolAsync(IEnumerable<string> silos)
+    {
+        await foreach (var answer in Task.WhenEach(silos.Select(AskAsync).ToArray()))
+        {
+            if (await answer is { Answer: not null } found)
+            {
+                return DescribeOtherProtocol([found]);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// One round of requests. Its outcome is a genesis that exists, a new one that the caller must sync before it sends
+    /// it to another silo, or a reason to wait.
+    /// </summary>
+    public async Task<BootstrapOutcome> AskRoundAsync()
+    {
+        var others = _members.Others;
+        var initial = _voters.IsEmpty ? _initial : [.. _voters.Select(voter => Spell(voter, others))];
+        var answers = await AskAllAsync(initial, others);
+        var other = DescribeOtherProtocol(answers) is { } reason ? BootstrapOutcome.Wait(reason) : null;
+        if ((other ?? FindGenesis(answers) ?? FindObstacle(others)) is { } found)
+        {
+            return found;
+        }
+
+        if (!_voters.IsEmpty)
+        {
+            var without = await FindWithoutRaftAsync(answers);
+            initial = initial.RemoveAll(without.Contains);
+            answers = [.. answers.Where(answer => !without.Contains(answer.Silo))];
+        }
+
+        var outcome =
+            initial.IsEmpty && _voters.IsEmpty ? DecideForSingleSilo(others!) : DecideTogether(initial, answers);
+        _isBeginning |= outcome.IsNew;
+        return outcome;
+    }
+
+    /// <summary>
+    /// The genesis of another cluster that keeps a silo of this one out; null if there is none. The cluster that runs
+    /// is right; before one does, the one that more silos belong to. Where neither is more, an operator has to decide.
+    /// </summary>
+    /// <param name="mine">What this silo belongs to.</param>
+    public async Task<Genesis?> FindOtherClusterAsync(Genesis mine)
+    {
+        var members = (await AskAllAsync(_initial, _members.Others))
+            .Where(answer => answer.Answer is { Genesis.IsEmpty: false })
+            .Select(answer => (Genesis: GenesisOf(answer.Answer!), IsActive: _members.IsActive(answer.Silo)))
+            .ToArray();
+        var clusters = members
+            .Where(silo => silo.IsActive || !members.Any(other => other.IsActive))
+            .Select(silo => silo.Genesis)
+            .ToLookup(genesis => genesis.Incarnation);
+        return clusters
+            .FirstOrDefault(other =>
+                other.Key != mine.Incarnation && other.Count() > clusters[mine.Incarnation].Count()
+            )
+            ?.First();
+    }
+
+    /// <summary>
+    /// True if the cluster began with other silos than a silo is configured with now. Their order does not matter any
+    /// more.
+    /// </summary>
+    public static bool IsOther(Genesis genesis, IEnumerable<string> initialSilos)
+    {
+        var configured = initialSilos.ToHashSet(StringComparer.Ordinal);
+        return configured.Count == 0
+            ? genesis.Silos.Length > 1
+            : !configured.SetEquals(genesis.Silos.Select(silo => silo.Silo));
+    }
+
+    private static string? DescribeOtherProtocol(IEnumerable<SiloAnswer> answers) =>
+        answers.FirstOrDefault(static found =>
+            found.Answer is { } answer && answer.Protocol != ChannelCodec.ProtocolVersion
+        )
+            is { } other
+            ? ProtocolVersions.Describe(other.Silo, other.Answer!.Protocol)
+            : null;
+
+    // Rows of membership are written one after the other, and a silo that writes one has read all before it. So of two
+    // silos that could each found a cluster, by lists without a common name or by one name that was given twice, the
+    // later one sees the earlier.
+    private BootstrapOutcome? FindObstacle(IReadOnlyCollection<string>? others) =>
+        others is null ? BootstrapOutcome.Wait("this silo is not in membership yet")
+        : _members.Duplicate is { } other
+            ? BootstrapOutcome.Wait(
+                $"another silo is called {_silo} and lives at {other}. Stop one of the two, or give it another name "
+                    + $"(SiloOptions.SiloName)"
+            )
+        : null;
+
+    // All that may know of a genesis: the silos that are to found the cluster, and those that are in it already.
+    private async Task<SiloAnswer[]> AskAllAsync(ImmutableArray<string> initial, IReadOnlyCollection<string>? others)
+    {
+        var asked = initial.Concat(others ?? []).Distinct(StringComparer.Ordinal).Where(name => name != _silo);
+        return
+        [
+            .. (await Task.WhenAll(asked.Select(AskAsync))).Where(answer =>
+                answer.HasRaft || initial.Contains(answer.Silo, StringComparer.Ordinal)
+            ),
+        ];
+    }
+
+    private async Task<SiloAnswer> AskAsync(string silo)
+    {
+        var address = _members.Find(silo);
+        var answer = await _peers.AskAsync(silo, new PeerRequest { Bootstrap = true });
+        return new SiloAnswer(silo, answer?.Bootstrap, answer is not null, address);
+    }
+
+    // A silo that stops has no endpoint any more, and may hold a genesis all the same. One that is still in service
+    // after its answer never had one: the endpoint is the last to go.
+    private async Task<HashSet<string>> FindWithoutRaftAsync(SiloAnswer[] answers)
+    {
+        var without = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var answer in answers)
+        {
+            if (answer is { HasRaft: false, Address: { } address } && await _members.IsInServiceAsync(address))
+            {
+                without.Add(answer.Silo);
+            }
+        }
+
+        return without;
+    }
+
+    // The silo's own spelling of its name is the right one, also where a variable in capitals names the voter.
+    private string Spell(string voter, IReadOnlyCollection<string>? others) =>
+        (others ?? []).Append(_silo).FirstOrDefault(silo => silo.Equals(voter, StringComparison.OrdinalIgnoreCase))
+        ?? voter;
+
+    private static BootstrapOutcome? FindGenesis(SiloAnswer[] answers)
+    {
+        Genesis? found = null;
+        foreach (var (silo, answer, _, _) in answers)
+        {
+            if (answer is null || answer.Genesis.IsEmpty)
+            {
+                continue;
+            }
+
+            var genesis = GenesisOf(answer);
+            if (found is not null && found.Incarnation != genesis.Incarnation)
+            {
+                return BootstrapOutcome.Wait(
+                    $"silos of two clusters answer, {found.Incarnation} and {genesis.Incarnation} (on {silo}). Check "
+                        + $"RaftOptions.InitialSilos and the cluster id of all silos"
+                );
+            }
+
+            found = genesis;
+        }
+
+        return found is null ? null : new BootstrapOutcome(found, IsNew: false, null);
+    }
+
+    private BootstrapOutcome DecideForSingleSilo(IReadOnlyCollection<string> others) =>
+        others.Count == 0
+            ? new BootstrapOutcome(NewGenesis([(_silo, _store.StoreId)]), IsNew: true, null)
+            : BootstrapOutcome.Wait(
+                $"RaftOptions.InitialSilos is empty, which means one silo alone, and membership shows "
+                    + $"{string.Join(", ", others)} too. Set InitialSilos to the same list on all silos"
+            );
+
+    private BootstrapOutcome DecideTogether(ImmutableArray<string> initial, SiloAnswer[] answers)
+    {
+        if (!initial.Contains(_silo, StringComparer.Ordinal))
+        {
+            return BootstrapOutcome.Wait(
+                initial.IsEmpty
+                    ? $"none of the clustering's voters [{string.Join(", ", _voters)}] has Raft storage. Set "
+                        + "RaftOptions.InitialSilos to the same list on all silos"
+                    : $"the cluster is not bootstrapped yet; {_silo} is not one of its initial silos "
+                        + $"[{string.Join(", ", initial)}]"
+            );
+        }
+
+        var hint =
+            !_voters.IsEmpty && answers.Any(answer => !initial.Contains(answer.Silo))
+                ? ". If Orleans has other names for the voters, set RaftOptions.InitialSilos"
+                : "";
+        var founders = new Dictionary<string, Guid>(StringComparer.Ordinal) { [_silo] = _store.StoreId };
+        foreach (var (name, answer, _, _) in answers)
+        {
+            var isInitial = initial.Contains(name, StringComparer.Ordinal);
+            if (answer is null || answer.Silo != name)
+            {
+                return BootstrapOutcome.Wait(
+                    isInitial
+                        ? $"the initial silo {name} does not answer. All of [{string.Join(", ", initial)}] must run "
+                            + "once, together"
+                            + hint
+                        : $"the silo {name} is in membership and does not answer. It may belong to a cluster that "
+                            + $"exists already"
+                );
+            }
+
+            if (answer.IsBeginning)
+            {
+                return BootstrapOutcome.Wait($"{name} writes the genesis");
+            }
+
+            if (answer.Plan != Plan)
+            {
+                return BootstrapOutcome.Wait(
+                    $"the silo {name} has other RaftOptions.InitialSilos, another service id or another version; here "
+                        + $"they are [{string.Join(", ", initial)}]"
+                );
+            }
+
+            if (isInitial)
+            {
+                founders[name] = answer.Store.ToIdentity();
+            }
+        }
+
+        if (founders.Values.Distinct().Count() != founders.Count)
+        {
+            return BootstrapOutcome.Wait("two silos have one store: a data directory was copied. Empty the copy");
+        }
+
+        return initial[0] == _silo
+            ? new BootstrapOutcome(NewGenesis(initial.Select(name => (name, founders[name]))), IsNew: true, null)
+            : BootstrapOutcome.Wait($"{initial[0]}, the first of the initial silos, writes the genesis");
+    }
+
+    private static Genesis GenesisOf(BootstrapAnswer answer) => MetaCodec.ReadGenesis(answer.Genesis.Memory);
+
+    private static Genesis NewGenesis(IEnumerable<(string Silo, Guid Store)> founders) =>
+        new(Guid.NewGuid(), [.. founders.Select(Bind)]);
+
+    private static SiloBinding Bind((string Silo, Guid Store) founder, int place) =>
+        new(new ReplicaId(place + 1), founder.Silo, founder.Store, 0, default);
+
+    private sealed record SiloAnswer(string Silo, BootstrapAnswer? Answer, bool HasRaft, string? Address);
+}
+
+/// <summary>Outcome of a round.</summary>
+/// <param name="Genesis">The genesis, or null.</param>
+/// <param name="IsNew">True if it was made here and no other silo has it yet.</param>
+/// <param name="WaitsFor">Why there is none.</param>
+internal sealed record BootstrapOutcome(Genesis? Genesis, bool IsNew, string? WaitsFor)
+{
+    /// <summary>Not yet.</summary>
+    public static BootstrapOutcome Wait(string reason) => new(null, false, reason);
+}

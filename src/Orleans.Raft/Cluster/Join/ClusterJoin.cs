@@ -1,0 +1,171 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Finds the cluster to which a silo belongs, or begins it, and refuses silos that must not take part: the second one
+/// of a name, and one whose data is of another cluster.
+/// </summary>
+/// <param name="settings">The silo.</param>
+/// <param name="store">Its store.</param>
+/// <param name="record">Its record, which names the cluster.</param>
+/// <param name="members">Knows the other silos.</param>
+/// <param name="peers">Sends them requests.</param>
+/// <param name="progress">Takes what is waited for.</param>
+internal sealed partial class ClusterJoin(
+    RaftSiloSettings settings,
+    ILogStore store,
+    SiloRecord record,
+    IClusterMembers members,
+    PeerClient peers,
+    SiloProgress progress
+)
+{
+    private readonly ILogger _logger = settings.Logger;
+
+    private readonly Bootstrapper _bootstrapper = new(settings, store.Identity, members, peers);
+
+    /// <summary>What this silo answers others that look for the cluster.</summary>
+    public BootstrapAnswer Answer() => _bootstrapper.Answer(record.Genesis, settings.Families.Keys);
+
+    /// <summary>Waits until the silo belongs to a cluster, which is on its disk then.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        var lines = new StartLogPolicy();
+        while (true)
+        {
+            var outcome = await _bootstrapper.AskRoundAsync();
+            if (outcome.Genesis is { } genesis)
+            {
+                // Synced before this silo sends it to another one, and before it votes.
+                await record.CreateAsync(genesis, stopping);
+                if (record.Value.Replica.IsNone)
+                {
+                    LogNoFounder(settings.Silo, genesis.Incarnation);
+                }
+
+                LogBootstrapped(settings.Silo, genesis.Incarnation, outcome.IsNew, genesis.Silos.Length);
+                return;
+            }
+
+            progress.WaitsFor = outcome.WaitsFor!;
+            if (lines.HasNews(outcome.WaitsFor!, isTrouble: false, settings.Clock.Now, out var isWarning))
+            {
+                var level = isWarning ? LogLevel.Warning : LogLevel.Information;
+                LogWaits(level, settings.Silo, outcome.WaitsFor!);
+            }
+
+            await Task.Delay(settings.TickInterval * 5, settings.Time, stopping);
+        }
+    }
+
+    /// <summary>
+    /// Why this silo has to go because another one of its name was there first; null if none was. It goes before it
+    /// has sent anything. On a copied directory its opening is the later one and what it holds the older: the cluster
+    /// would take it for the silo's next incarnation. On an empty one it would draw grains that it can't serve, and the
+    /// messages that are meant for the first.
+    /// </summary>
+    public async Task<string?> FindDuplicateAsync()
+    {
+        if (members.EarlierDuplicate is not { } other)
+        {
+            return null;
+        }
+
+        var answer = await peers.AskAtAsync(other, new PeerRequest { Bootstrap = true }, TimeSpan.FromSeconds(1));
+        if (answer?.Bootstrap is not { } found)
+        {
+            // A former process of this silo that membership has not noticed to be gone.
+            LogDuplicateSilent(settings.Silo, other, answer?.Failure ?? "it runs without Raft");
+            return null;
+        }
+
+        var storeId = found.Store.ToIdentity();
+        return $"A silo called {settings.Silo} runs already, at {other}. "
+            + (
+                storeId == store.Identity.StoreId
+                    ? $"Both have the store {storeId:N}: this one's directory, {settings.DataDirectory}, is a copy, "
+                        + $"which lacks what the original acknowledged since. Empty it, and give this silo "
+                        + "a name of its own (SiloOptions.SiloName)."
+                    : "Each silo has a name of its own (SiloOptions.SiloName), to which its data belongs. If this "
+                        + "one is to take the other's place, stop the other first."
+            );
+    }
+
+    /// <summary>
+    /// Why this silo has to stop because silos with another version of the protocol run; null if none does. Silos
+    /// of two versions would form two clusters.
+    /// </summary>
+    public Task<string?> FindOtherProtocolAsync() => _bootstrapper.FindOtherProtocolAsync(members.ActiveOthers);
+
+    /// <summary>
+    /// Why this silo has to go because the others belong to another cluster; null if they don't. Two silos of one
+    /// Orleans cluster must never serve different data under one name (docs/safety.md#one-cluster).
+    /// </summary>
+    public async Task<string?> FindOtherClusterAsync() =>
+        record.Genesis is { } mine && await _bootstrapper.FindOtherClusterAsync(mine) is { } theirs
+            ? $"The silo {settings.Silo} belongs to the Raft cluster {mine.Incarnation}, and silos of this "
+                + $"Orleans cluster to {theirs.Incarnation}. They hold different data under "
+                + "the same names. Was RaftOptions.InitialSilos empty on one of them, or another one? Keep the "
+                + "directories of the one whose data counts, empty the others'."
+            : null;
+
+    /// <summary>Warns where the cluster began with other silos than this one is configured with.</summary>
+    public void CompareInitialSilos()
+    {
+        if (settings.InitialSilos.Count == 0 && settings.Voters.Count > 0)
+        {
+            // Voters come and go, and nothing else was configured.
+            return;
+        }
+
+        if (Bootstrapper.IsOther(record.Value.Genesis, settings.InitialSilos))
+        {
+            LogInitialSilosDiffer(
+                settings.Silo,
+                string.Join(", ", settings.InitialSilos),
+                string.Join(", ", record.Value.Genesis.Silos.Select(silo => silo.Silo))
+            );
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.Bootstrapped,
+        Level = LogLevel.Information,
+        Message = "Raft on {Silo}: belongs to the cluster {Incarnation} of {Founders} founders; written here: {IsNew}."
+    )]
+    private partial void LogBootstrapped(string silo, Guid incarnation, bool isNew, int founders);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.WaitsForBootstrap,
+        Message = "Raft on {Silo}: waits for the cluster to be bootstrapped: {Reason}."
+    )]
+    private partial void LogWaits(LogLevel level, string silo, string reason);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.InitialSilosDiffer,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: RaftOptions.InitialSilos is [{Configured}]; the cluster was bootstrapped with [{Initial}], "
+            + "which stays in force. The option is read at the bootstrap only."
+    )]
+    private partial void LogInitialSilosDiffer(string silo, string configured, string initial);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.NoFounder,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: its store is not one of the founders of the cluster {Incarnation}. It holds no "
+            + "replicas yet. If it held some before, its directory was lost or replaced."
+    )]
+    private partial void LogNoFounder(string silo, Guid incarnation);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.DoubleSilent,
+        Level = LogLevel.Information,
+        Message = "Raft on {Silo}: membership shows another silo of this name at {Other}, which does not answer and "
+            + "is taken for this one's former process: {Reason}"
+    )]
+    private partial void LogDuplicateSilent(string silo, string other, string reason);
+}

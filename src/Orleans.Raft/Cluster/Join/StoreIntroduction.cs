@@ -1,0 +1,305 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Introduces this silo's store to the cluster, once in every incarnation, and stops the silo's replicas where the
+/// store is not, or no longer, the silo's own (docs/safety.md#openings, #replacement).
+/// </summary>
+/// <param name="settings">The silo.</param>
+/// <param name="store">Its store.</param>
+/// <param name="record">Its record, which notes the introduction.</param>
+/// <param name="catalog">What is decided.</param>
+/// <param name="control">Decides.</param>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="members">Knows other silos of this silo's name.</param>
+/// <param name="peers">Sends requests to the silos that hold the control group.</param>
+/// <param name="progress">Takes what is waited for.</param>
+internal sealed partial class StoreIntroduction(
+    RaftSiloSettings settings,
+    ILogStore store,
+    SiloRecord record,
+    CatalogView catalog,
+    ControlGroup control,
+    GroupRegistry groups,
+    IClusterMembers members,
+    PeerClient peers,
+    SiloProgress progress
+)
+{
+    private readonly ILogger _logger = settings.Logger;
+
+    private readonly long _startedAt = settings.Time.GetTimestamp();
+    private bool _hasSeenItself;
+    private string _loggedReason = "";
+
+    /// <summary>True once the control group has judged the introduction.</summary>
+    public bool IsDone { get; private set; }
+
+    /// <summary>The store had replicas when it was opened.</summary>
+    public bool HadReplicas { get; set; }
+
+    /// <summary>
+    /// Introduces the store, unless that is done. A counter that is not new means that the directory went back in time.
+    /// Runs as early as possible: an earlier copy of the directory is not detected for what an incarnation acknowledges
+    /// before its introduction.
+    /// </summary>
+    public async Task RunAsync(Catalog known, CancellationToken stopping)
+    {
+        if (IsDone || progress.Refusal is not null)
+        {
+            return;
+        }
+
+        // A store that has replicas was the silo's own once. If it no longer is, it must not push its successor out;
+        // the control group will say so, which knows more than the catalog at hand may.
+        var binding = known.BindingOf(settings.Silo);
+        var isOther = IsOther(binding);
+        if ((binding is null || isOther) && FindReasonToWait(binding) is { } reason)
+        {
+            Wait(reason);
+            return;
+        }
+
+        if (!isOther && !await MayIntroduceAsync(stopping))
+        {
+            return;
+        }
+
+        var incarnation = store.Identity;
+        if (record.Value.Introduced != incarnation.OpenCounter)
+        {
+            // Before the introduction: an earlier copy of the directory is recognized by the missing note.
+            await record.WriteAsync(record.Value with { Introduced = incarnation.OpenCounter });
+        }
+
+        var command = new MetaCommand
+        {
+            Announce = new SiloBinding(
+                default,
+                settings.Silo,
+                incarnation.StoreId,
+                incarnation.OpenCounter,
+                settings.Process
+            )
+            {
+                FeatureLevel = FeatureLevels.Known,
+            },
+            Former = isOther ? binding!.Store : default,
+        };
+        var (isDecided, refusal) = await control.TryProposeAsync(command, stopping);
+        if (!isDecided)
+        {
+            if (isOther)
+            {
+                Wait(await DescribeLostAsync(known));
+            }
+
+            return;
+        }
+
+        IsDone = true;
+        progress.HasCatalog = true;
+        if (refusal is not null)
+        {
+            Refuse(refusal);
+        }
+        else if (isOther)
+        {
+            LogBoundAnew(settings.Silo, incarnation, binding!.Store);
+        }
+    }
+
+    /// <summary>
+    /// The others took this silo out of service because it was gone. Not sent with the introduction: the catalog at
+    /// hand may be one from before. It may also be one from before an operator removed the silo, so the group decides.
+    /// </summary>
+    public Task ReadmitAsync(Catalog known, CancellationToken stopping) =>
+        progress.Refusal is null && known.BindingOf(settings.Silo) is { IsGone: true }
+            ? control.TryProposeAsync(new MetaCommand { Admit = settings.Silo, IsGone = true }, stopping)
+            : Task.CompletedTask;
+
+    /// <summary>
+    /// Looks whether another process has taken the name or the store over since this one introduced itself: a copied
+    /// directory, or a replacement.
+    /// </summary>
+    public void Check(Catalog known)
+    {
+        if (progress.Refusal is not null || known.BindingOf(settings.Silo) is not { } binding)
+        {
+            return;
+        }
+
+        // Catalogs from before the introduction say nothing of what came after it.
+        _hasSeenItself |= binding.Process == settings.Process;
+        if (!_hasSeenItself || binding.Process == settings.Process)
+        {
+            return;
+        }
+
+        var mine = store.Identity;
+        if (binding.Store == mine.StoreId && binding.OpenCounter > mine.OpenCounter)
+        {
+            Refuse(
+                $"the same store has been opened once more, by another process (opening {binding.OpenCounter}): the "
+                    + $"directory was copied or is shared"
+            );
+        }
+        else if (binding.Store != mine.StoreId)
+        {
+            Refuse($"the name {settings.Silo} is bound to the store {binding.Store:N} now");
+        }
+    }
+
+    /// <summary>
+    /// The replicas that the catalog at hand gives this silo have been made. Those are all once the catalog has the
+    /// silo's introduction.
+    /// </summary>
+    public void OnFollowed() => progress.IsSettled |= _hasSeenItself;
+
+    private bool IsOther(SiloBinding? binding) =>
+        !HadReplicas && binding is not null && binding.Store != store.Identity.StoreId;
+
+    // An earlier copy that was started often enough has a counter that is new. What it can't have is the note of the
+    // last introduction.
+    private async Task<bool> MayIntroduceAsync(CancellationToken stopping)
+    {
+        var incarnation = store.Identity;
+        if (record.Value.Introduced is not { } introduced || introduced == incarnation.OpenCounter)
+        {
+            return true;
+        }
+
+        if (await control.TryReadAsync(stopping) is not { } current)
+        {
+            return false;
+        }
+
+        var binding = current.BindingOf(settings.Silo);
+        if (IsOther(binding))
+        {
+            // The catalog at hand was from before the binding. The directory is new, not refused: it is looked at once
+            // more.
+            catalog.Take(current);
+            return false;
+        }
+
+        if (
+            binding is not null
+            && binding.Store == incarnation.StoreId
+            && binding.OpenCounter > introduced
+            && binding.FeatureLevel >= FeatureLevels.NotedIntroductions
+        )
+        {
+            Refuse(
+                $"it last introduced itself in opening {introduced}, and the cluster knows opening "
+                    + $"{binding.OpenCounter}: an earlier copy of the directory was put back"
+            );
+            IsDone = true;
+            return false;
+        }
+
+        return true;
+    }
+
+    private string? FindReasonToWait(SiloBinding? binding) =>
+        binding is not null && members.WhyDuplicateUnknown is { } reason ? reason
+        : members.Duplicate is { } other
+            ? $"another silo is called {settings.Silo} and lives at {other}. A name has one store: stop one of the two, "
+                + $"or give this one another name (SiloOptions.SiloName)"
+        : binding is not null && settings.Time.GetElapsedTime(_startedAt) < settings.ReplacementDelay
+            ? $"its store is not the one that the cluster knows ({binding.Store:N}): the directory is new. Its lost "
+                + $"replicas are replaced when it has run for {settings.ReplacementDelay} "
+                + $"(RaftOptions.ReplacementDelay)"
+        : null;
+
+    private void Refuse(string reason)
+    {
+        var refusal =
+            $"The store {store.Identity} of the silo {settings.Silo} does not belong to the cluster any more: {reason}. "
+            + "Its replicas may lack what they "
+            + "acknowledged, so they stop here. If the directory is an old copy, or another one holds the silo's "
+            + "data, stop this silo, empty the directory "
+            + $"{settings.DataDirectory}, and start it again: it is then given new replicas by itself.";
+        progress.Refusal = refusal;
+        LogStoreRefused(settings.Silo, refusal);
+        foreach (var replica in groups.Replicas)
+        {
+            replica.PostFault(refusal);
+        }
+    }
+
+    // With the control group's majority gone nothing can be replaced automatically; the message lists which silo has
+    // what, so that an operator can decide.
+    private async Task<string> DescribeLostAsync(Catalog known)
+    {
+        if (control.HasLeader)
+        {
+            return "the meta group has a leader, which has not answered in time";
+        }
+
+        var holders = known
+            .PlacementOf(CatalogGroups.MetaId)!
+            .Staying()
+            .OrderBy(replica => replica.Silo, StringComparer.Ordinal)
+            .ToArray();
+        var states = await Task.WhenAll(
+            holders.Select(async holder => (holder.Silo, State: await DescribeStoreAsync(holder)))
+        );
+        var good = states.Count(state => state.State is null);
+        return $"the meta group has no leader: {good} of {holders.Length} silos have their store "
+            + $"({string.Join("; ", states.Select(state => $"{state.Silo} {state.State ?? "is there"}"))}). "
+            + (
+                good > holders.Length / 2
+                    ? "That is a majority, which will elect one"
+                    : "Nothing overrules those that are left. Start the silos that do not answer and bring the lost "
+                        + "directories back; only if they are gone for good, "
+                        + settings.LastResort
+            );
+    }
+
+    private async Task<string?> DescribeStoreAsync(PlacedReplica holder)
+    {
+        if (holder.Silo == settings.Silo)
+        {
+            return holder.Store == store.Identity.StoreId ? null : "has an empty directory";
+        }
+
+        return await peers.AskBootstrapAsync(holder.Silo) is not { } answer ? "does not answer"
+            : answer.Store.ToIdentity() == holder.Store ? null
+            : "has another directory than it had";
+    }
+
+    private void Wait(string reason)
+    {
+        progress.WaitsFor = reason;
+        if (_loggedReason != reason)
+        {
+            _loggedReason = reason;
+            LogWaitsForBinding(settings.Silo, reason);
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.BoundAnew,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: store {Store} takes the place of {Former}; the silo's lost replicas are replaced."
+    )]
+    private partial void LogBoundAnew(string silo, StoreIdentity store, Guid former);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.StoreRefused,
+        Level = LogLevel.Critical,
+        Message = "Raft on {Silo}: {Reason}"
+    )]
+    private partial void LogStoreRefused(string silo, string reason);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.WaitsForBinding,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: waits for its store to be bound to its name in the cluster: {Reason}."
+    )]
+    private partial void LogWaitsForBinding(string silo, string reason);
+}

@@ -1,0 +1,152 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Watches a disk that may hang, fill up or fail. While it hangs this silo's leaders can still send, but neither
+/// acknowledge nor apply; while it is full they take no commands. So they hand over, before their followers or callers
+/// have waited for long. When it has failed, every replica of the silo stops for good, and its leaders say so first.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="store">The log on the disk.</param>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="successors">Take leadership over.</param>
+internal sealed partial class DiskWatch(
+    RaftSiloSettings settings,
+    ILogStore store,
+    GroupRegistry groups,
+    Successors successors
+)
+{
+    private readonly ILogger _logger = settings.Logger;
+
+    private readonly HandOverPolicy _policy = new(settings.ElectionTimeout / 2);
+    private volatile string? _failure;
+
+    // Used by the ticker only, like the policy.
+    private bool _isHanging;
+    private TimeSpan? _fullSince;
+
+    /// <summary>Why the log or the state store has failed for good; null if none has.</summary>
+    public string? Failure => store.GetStatus().Failure?.Message ?? _failure;
+
+    /// <summary>
+    /// True while a write takes half an election timeout: after all of it the followers would elect another leader.
+    /// </summary>
+    public bool IsStalled => store.GetStatus().OldestPendingAge >= settings.ElectionTimeout / 2;
+
+    /// <summary>Looks at the disk. Called with each tick.</summary>
+    public void Watch()
+    {
+        var status = store.GetStatus();
+        var now = settings.Clock.Now;
+        WatchRoom(status, now);
+        if (status.Failure is not null || (!IsStalled && _fullSince is null))
+        {
+            if (_isHanging && status.Failure is null)
+            {
+                LogDiskAnswers(settings.Silo);
+            }
+
+            _isHanging = false;
+            return;
+        }
+
+        var fullFor = now - (_fullSince ?? now);
+        if (!_policy.IsOver(fullFor > status.OldestPendingAge ? fullFor : status.OldestPendingAge, now))
+        {
+            return;
+        }
+
+        if (!_isHanging && _fullSince is null)
+        {
+            _isHanging = true;
+            LogDiskHangs(settings.Silo, status.OldestPendingAge.TotalMilliseconds);
+        }
+
+        HandOver(now);
+    }
+
+    /// <summary>The log or the state store has failed for good.</summary>
+    public void OnFailed(LogStoreException failure)
+    {
+        _failure ??= failure.Message;
+        LogStoreFailed(settings.Silo, failure);
+        foreach (var replica in groups.Replicas)
+        {
+            replica.Post(new ReplicaWork(ReplicaWorkKind.WriteFailed, Payload: failure));
+        }
+    }
+
+    private void HandOver(TimeSpan now)
+    {
+        var leading = groups.All.Where(successors.Has).ToArray();
+        if (leading.Length > 0)
+        {
+            _policy.HandedOver(now);
+        }
+        else
+        {
+            _policy.Postpone(now);
+        }
+
+        foreach (var group in leading)
+        {
+            successors.HandOver(group, _fullSince is null ? "its silo's disk hangs" : "its silo's disk is full");
+        }
+    }
+
+    private void WatchRoom(LogStoreStatus status, TimeSpan now)
+    {
+        if (status.Shortage is not null && _fullSince is null)
+        {
+            _fullSince = now;
+            LogDiskFull(settings.Silo, status.Shortage);
+        }
+        else if (status.Shortage is null && _fullSince is not null)
+        {
+            _fullSince = null;
+            LogDiskHasRoom(settings.Silo);
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.DiskHangs,
+        Level = LogLevel.Error,
+        Message = "Raft on {Silo}: a write to the log has been waiting for {Milliseconds:0} ms; the disk counts as "
+            + "hanging and the silo's leaders hand over."
+    )]
+    private partial void LogDiskHangs(string silo, double milliseconds);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.DiskAnswers,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: the disk answers again."
+    )]
+    private partial void LogDiskAnswers(string silo);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.DiskFull,
+        Level = LogLevel.Error,
+        Message = "Raft on {Silo}: takes no commands, and its leaders hand over to silos that have room: {Shortage}. "
+            + "Free some space; it then goes on by itself."
+    )]
+    private partial void LogDiskFull(string silo, string shortage);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.DiskHasRoom,
+        Level = LogLevel.Information,
+        Message = "Raft on {Silo}: the disk has room again; commands are taken."
+    )]
+    private partial void LogDiskHasRoom(string silo);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.StoreFailed,
+        Level = LogLevel.Critical,
+        Message = "Raft on {Silo}: the store has failed; all replicas of this silo stop. Their groups go on while a "
+            + "majority is left elsewhere. Mend the disk and restart the silo."
+    )]
+    private partial void LogStoreFailed(string silo, Exception exception);
+}

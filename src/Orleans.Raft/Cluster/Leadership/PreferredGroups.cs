@@ -1,0 +1,127 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// The groups of which the catalog makes this silo the first choice, as <see cref="LeaderBalancer"/> needs them: their
+/// state, and asking the present leaders for leadership.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="catalog">What is decided.</param>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="router">Knows which silos answer.</param>
+/// <param name="peers">Sends requests to the leaders.</param>
+/// <param name="mayLead">Whether this silo is well enough to ask for leadership.</param>
+internal sealed partial class PreferredGroups(
+    RaftSiloSettings settings,
+    CatalogView catalog,
+    GroupRegistry groups,
+    ChannelRouter router,
+    PeerClient peers,
+    Func<bool> mayLead
+) : ILeaderBalancingPort
+{
+    private PlanOf? _plan;
+
+    /// <inheritdoc/>
+    public object? Plan
+    {
+        get
+        {
+            if (!mayLead() || catalog.Current is not { } current)
+            {
+                return null;
+            }
+
+            if (_plan is not { } plan || !ReferenceEquals(plan.Catalog, current))
+            {
+                var preferred = LeaderPlan
+                    .Of(current)
+                    .Where(choice => choice.Value == settings.Silo)
+                    .Select(choice => choice.Key)
+                    .ToHashSet();
+
+                // A catalog that was only fetched anew changes nothing.
+                _plan = new PlanOf(current, _plan?.Groups.SetEquals(preferred) == true ? _plan.Groups : preferred);
+            }
+
+            return _plan.Groups;
+        }
+    }
+
+    /// <inheritdoc/>
+    public IReadOnlyCollection<LeaderView> Look()
+    {
+        var views = new List<LeaderView>();
+        foreach (var id in _plan!.Groups)
+        {
+            if (groups.TryFind(id, out var group) && group.Replica is { } replica)
+            {
+                var canAsk = LeaderOf(group) is { } leader && router.IsAlive(leader);
+                var whyNot = replica.WhyNotReady(GroupRuntime.ReadyLag);
+                views.Add(new LeaderView(id, replica.IsLeader, canAsk, whyNot, replica.GivenAwayTerm));
+            }
+        }
+
+        return views;
+    }
+
+    /// <inheritdoc/>
+    public async Task<string?> ClaimAsync(RaftGroupId group, CancellationToken cancellationToken)
+    {
+        if (!groups.TryFind(group, out var own) || own.Replica is not { } replica || LeaderOf(own) is not { } leader)
+        {
+            return "its leader is not known any more";
+        }
+
+        // The leader knows how far this replica is: of what it has not sent yet, this replica knows nothing.
+        var reports = await peers.ReportAsync([leader], group);
+        if (
+            reports.SelectMany(report => report.Replicas).FirstOrDefault() is not { Role: (int)RaftRole.Leader } leading
+        )
+        {
+            return $"{leader} does not answer or does not lead any more";
+        }
+
+        var seen = leading.Peers.FirstOrDefault(peer => peer.Replica == replica.Id.Value);
+        if (seen is null || leading.Committed - seen.Match > GroupRuntime.ReadyLag)
+        {
+            return $"{leader} sees this replica at {seen?.Match ?? 0} of {leading.Committed}";
+        }
+
+        var transfer = new LeaderTransfer { Group = group.ToString(), Replica = replica.Id.Value };
+        var answer = await peers.ActAsync(leader, new PeerRequest { Transfer = transfer });
+        var begun = settings.Time.GetTimestamp();
+        using var timer = new PeriodicTimer(settings.TickInterval, settings.Time);
+        while (!replica.IsLeader && settings.Time.GetElapsedTime(begun) < 2 * settings.ElectionTimeout)
+        {
+            await timer.WaitForNextTickAsync(cancellationToken);
+        }
+
+        return replica.IsLeader ? null : $"{leader} answers: {answer.Reason}";
+    }
+
+    /// <inheritdoc/>
+    public void Claimed(RaftGroupId group, string? failure)
+    {
+        settings.Metrics.LeaderClaimed(group.Name, failure is null);
+        LogLeaderClaimed(settings.Logger, group, settings.Silo, failure ?? "leads now");
+    }
+
+    // Null while none is known, or this silo leads.
+    private string? LeaderOf(GroupRuntime group) =>
+        group.Descriptor.SiloOf(group.Replica!.Leader) is { } leader && leader != settings.Silo ? leader : null;
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.LeaderClaimed,
+        Level = LogLevel.Information,
+        Message = "Replica {Group} on {Silo}: requested leadership, since this silo is the group's first choice: "
+            + "{Result}."
+    )]
+    private static partial void LogLeaderClaimed(ILogger logger, RaftGroupId group, string silo, string result);
+
+    private sealed record PlanOf(Catalog Catalog, HashSet<RaftGroupId> Groups);
+}

@@ -1,0 +1,26 @@
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>Hands this silo's leadership to replicas on other silos that can lead.</summary>
+/// <param name="settings">This silo.</param>
+/// <param name="members">Knows which silos are in service.</param>
+/// <param name="router">Knows which answer, and which stop.</param>
+internal sealed class Successors(RaftSiloSettings settings, IClusterMembers members, ChannelRouter router)
+{
+    /// <summary>Whether a silo can take leadership: another one that runs, answers and does not stop.</summary>
+    public bool CanLead(string peer) =>
+        peer != settings.Silo
+        && members.IsActive(peer)
+        && router.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: SiloPhase.Running };
+
+    /// <summary>
+    /// Whether this silo leads a group that another silo could lead. The replica decides, not the client: a client
+    /// drops its leader when an answer is late, and finds it again only with the next call.
+    /// </summary>
+    public bool Has(GroupRuntime group) =>
+        group.Replica is { IsLeader: true } && group.Descriptor.Members.Any(member => CanLead(member.Silo));
+
+    /// <summary>Makes this silo's replica hand leadership over.</summary>
+    public void HandOver(GroupRuntime group, string reason) => group.Replica?.PostHandOver(CanLead, reason);
+}

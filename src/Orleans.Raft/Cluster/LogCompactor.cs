@@ -1,0 +1,120 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Saves the states of a silo's replicas and cuts their logs: one flush of the state store for all groups that need it.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="shared">What its replicas have in common; gets the share of each log.</param>
+/// <param name="groups">The silo's groups.</param>
+internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettings shared, GroupRegistry groups)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
+
+    private readonly HashSet<(RaftGroupId, long)> _reported = [];
+    private int _rounds;
+
+    /// <summary>Runs rounds until the silo stops.</summary>
+    public Task RunAsync(CancellationToken stopping) =>
+        RoundLoop.RunAsync(
+            Interval,
+            settings.Time,
+            RunOnceAsync,
+            exception => LogCompactionFailed(settings.Logger, settings.Silo, exception),
+            stopping
+        );
+
+    /// <summary>One round.</summary>
+    public async Task RunOnceAsync(CancellationToken stopping)
+    {
+        // What one log may take is little; what thousands may is a disk, or all memory. Never so little that a follower
+        // that is a moment behind would need a snapshot.
+        shared.MaxLogBytes = Math.Max(
+            settings.LeastCompactionBytes,
+            settings.CompactionBytes / Math.Max(16, groups.Replicas.Count())
+        );
+
+        // A sleeping replica's log does not grow; what was left of it by a flush that failed is tried again now and
+        // then. And all others would wait for a replica that hangs, as long as a request may take, and for each of
+        // many.
+        var looksAtAll = _rounds++ % 15 == 0;
+        var damaged = shared.Store.GetStatus().DamagedGroups;
+        var due = groups
+            .Replicas.Where(replica =>
+                replica is { Fault: null, IsHanging: false }
+                && (looksAtAll || !replica.IsAsleep)
+                && (replica.IsCutDue(settings.CompactionEntries) || damaged.Contains(replica.Group))
+            )
+            .ToArray();
+        await SaveAndCutAsync(due, damaged, stopping);
+        foreach (var group in damaged)
+        {
+            // An entry that can't be read may be why the replica has faulted. It would keep on the disk whatever all
+            // groups write from then on.
+            if (groups.ReplicaOf(group) is not { Fault: not null } faulted)
+            {
+                continue;
+            }
+
+            await faulted.CutFaultedAsync(stopping);
+            if (shared.Store.GetStatus().DamagedGroups.Contains(group) && _reported.Add((group, faulted.Id.Value)))
+            {
+                // What it has yet to apply is not cut: it may be the last copy.
+                LogKeepsLog(settings.Logger, group, faulted.Id.Value, settings.Silo);
+            }
+        }
+    }
+
+    private async Task SaveAndCutAsync(
+        Replica[] due,
+        IReadOnlyCollection<RaftGroupId> damaged,
+        CancellationToken stopping
+    )
+    {
+        var saved = new List<Replica>();
+        foreach (var replica in due)
+        {
+            if (await IsSavedAsync(replica, stopping))
+            {
+                saved.Add(replica);
+            }
+        }
+
+        if (saved.Count > 0)
+        {
+            await shared.StateStore.FlushAsync(stopping);
+            saved.ForEach(replica => replica.PostCompact(keepsTail: !damaged.Contains(replica.Group)));
+        }
+    }
+
+    private async Task<bool> IsSavedAsync(Replica replica, CancellationToken stopping)
+    {
+        try
+        {
+            return await replica.SaveAsync().WaitAsync(settings.RequestTimeout, settings.Time, stopping);
+        }
+        catch (TimeoutException)
+        {
+            // It has faulted meanwhile or is very busy; the next round tries again.
+            return false;
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.CompactionFailed,
+        Level = LogLevel.Error,
+        Message = "Raft on {Silo}: states can't be saved, so logs are not cut; it is tried again."
+    )]
+    private static partial void LogCompactionFailed(ILogger logger, string silo, Exception exception);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.CompactionFailed,
+        Level = LogLevel.Critical,
+        Message = "Replica {Group} {Replica} on {Silo}: has faulted, and an entry that it has yet to apply can't be "
+            + "read. It keeps on the disk what all groups of this silo write from now on, until the disk is full. "
+            + "Check the disk; have the replica made anew: docs/operations.md, 'A replica that keeps the log growing'."
+    )]
+    private static partial void LogKeepsLog(ILogger logger, RaftGroupId group, long replica, string silo);
+}

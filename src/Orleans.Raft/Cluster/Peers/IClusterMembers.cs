@@ -1,0 +1,41 @@
+namespace Orleans.Raft.Cluster;
+
+/// <summary>Which silos there are and where. Behind it is Orleans' membership, or a list of addresses.</summary>
+internal interface IClusterMembers
+{
+    /// <summary>Why it is not known yet whether another silo has this silo's name; null once it is.</summary>
+    string? WhyDuplicateUnknown => null;
+
+    /// <summary>The other silos that start or run, by name; null before this silo is in membership.</summary>
+    IReadOnlyCollection<string>? Others { get; }
+
+    /// <summary>The other silos in full service, by name; known also before this silo is in membership.</summary>
+    IEnumerable<string> ActiveOthers => (Others ?? []).Where(IsActive);
+
+    /// <summary>Address of another silo of this silo's name; null if membership shows none.</summary>
+    string? Duplicate { get; }
+
+    /// <summary>
+    /// Address of another silo of this silo's name that was there first, so that of two that start at the same time one
+    /// goes and one stays; null if there is none.
+    /// </summary>
+    string? EarlierDuplicate { get; }
+
+    /// <summary>The address that a silo most likely has now; null if none is known.</summary>
+    string? Find(string silo);
+
+    /// <summary>Whether a silo is in full service: it can lead, and take replicas.</summary>
+    bool IsActive(string silo);
+
+    /// <summary>
+    /// Whether the silo at an address is in full service by now. Reads membership anew; false where that is not
+    /// possible.
+    /// </summary>
+    Task<bool> IsInServiceAsync(string address);
+
+    /// <summary>Whether a silo is dead, or not in membership.</summary>
+    bool IsGone(string silo);
+
+    /// <summary>Takes the address that a silo has sent, which often arrives before membership shows it.</summary>
+    void Heard(string silo, string? address);
+}

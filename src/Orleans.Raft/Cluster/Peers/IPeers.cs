@@ -1,0 +1,15 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>Carries questions to other silos. Behind it are the endpoints, a TCP connection, or a test.</summary>
+internal interface IPeers
+{
+    /// <summary>
+    /// Sends a request to a silo. A failure is an answer, too, with its reason in <see cref="PeerAnswer.Failure"/>.
+    /// Null where the silo runs without Raft. May take arbitrarily long.
+    /// </summary>
+    /// <param name="address">Where the silo is, as <see cref="IClusterMembers"/> writes it.</param>
+    /// <param name="request">The request.</param>
+    Task<PeerAnswer?> AskAsync(string address, PeerRequest request);
+}

@@ -1,0 +1,86 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Sends requests to silos by name, this one included. A timeout is an answer with a
+/// <see cref="PeerAnswer.Failure"/>, never an exception.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="members">Knows the addresses of the others.</param>
+/// <param name="peers">Carries the questions.</param>
+/// <param name="own">Answers those to this silo itself.</param>
+internal sealed class PeerClient(
+    RaftSiloSettings settings,
+    IClusterMembers members,
+    IPeers peers,
+    Func<PeerRequest, Task<PeerAnswer>> own
+)
+{
+    /// <summary>Default timeout of a request.</summary>
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>Sends a request to a silo; null where it runs without Raft.</summary>
+    public Task<PeerAnswer?> AskAsync(string peer, PeerRequest request, TimeSpan? timeout = null)
+    {
+        if (peer == settings.Silo)
+        {
+            return WithinAsync(own(request)!, timeout ?? Timeout);
+        }
+
+        return members.Find(peer) is { } found
+            ? AskAtAsync(found, request, timeout)
+            : Task.FromResult<PeerAnswer?>(Failed($"no address of the silo {peer} is known yet"));
+    }
+
+    /// <summary>Sends a request to the silo at an address; null where it runs without Raft.</summary>
+    public Task<PeerAnswer?> AskAtAsync(string peerAddress, PeerRequest request, TimeSpan? timeout = null)
+    {
+        (request.Silo, request.Address) = (settings.Silo, settings.Address);
+        request.Protocol = ChannelCodec.ProtocolVersion;
+        return WithinAsync(peers.AskAsync(peerAddress, request), timeout ?? Timeout);
+    }
+
+    /// <summary>The state of a silo's bootstrap; null if it does not answer.</summary>
+    public async Task<BootstrapAnswer?> AskBootstrapAsync(string peer) =>
+        (await AskAsync(peer, new PeerRequest { Bootstrap = true }))?.Bootstrap;
+
+    /// <summary>Reports of some silos on their replicas; those that do not answer are left out.</summary>
+    /// <param name="silos">The silos to send the request to.</param>
+    /// <param name="group">The replicas' group; null for all.</param>
+    public async Task<IReadOnlyList<SiloReport>> ReportAsync(IEnumerable<string> silos, RaftGroupId? group = null)
+    {
+        var answers = await Task.WhenAll(
+            silos
+                .Distinct(StringComparer.Ordinal)
+                .Select(peer => AskAsync(peer, new PeerRequest { Report = group?.ToString() ?? "" }))
+        );
+        return [.. answers.Select(answer => answer?.Report).OfType<SiloReport>()];
+    }
+
+    /// <summary>Sends the silo of the leader a request that only the leader can serve.</summary>
+    public async Task<GroupOutcome> ActAsync(string leader, PeerRequest request)
+    {
+        var answer = await AskAsync(leader, request);
+        return answer?.Outcome
+            ?? new GroupOutcome
+            {
+                Verdict = GroupOutcome.Types.Verdict.Refused,
+                Reason = answer?.Failure ?? $"{leader} runs without Raft",
+            };
+    }
+
+    private async Task<PeerAnswer?> WithinAsync(Task<PeerAnswer?> answer, TimeSpan timeout)
+    {
+        try
+        {
+            return await answer.WaitAsync(timeout, settings.Time).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            return Failed($"it has not answered within {timeout}");
+        }
+    }
+
+    private static PeerAnswer Failed(string reason) => new() { Failure = reason };
+}

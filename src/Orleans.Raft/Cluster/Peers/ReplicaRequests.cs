@@ -1,0 +1,139 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Answers what silos ask about this silo's replicas: reports, checksums, and requests that a leader hand over or set a
+/// mark.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="groups">Its groups.</param>
+/// <param name="router">Knows which silos stop.</param>
+/// <param name="progress">Holds what this silo waits for.</param>
+internal sealed class ReplicaRequests(
+    RaftSiloSettings settings,
+    GroupRegistry groups,
+    ChannelRouter router,
+    SiloProgress progress
+)
+{
+    /// <summary>Answers a request; what goes wrong is an answer, too.</summary>
+    public async Task<PeerAnswer> AnswerAsync(PeerRequest request)
+    {
+        try
+        {
+            return request.QuestionCase switch
+            {
+                PeerRequest.QuestionOneofCase.Report => new PeerAnswer { Report = await ReportAsync(request.Report) },
+                PeerRequest.QuestionOneofCase.Transfer => new PeerAnswer
+                {
+                    Outcome = await TransferAsync(request.Transfer),
+                },
+                PeerRequest.QuestionOneofCase.Mark => new PeerAnswer { Outcome = await MarkAsync(request.Mark) },
+                PeerRequest.QuestionOneofCase.Checksum => await ChecksumAsync(request.Checksum),
+                _ => new PeerAnswer { Failure = $"{settings.Silo} does not answer questions of this kind" },
+            };
+        }
+        catch (Exception exception)
+        {
+            return new PeerAnswer { Failure = exception.Message };
+        }
+    }
+
+    private async Task<SiloReport> ReportAsync(string group)
+    {
+        IEnumerable<Replica> asked =
+            group.Length == 0 ? groups.Replicas
+            : RaftGroupId.TryParse(group, out var id) && groups.ReplicaOf(id) is { } one ? [one]
+            : [];
+        return new SiloReport
+        {
+            Silo = settings.Silo,
+            Waits = progress.Waiting ?? "",
+            Replicas = { await Task.WhenAll(asked.Select(ReportAsync)) },
+        };
+    }
+
+    private static async Task<ReplicaReport> ReportAsync(Replica replica)
+    {
+        try
+        {
+            return await replica.ReportAsync();
+        }
+        catch (Exception exception)
+        {
+            return new ReplicaReport
+            {
+                Group = replica.Group.ToString(),
+                Replica = replica.Id.Value,
+                Fault = replica.Fault ?? exception.Message,
+                StoppedEntry = replica.StoppedAt?.Entry ?? 0,
+                StoppedOffset = replica.StoppedAt?.Offset ?? 0,
+            };
+        }
+    }
+
+    private async Task<GroupOutcome> TransferAsync(LeaderTransfer transfer)
+    {
+        if (Find(transfer.Group) is not { } replica)
+        {
+            return Refused(HasNone(transfer.Group));
+        }
+
+        // A silo that stops takes no leadership (docs/safety.md#stopping). One that this silo does not know yet is
+        // left to the protocol.
+        var to = new ReplicaId(transfer.Replica);
+        groups.TryFind(replica.Group, out var group);
+        if (
+            group!.Descriptor.SiloOf(to) is { } target
+            && target != settings.Silo
+            && router.To(target)?.PeerPhase is > SiloPhase.Running
+        )
+        {
+            return Refused($"{target} stops and takes no leadership");
+        }
+
+        var result = await replica.TransferAsync(to);
+        return result.IsAccepted ? new GroupOutcome { Reason = result.ToString() }
+            : result.Reason is RefusalReason.Learner or RefusalReason.UnknownPeer
+                ? new GroupOutcome { Verdict = GroupOutcome.Types.Verdict.NoVoter, Reason = result.ToString() }
+            : Refused(result.ToString());
+    }
+
+    private async Task<GroupOutcome> MarkAsync(GroupMark mark)
+    {
+        if (Find(mark.Group) is not { } replica)
+        {
+            return Refused(HasNone(mark.Group));
+        }
+
+        var result = await replica.MarkAsync(mark.Mark.ToIdentity());
+        return result.IsAccepted ? new GroupOutcome() : Refused(result.ToString());
+    }
+
+    private async Task<PeerAnswer> ChecksumAsync(GroupMark mark)
+    {
+        if (Find(mark.Group) is not { } replica)
+        {
+            return new PeerAnswer { Failure = HasNone(mark.Group) };
+        }
+
+        var checksum = await replica
+            .ChecksumAsync(mark.Mark.ToIdentity())
+            .WaitAsync(settings.RequestTimeout, settings.Time);
+        return new PeerAnswer
+        {
+            Checksum = new GroupChecksum { Applied = checksum.Applied, Sha256 = checksum.Sha256 ?? "" },
+        };
+    }
+
+    private Replica? Find(string group) =>
+        RaftGroupId.TryParse(group, out var id) && groups.ReplicaOf(id) is { Fault: null } replica ? replica : null;
+
+    private string HasNone(string group) => $"{group} has no working replica on {settings.Silo}";
+
+    private static GroupOutcome Refused(string reason) =>
+        new() { Verdict = GroupOutcome.Types.Verdict.Refused, Reason = reason };
+}

@@ -1,0 +1,152 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>Has the families created that this silo has registered and the cluster does not have yet.</summary>
+/// <param name="settings">The silo.</param>
+/// <param name="control">Decides.</param>
+/// <param name="members">Knows which silos are gone.</param>
+/// <param name="peers">Fetches the families that silos have registered.</param>
+/// <param name="progress">Takes what is waited for.</param>
+internal sealed partial class FamilyCreator(
+    RaftSiloSettings settings,
+    ControlGroup control,
+    IClusterMembers members,
+    PeerClient peers,
+    SiloProgress progress
+)
+{
+    // Silos that hold nothing and are gone, and when each was first missed; kept only while a new family waits.
+    private readonly Dictionary<string, long> _missed = new(StringComparer.Ordinal);
+
+    /// <summary>Proposes the families that the catalog lacks.</summary>
+    public async Task RunAsync(Catalog known, CancellationToken stopping)
+    {
+        HashSet<(string Silo, string Family)>? registered = null;
+        foreach (var family in settings.Families.Values)
+        {
+            if (known.Families.Any(created => created.Name == family.Name))
+            {
+                continue;
+            }
+
+            if (await FindHoldersAsync(family.ReplicationFactor, stopping) is not { } catalog)
+            {
+                return;
+            }
+
+            registered ??= await AskForFamiliesAsync(catalog);
+            var planned = new CatalogFamily(family.Name, family.Groups, family.ReplicationFactor, 0, [])
+            {
+                SlotRule = SlotRule.Grain,
+            };
+            var unaware = CatalogGroups.FindLeaderless(CatalogGroups.Create(catalog, planned), silo =>
+                registered.Contains((silo, family.Name))
+            );
+            if (unaware.Length > 0)
+            {
+                progress.WaitsFor =
+                    $"the groups {family.Name} are not made yet: {string.Join(", ", unaware)} do not know them, or do "
+                    + $"not run";
+                continue;
+            }
+
+            await control.TryProposeAsync(new MetaCommand { Create = planned }, stopping);
+        }
+    }
+
+    /// <summary>
+    /// How many silos that are gone get replicas of a new family all the same, where fewer are here than a group should
+    /// have: as many as it can do without until they come back.
+    /// </summary>
+    internal static int CountAbsentHolders(int here, int factor) => Math.Max(0, Math.Min(factor - here, here - 1));
+
+    // Which silos run on the store that is to have replicas, and have registered which family.
+    private async Task<HashSet<(string Silo, string Family)>> AskForFamiliesAsync(Catalog catalog)
+    {
+        var others = catalog.Silos.Where(silo => !silo.IsRetired && silo.Silo != settings.Silo);
+        var answers = await Task.WhenAll(
+            others.Select(async silo => (silo.Store, Answer: await peers.AskBootstrapAsync(silo.Silo)))
+        );
+        return
+        [
+            .. settings.Families.Keys.Select(family => (settings.Silo, family)),
+            .. answers
+                .Where(silo => silo.Answer is not null && silo.Answer.Store.ToIdentity() == silo.Store)
+                .SelectMany(silo => silo.Answer!.Families.Select(family => (silo.Answer.Silo, family))),
+        ];
+    }
+
+    // Silos that hold nothing come and go, often under new names, and no operator takes them out of service. A group
+    // that is created on two of them and one other could never decide anything. Returns the catalog by which all in
+    // service may get replicas; null if not now.
+    private async Task<Catalog?> FindHoldersAsync(int factor, CancellationToken stopping)
+    {
+        // After a start the catalog at hand may be one of long ago.
+        if (await control.TryReadAsync(stopping) is not { } catalog)
+        {
+            return null;
+        }
+
+        var holders = CatalogGroups
+            .Placements(catalog)
+            .SelectMany(placement => placement.Replicas)
+            .Select(replica => replica.Silo)
+            .ToHashSet(StringComparer.Ordinal);
+        var serving = catalog.Silos.Where(silo => !silo.IsRetired).Select(silo => silo.Silo).ToArray();
+        var gone = serving.Where(silo => !holders.Contains(silo) && members.IsGone(silo)).ToArray();
+        NoteMissed(gone);
+
+        // The newest are likeliest to come back.
+        gone = gone[..^Math.Min(gone.Length, CountAbsentHolders(serving.Length - gone.Length, factor))];
+        if (gone.Length == 0)
+        {
+            return catalog;
+        }
+
+        if (gone.Any(silo => settings.Time.GetElapsedTime(_missed[silo]) < settings.ReplacementDelay))
+        {
+            progress.WaitsFor =
+                $"{string.Join(", ", gone)} may only be starting again, and would get replicas of a new family";
+            return null;
+        }
+
+        foreach (var silo in gone)
+        {
+            if (!(await control.TryProposeAsync(new MetaCommand { Retire = silo, IsGone = true }, stopping)).IsDecided)
+            {
+                return null;
+            }
+        }
+
+        // The next look is by the catalog without them.
+        LogGoneRetired(settings.Logger, settings.Silo, string.Join(", ", gone));
+        return null;
+    }
+
+    // This silo's uptime shows nothing about the others: it may have waited for a majority all the time, and they
+    // may have stopped a moment ago.
+    private void NoteMissed(string[] gone)
+    {
+        foreach (var silo in _missed.Keys.Except(gone, StringComparer.Ordinal).ToArray())
+        {
+            _missed.Remove(silo);
+        }
+
+        foreach (var silo in gone)
+        {
+            _missed.TryAdd(silo, settings.Time.GetTimestamp());
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.GoneRetired,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: takes {Gone} out of service, which hold no replicas and are gone: a new family "
+            + "would be created on them. They are in service again once they are back; if a silo runs older binaries now, "
+            + "only AddSiloAsync takes them in."
+    )]
+    private static partial void LogGoneRetired(ILogger logger, string silo, string gone);
+}

@@ -1,0 +1,104 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Carries out the desired state: brings the replicas of the groups that this silo leads to where the catalog places
+/// them, one step at a time.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="catalog">Holds the desired state.</param>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="control">Takes note of replicas that have left.</param>
+/// <param name="peers">Fetches the replicas' state.</param>
+internal sealed partial class PlacementController(
+    RaftSiloSettings settings,
+    CatalogView catalog,
+    GroupRegistry groups,
+    ControlGroup control,
+    PeerClient peers
+)
+{
+    // Placements that the groups which this silo leads have reached.
+    private readonly Dictionary<RaftGroupId, GroupPlacement> _reached = [];
+
+    /// <summary>Runs rounds until the silo stops.</summary>
+    public Task RunAsync(CancellationToken stopping) =>
+        RoundLoop.RunAsync(
+            settings.TickInterval * 4,
+            settings.Time,
+            RunOnceAsync,
+            exception =>
+                RoundLoop.LogFailed(settings.Logger, settings.Silo, "bringing groups to their places", exception),
+            stopping
+        );
+
+    private async Task RunOnceAsync(CancellationToken stopping)
+    {
+        foreach (var placement in catalog.Current?.Placements.Values ?? [])
+        {
+            if (groups.ReplicaOf(placement.Group) is not { Fault: null, IsLeader: true } replica)
+            {
+                // The present leader may follow an older catalog, and bring a replica back that has left.
+                _reached.Remove(placement.Group);
+            }
+            else if (
+                !_reached.TryGetValue(placement.Group, out var reached) || !CatalogGroups.IsSame(reached, placement)
+            )
+            {
+                await TakeStepAsync(replica, placement, stopping);
+            }
+        }
+    }
+
+    private async Task TakeStepAsync(Replica replica, GroupPlacement placement, CancellationToken stopping)
+    {
+        try
+        {
+            var step = await replica
+                .ApproachAsync(placement, await FindPartialAsync(replica, placement))
+                .WaitAsync(PeerClient.Timeout, settings.Time, stopping);
+            if (step.IsDone)
+            {
+                _reached[placement.Group] = placement;
+            }
+
+            foreach (var left in step.Left)
+            {
+                await control.TryProposeAsync(new MetaCommand { Left = placement.Group, LeftReplica = left }, stopping);
+            }
+        }
+        catch (Exception exception)
+            when (exception is TimeoutException || replica is not { Fault: null, IsLeader: true })
+        {
+            // The replica is busy or has stopped; the next leader goes on from the log.
+            LogRequestFailed(settings.Logger, placement.Group, replica.Id, exception.Message);
+        }
+        catch (Exception exception) when (!stopping.IsCancellationRequested)
+        {
+            // One group's; the others are to get to their places all the same.
+            RoundLoop.LogFailed(settings.Logger, settings.Silo, $"bringing {placement.Group} to its place", exception);
+        }
+    }
+
+    // Payloads in another store don't come with log and snapshot: a replica fetches them from the others, long after
+    // its log has caught up.
+    private async Task<ImmutableArray<ReplicaId>> FindPartialAsync(Replica replica, GroupPlacement placement) =>
+        replica.Place is null
+            ? []
+            : MembershipPlanner.FindPartial(
+                await peers.ReportAsync(placement.Replicas.Select(member => member.Silo), placement.Group),
+                placement
+            );
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.RequestFailed,
+        Level = LogLevel.Debug,
+        Message = "Replica {Group} {Replica}: the request for the next step of its membership failed: {Reason}."
+    )]
+    private static partial void LogRequestFailed(ILogger logger, RaftGroupId group, ReplicaId replica, string reason);
+}

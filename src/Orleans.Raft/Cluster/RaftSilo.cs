@@ -1,0 +1,480 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// All that a silo has of Raft: groups and replicas over its stores, channels to the other silos, and its part in the
+/// cluster's decisions. Puts the parts together and runs them, from the opening of the stores to their end.
+/// </summary>
+internal sealed partial class RaftSilo
+{
+    // How long what goes on in the background may take to end when the silo closes, and how long replicas may.
+    private static readonly TimeSpan BackgroundLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ReplicaLimit = TimeSpan.FromSeconds(10);
+
+    private readonly RaftSiloSettings _settings;
+    private readonly ILogStore _store;
+    private readonly IStateStore _states;
+    private readonly IClusterMembers _members;
+    private readonly IChannelTransport _transport;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly UnstartedScheduler _unstarted = new();
+    private readonly ReplicaRequests _requests;
+    private readonly ReplicaKeeper _keeper;
+    private readonly CatalogFollower _follower;
+    private readonly PlacementController _placement;
+    private readonly LeaderBalancer? _balancer;
+    private IReplicaScheduler _scheduler = PoolScheduler.Instance;
+    private RaftTicker? _ticker;
+    private Task _background = Task.CompletedTask;
+    private bool _isClosed;
+
+    public RaftSilo(
+        RaftSiloSettings settings,
+        ILogStore store,
+        IStateStore states,
+        IClusterMembers members,
+        IPeers peers,
+        IChannelTransport transport,
+        GroupRegistry groups,
+        GroupFinder finder,
+        SiloProgress progress
+    )
+    {
+        (_settings, _store, _states, _members, _transport) = (settings, store, states, members, transport);
+        (Progress, Groups) = (progress, groups);
+        Router = new ChannelRouter(
+            settings.Silo,
+            store.Identity,
+            groups,
+            (GroupDescriptor group, in ChannelItem item, PeerProcess source) =>
+                SenderGuard.WhyRefused(Catalog!.Current, group, item, source),
+            settings.ElectionTimeout / 2,
+            settings.Clock,
+            settings.Metrics,
+            settings.Logger
+        );
+        _requests = new ReplicaRequests(settings, groups, Router, progress);
+        Peers = new PeerClient(settings, members, peers, AnswerItselfAsync);
+        Catalog = new CatalogView(settings, members, Peers, progress);
+        Successors = new Successors(settings, members, Router);
+        Shared = ShareSettings();
+        Replicas = new ReplicaFactory(
+            Shared,
+            NewClientSettings,
+            NewNode,
+            Router,
+            _unstarted,
+            settings.Clock,
+            settings.Logger
+        );
+
+        Control = new ControlGroup(groups, finder, progress, settings.Errors);
+        Requests = new ClusterRequests(settings, finder, Control, members, Peers);
+        Record = new SiloRecord(settings.Silo, store);
+        Join = new ClusterJoin(settings, store, Record, members, Peers, progress);
+        Introduction = new StoreIntroduction(
+            settings,
+            store,
+            Record,
+            Catalog,
+            Control,
+            groups,
+            members,
+            Peers,
+            progress
+        );
+        _keeper = new ReplicaKeeper(settings, store, states, Record, Catalog, groups, finder, Replicas, progress);
+        var skipper = new CommandSkipper(settings, store, groups, _keeper, Control, progress);
+        var creator = new FamilyCreator(settings, Control, members, Peers, progress);
+        _follower = new CatalogFollower(settings, Record, Catalog, Introduction, _keeper, skipper, creator);
+
+        Exit = new SiloExit(settings, groups, Router, members, Successors);
+        Disk = new DiskWatch(settings, store, groups, Successors);
+        Compactor = new LogCompactor(settings, Shared, groups);
+        _placement = new PlacementController(settings, Catalog, groups, Control, Peers);
+        _balancer = settings.LeaderBalancingInterval is { } interval ? NewBalancer(interval) : null;
+        Router.ProcessChanged += (peer, source) => members.Heard(peer, source.Address);
+        store.Failed += Disk.OnFailed;
+        states.Failed += Disk.OnFailed;
+    }
+
+    /// <summary>The silo's groups.</summary>
+    public GroupRegistry Groups { get; }
+
+    /// <summary>Its channels.</summary>
+    public ChannelRouter Router { get; }
+
+    /// <summary>Sends requests to other silos.</summary>
+    public PeerClient Peers { get; }
+
+    /// <summary>What is decided, as known here.</summary>
+    public CatalogView Catalog { get; }
+
+    /// <summary>Decides.</summary>
+    public ControlGroup Control { get; }
+
+    /// <summary>Writes down what operators ask for.</summary>
+    public ClusterRequests Requests { get; }
+
+    /// <summary>What the silo keeps beside the control group's log.</summary>
+    public SiloRecord Record { get; }
+
+    /// <summary>What the silo waits for.</summary>
+    public SiloProgress Progress { get; }
+
+    /// <summary>Introduces the silo's store to the cluster.</summary>
+    public StoreIntroduction Introduction { get; }
+
+    /// <summary>Finds the cluster.</summary>
+    public ClusterJoin Join { get; }
+
+    /// <summary>What all replicas have in common.</summary>
+    public SiloSettings Shared { get; }
+
+    /// <summary>Makes replicas.</summary>
+    public ReplicaFactory Replicas { get; }
+
+    /// <summary>Take leadership over.</summary>
+    public Successors Successors { get; }
+
+    /// <summary>Hands over and drains when the silo stops.</summary>
+    public SiloExit Exit { get; }
+
+    /// <summary>Watches the disk.</summary>
+    public DiskWatch Disk { get; }
+
+    /// <summary>Cuts logs.</summary>
+    public LogCompactor Compactor { get; }
+
+    /// <summary>Whether the silo is in full service: from then on it requests the leadership of its groups.</summary>
+    public bool IsInService { get; set; }
+
+    /// <summary>Runs with each tick.</summary>
+    public event Action? Ticked;
+
+    /// <summary>
+    /// Opens the groups that the store has. Their replicas take no part before <see cref="StartReplicas"/>. Returns
+    /// why they must not be opened, or null.
+    /// </summary>
+    public async Task<string?> OpenAsync(CancellationToken cancellationToken)
+    {
+        await Record.OpenAsync(cancellationToken);
+        if (Record.Genesis is not null)
+        {
+            if (Record.Value.IsRecovering)
+            {
+                return $"Raft on {_settings.Silo}: the recovery of this directory was interrupted. Run orleans-raft "
+                    + "recover --from-survivor again (docs/operations.md).";
+            }
+
+            await OpenGroupsAsync(cancellationToken);
+        }
+
+        LogOpened(_settings.Logger, _settings.Silo, _store.Identity, Groups.Count, Groups.Replicas.Count());
+        return null;
+    }
+
+    /// <summary>
+    /// Lets the replicas run, beside the channels: on the channels' scheduler a state machine that does not return
+    /// would keep the whole silo from hearing the others.
+    /// </summary>
+    /// <param name="scheduler">Runs the channels, one piece of work at a time.</param>
+    public void StartReplicas(IReplicaScheduler scheduler)
+    {
+        _scheduler = scheduler;
+        _unstarted.GoOnWith(PoolScheduler.Instance);
+        Replicas.Scheduler = PoolScheduler.Instance;
+        foreach (var replica in Groups.Replicas)
+        {
+            replica.MoveTo(PoolScheduler.Instance);
+        }
+    }
+
+    /// <summary>Opens the channels, and begins to join the cluster and to follow its decisions.</summary>
+    public void Start()
+    {
+        if (Record.Genesis is not null)
+        {
+            OpenChannels();
+        }
+
+        _ticker = new RaftTicker(_settings.Time, _settings.TickInterval, () => Groups.IsSpread, OnSlot);
+        _background = Task.WhenAll(
+            FollowAsync(),
+            _settings.Compacts ? Compactor.RunAsync(_stopping.Token) : Task.CompletedTask,
+            _placement.RunAsync(_stopping.Token),
+            _balancer is null ? Task.CompletedTask : BalanceAsync(_balancer)
+        );
+    }
+
+    /// <summary>Answers another silo.</summary>
+    public async Task<PeerAnswer> AnswerAsync(PeerRequest request)
+    {
+        if (request.Protocol != ChannelCodec.ProtocolVersion)
+        {
+            var reason = ProtocolVersions.Describe(request.Silo, request.Protocol);
+            Router.Refused(request.Silo, DropReason.OtherProtocol, reason);
+            return new PeerAnswer { Bootstrap = Bootstrapper.RefuseProtocol(_settings.Silo) };
+        }
+
+        _members.Heard(request.Silo, request.Address);
+        return await AnswerItselfAsync(request);
+    }
+
+    /// <summary>Stops the replicas and closes the stores.</summary>
+    public async Task CloseAsync()
+    {
+        if (Interlocked.Exchange(ref _isClosed, true))
+        {
+            return;
+        }
+
+        // However they end, the replicas have to stop and the stores have to be closed. And not for ever: on a disk
+        // that hangs a write ends only when the store is closed, below.
+        await WithinAsync(Task.WhenAll(CancelAsync(), _background), BackgroundLimit);
+        if (_ticker is not null)
+        {
+            // A tick under way could undo what comes next: that clients have given up for good.
+            await _ticker.DisposeAsync();
+        }
+
+        // Where the start failed before the replicas ran: a replica with a waiting request would wait for its scheduler
+        // for ever, and this method for the replica.
+        _unstarted.GoOnWith(PoolScheduler.Instance);
+        foreach (var group in Groups.All)
+        {
+            group.Client.GiveUp($"the silo {_settings.Silo} has stopped");
+            group.Replica?.MoveTo(PoolScheduler.Instance);
+            group.Replica?.PostStop();
+        }
+
+        // Nor for ever for them: one may be inside a read on a disk that hangs, or in a command of its state machine.
+        await WithinAsync(Task.WhenAll(Groups.Replicas.Select(replica => replica.Stopped)), ReplicaLimit);
+        try
+        {
+            await _states.DisposeAsync();
+        }
+        finally
+        {
+            // A state store that can't be closed is no reason to leave the log without its closing mark.
+            await _store.DisposeAsync();
+            LogClosed(_settings.Logger, _settings.Silo);
+        }
+    }
+
+    private async Task<PeerAnswer> AnswerItselfAsync(PeerRequest request) =>
+        request.QuestionCase switch
+        {
+            PeerRequest.QuestionOneofCase.Bootstrap => new PeerAnswer { Bootstrap = Join.Answer() },
+            PeerRequest.QuestionOneofCase.Catalog => new PeerAnswer { Catalog = Catalog.Answer(request.Catalog) },
+            _ => await _requests.AnswerAsync(request),
+        };
+
+    private async Task FollowAsync()
+    {
+        var stopping = _stopping.Token;
+        try
+        {
+            if (Record.Genesis is null)
+            {
+                await Join.RunAsync(stopping);
+                await OpenGroupsAsync(stopping);
+                OpenChannels();
+            }
+
+            await _follower.RunAsync(stopping);
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // The silo stops.
+        }
+        catch (Exception exception)
+        {
+            // Groups that are open go on; new ones will not come. Shown in status and log, since only a restart
+            // helps.
+            Progress.WaitsFor = $"it has stopped following the catalog: {exception.Message}";
+            LogFollowingFailed(_settings.Logger, _settings.Silo, exception);
+        }
+    }
+
+    private async Task OpenGroupsAsync(CancellationToken cancellationToken)
+    {
+        _keeper.OpenControlGroup();
+        await _keeper.OpenOthersAsync(cancellationToken);
+        Introduction.HadReplicas = Groups.Replicas.Any();
+    }
+
+    /// <summary>Opens the channels to the cluster's silos.</summary>
+    internal void OpenChannels()
+    {
+        Join.CompareInitialSilos();
+        var genesis = Record.Value.Genesis;
+        var incarnation = _store.Identity;
+        var settings = new ChannelSettings
+        {
+            Header = new ChannelHeader(
+                ChannelCodec.ProtocolVersion,
+                genesis.Incarnation,
+                _settings.Silo,
+                incarnation.StoreId,
+                incarnation.OpenCounter,
+                Guid.Empty,
+                0,
+                0,
+                0
+            )
+            {
+                FromAddress = _settings.Address,
+                FromProcess = _settings.Process,
+                FromIntroduced = Record.Value.Introduced,
+            },
+            Deadline = _settings.ElectionTimeout / 2,
+            BeatInterval = _settings.TickInterval,
+            MaxBatchBytes = _settings.MaxEntryBytes,
+            MaxFrameBytes = _settings.MaxFrameBytes,
+            WindowBytes = _settings.WindowBytes,
+            HasAddress = peer => _members.Find(peer) is not null,
+            Metrics = _settings.Metrics,
+        };
+        Router.Open(settings, _transport, _scheduler, genesis.Silos.Select(binding => binding.Silo));
+        Progress.WaitsFor = "the meta group has no leader yet, or has not created the family";
+    }
+
+    private Task BalanceAsync(LeaderBalancer balancer) =>
+        RoundLoop.RunAsync(
+            _settings.LeaderBalancingInterval!.Value,
+            _settings.Time,
+            balancer.RunAsync,
+            exception => RoundLoop.LogFailed(_settings.Logger, _settings.Silo, "asking for leaders", exception),
+            _stopping.Token
+        );
+
+    private void OnSlot(int slot)
+    {
+        Groups.Tick(slot);
+        if (slot == 0)
+        {
+            Disk.Watch();
+            Router.Tick();
+            Exit.FailCallsWithoutMajority();
+            Ticked?.Invoke();
+        }
+    }
+
+    private SiloSettings ShareSettings() =>
+        new()
+        {
+            Name = _settings.Silo,
+            Errors = _settings.Errors,
+            Incarnation = _store.Identity,
+            Store = _store,
+            StateStore = _states,
+            MaxReads = _settings.MaxWaiting,
+            MaxAnswerBytes = _settings.MaxRequestBytes,
+            MaxFrameBytes = _settings.MaxFrameBytes,
+            TailEntries = _settings.TailEntries,
+            ReadTimeoutTicks = _settings.ElectionTicks,
+            LostReadTicks = (long)(
+                _settings.Families.Values.Select(family => family.RequestTimeout).Append(_settings.RequestTimeout).Max()
+                / _settings.TickInterval
+            ),
+            MayLead = Successors.CanLead,
+            IsAlive = Router.IsAlive,
+            FeatureLevelOf = peer =>
+                Catalog.Current is { } catalog ? CatalogGroups.BindingOf(catalog, peer)?.FeatureLevel ?? 0 : 0,
+            SleepAfterTicks = _settings.SleepAfterTicks,
+            AnyLeadsFirst = _settings.AnyLeadsFirst,
+            Stopping = _stopping.Token,
+            Metrics = _settings.Metrics,
+        };
+
+    private LeaderBalancer NewBalancer(TimeSpan interval)
+    {
+        var preferred = new PreferredGroups(_settings, Catalog, Groups, Router, Peers, () =>
+            IsInService && Progress.Refusal is null && !Disk.IsStalled
+        );
+        return new LeaderBalancer(preferred, _settings.Clock, interval);
+    }
+
+    private RaftConfig NewNode(string family) =>
+        _settings.Node(family) with
+        {
+            AsyncStorageWrites = true,
+            VoteRequestsWaitForDisk = true,
+            ExplainRefusals = true,
+            LeaveJointAfterTransfer = true,
+            StepDownOnRemoval = true,
+            DisableProposalForwarding = true,
+            RefuseConfChanges = true,
+            CoalesceAppends = true,
+            GatherReads = true,
+            ReadRequestsConfirm = true,
+
+            // The catalog is read by all silos as they apply it.
+            DeferCommitNews = !string.Equals(family, CatalogGroups.MetaId.Name, StringComparison.Ordinal),
+        };
+
+    private GroupClientSettings NewClientSettings(string family) =>
+        new()
+        {
+            Silo = _settings.Silo,
+            Errors = _settings.Errors,
+            Budget = _settings.TimeoutOf(family),
+            ResendAfter = _settings.ElectionTimeout,
+            RetryAfter = _settings.TickInterval,
+            MaxBatchBytes = _settings.MaxEntryBytes,
+            MaxRequestBytes = _settings.MaxRequestBytes,
+            MaxWaiting = _settings.MaxWaiting,
+            FirstRequest = ReplicaFactory.RandomNumber() >> 1,
+            Metrics = _settings.Metrics,
+        };
+
+    // Drivers of backing storages are cancelled, too, and may do anything then: wait for their database, or throw.
+    private async Task CancelAsync()
+    {
+        try
+        {
+            await _stopping.CancelAsync();
+        }
+        catch (Exception exception)
+        {
+            LogCancellationFailed(_settings.Logger, _settings.Silo, exception);
+        }
+    }
+
+    private Task WithinAsync(Task task, TimeSpan limit) =>
+        Task.WhenAny(task, Task.Delay(limit, _settings.Time, CancellationToken.None));
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.HostOpened,
+        Level = LogLevel.Information,
+        Message = "Raft on {Silo}: store {Store} is open, {Groups} groups are known, {Replicas} have a replica here."
+    )]
+    private static partial void LogOpened(ILogger logger, string silo, StoreIdentity store, int groups, int replicas);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.HostClosed,
+        Level = LogLevel.Information,
+        Message = "Raft on {Silo}: store is closed."
+    )]
+    private static partial void LogClosed(ILogger logger, string silo);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.CancellationFailed,
+        Level = LogLevel.Error,
+        Message = "Raft on {Silo}: something that was under way threw when the silo's stop cancelled it; the silo "
+            + "closes all the same."
+    )]
+    private static partial void LogCancellationFailed(ILogger logger, string silo, Exception exception);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.FollowingFailed,
+        Level = LogLevel.Critical,
+        Message = "Raft on {Silo}: has stopped following the catalog; restart the silo."
+    )]
+    private static partial void LogFollowingFailed(ILogger logger, string silo, Exception exception);
+}

@@ -1,0 +1,49 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>Work that a silo does again and again until it stops.</summary>
+internal static partial class RoundLoop
+{
+    /// <summary>
+    /// Runs rounds at an interval. An exception ends only the round that throws it: else the silo would go on without
+    /// the loop, and nothing would show it.
+    /// </summary>
+    public static async Task RunAsync(
+        TimeSpan interval,
+        TimeProvider time,
+        Func<CancellationToken, Task> round,
+        Action<Exception> onFailure,
+        CancellationToken stopping
+    )
+    {
+        using var timer = new PeriodicTimer(interval, time);
+        try
+        {
+            while (await timer.WaitForNextTickAsync(stopping))
+            {
+                try
+                {
+                    await round(stopping);
+                }
+                catch (Exception exception) when (!stopping.IsCancellationRequested)
+                {
+                    onFailure(exception);
+                }
+            }
+        }
+        catch (Exception) when (stopping.IsCancellationRequested)
+        {
+            // The silo stops, and what a round needs may have gone before it.
+        }
+    }
+
+    /// <summary>Logs the failure of work that is repeated.</summary>
+    [LoggerMessage(
+        EventId = (int)RaftEvent.RoundFailed,
+        Level = LogLevel.Error,
+        Message = "Raft on {Silo}: {What} has failed; it is tried again."
+    )]
+    public static partial void LogFailed(ILogger logger, string silo, string what, Exception exception);
+}

@@ -1,0 +1,40 @@
+using System;
+
+namespace Orleans.Raft.Core;
+
+/// <summary>
+/// When a wait for others is worth a line, and when it is a warning: peers that are just starting are no problem, those
+/// that are still waited for after a while are.
+/// </summary>
+internal sealed class StartLogPolicy
+{
+    /// <summary>How long a peer may take to start.</summary>
+    public static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
+    private TimeSpan? _since;
+    private string? _said;
+    private bool _hasWarned;
+
+    /// <summary>
+    /// True when there is something new to log; the same reason is logged once more when it becomes a warning.
+    /// </summary>
+    /// <param name="what">What is waited for.</param>
+    /// <param name="isTrouble">True for what doesn't pass by itself.</param>
+    /// <param name="now">Monotonic time.</param>
+    /// <param name="isWarning">True when it has lasted, or is a problem anyway.</param>
+    public bool HasNews(string what, bool isTrouble, TimeSpan now, out bool isWarning)
+    {
+        _since ??= now;
+        isWarning = isTrouble || now - _since >= Limit;
+        if (string.Equals(what, _said, StringComparison.Ordinal) && (_hasWarned || !isWarning))
+        {
+            return false;
+        }
+
+        (_said, _hasWarned) = (what, isWarning);
+        return true;
+    }
+
+    /// <summary>Nothing is waited for any more.</summary>
+    public void End() => (_since, _said, _hasWarned) = (null, null, false);
+}

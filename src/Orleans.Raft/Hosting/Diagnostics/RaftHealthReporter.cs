@@ -1,0 +1,97 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Hosting;
+
+/// <summary>Finds what is wrong with Raft in this silo.</summary>
+/// <param name="silo">The silo's name.</param>
+/// <param name="raft">Its groups.</param>
+/// <param name="store">Its log.</param>
+/// <param name="silos">Silos that run.</param>
+/// <param name="progress">What the silo waits for.</param>
+internal sealed class RaftHealthReporter(
+    string silo,
+    RaftSilo raft,
+    ILogStore store,
+    SiloDirectory silos,
+    SiloProgress progress
+)
+{
+    private volatile Lacking? _lacking;
+
+    /// <summary>What is wrong now.</summary>
+    public RaftHealth Report()
+    {
+        var status = store.GetStatus();
+        var faulted = new SortedDictionary<string, string>(StringComparer.Ordinal);
+        var notReady = new SortedDictionary<string, string>(StringComparer.Ordinal);
+        var lasting = 0;
+        foreach (var replica in raft.Groups.Replicas)
+        {
+            if (replica.Fault is { } fault)
+            {
+                faulted[replica.Group.ToString()] = fault;
+                lasting +=
+                    replica.StoppedAt is not null || replica.HasUnreadableState || progress.Refusal is not null ? 1 : 0;
+            }
+            else if (replica.WhyNotReady(GroupRuntime.ReadyLag) is { } why && !replica.IsUntouched)
+            {
+                // A family that an upgrade brings has no leader before a majority is upgraded, and the others are not
+                // before this silo is ready.
+                notReady[replica.Group.ToString()] = why;
+            }
+        }
+
+        return new RaftHealth
+        {
+            Silo = silo,
+            Waits = progress.Waiting,
+            StoreFailure = raft.Disk.Failure,
+            Shortage = status.Shortage,
+            OldestWrite = status.OldestPendingAge,
+            IsStalled = raft.Disk.IsStalled,
+            Faulted = faulted,
+            LastingFaults = lasting,
+            NotReady = notReady,
+            FewCopies = DescribeFewCopies(),
+        };
+    }
+
+    // A cluster that one silo began keeps one copy of everything, however many silos join: taking them in is the
+    // operator's decision. Where no silo could take a further copy, there is nothing to be done.
+    private string? DescribeFewCopies()
+    {
+        if (raft.Catalog.Current is not { } catalog)
+        {
+            return null;
+        }
+
+        if (_lacking is not { } lacking || !ReferenceEquals(lacking.Catalog, catalog))
+        {
+            _lacking = lacking = new Lacking(catalog, SiloPlanner.FindLacking(catalog, raft.Requests.FactorOf));
+        }
+
+        if (lacking.Groups.Count == 0)
+        {
+            return null;
+        }
+
+        var free = catalog
+            .Silos.Where(binding => !binding.IsRetired && silos.FindActive(binding.Silo) is not null)
+            .Select(binding => binding.Silo)
+            .ToArray();
+        var helped = lacking.Groups.Where(group => free.Except(group.Value).Any()).ToArray();
+        return helped.Length == 0
+            ? null
+            : $"{helped.Length} groups have fewer copies than configured, {helped[0].Key} only on "
+                + $"{string.Join(", ", helped[0].Value)}, although there are silos enough: call "
+                + "IRaftManagementGrain.AddSiloAsync for "
+                + string.Join(
+                    ", ",
+                    helped.SelectMany(group => free.Except(group.Value)).Distinct().Order(StringComparer.Ordinal)
+                );
+    }
+
+    private sealed record Lacking(Catalog Catalog, IReadOnlyDictionary<RaftGroupId, string[]> Groups);
+}

@@ -1,0 +1,242 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Hosting;
+
+/// <summary>
+/// The state of the cluster's groups and silos, gathered from what silos report, and requests to one group's leader.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="raft">Its groups, and the way to the others.</param>
+/// <param name="finder">Finds the groups that are named.</param>
+/// <param name="silos">Silos in membership.</param>
+/// <param name="progress">What this silo waits for.</param>
+internal sealed class RaftManagement(
+    RaftSiloSettings settings,
+    RaftSilo raft,
+    GroupFinder finder,
+    SiloDirectory silos,
+    SiloProgress progress
+)
+{
+    /// <summary>A group as of now.</summary>
+    public async Task<RaftGroupStatus> GetStatusAsync(GroupRuntime runtime, CancellationToken cancellationToken)
+    {
+        var group = runtime.Descriptor;
+        var reports = raft.Peers.ReportAsync(group.Members.Select(member => member.Silo), group.Id);
+        return StatusMerge.Of(group, (await reports.WaitAsync(cancellationToken)).SelectMany(silo => silo.Replicas));
+    }
+
+    /// <summary>All groups as of now.</summary>
+    /// <exception cref="RaftUnavailableException">This silo does not have the catalog yet. An empty list would
+    /// satisfy every check, also that all groups are whole.</exception>
+    public Task<IReadOnlyList<RaftGroupStatus>> GetGroupsAsync() =>
+        raft.Catalog.Current is null
+            ? throw new RaftUnavailableException(
+                $"The silo {settings.Silo} does not know the cluster's groups yet; it waits: {progress.WaitsFor}."
+            )
+            : GetStatusAsync();
+
+    /// <summary>The groups that this silo knows, as of now.</summary>
+    public async Task<IReadOnlyList<RaftGroupStatus>> GetStatusAsync()
+    {
+        var groups = raft
+            .Groups.All.Select(group => group.Descriptor)
+            .OrderBy(group => group.Id, RaftGroupId.Order)
+            .ToArray();
+        var reports = await raft.Peers.ReportAsync(
+            groups.SelectMany(group => group.Members).Select(member => member.Silo)
+        );
+        var byGroup = reports
+            .SelectMany(silo => silo.Replicas)
+            .ToLookup(replica => replica.Group, StringComparer.Ordinal);
+        return [.. groups.Select(group => StatusMerge.Of(group, byGroup[group.Id.ToString()]))];
+    }
+
+    /// <summary>All silos as of now: those in membership, and those that the catalog knows.</summary>
+    public async Task<IReadOnlyList<RaftSiloStatus>> GetSilosAsync()
+    {
+        var members = silos.Members;
+        var catalog = raft.Catalog.Current;
+        var names = members
+            .Keys.Concat((catalog?.Silos ?? []).Select(silo => silo.Silo))
+            .Distinct(StringComparer.Ordinal)
+            .Order(StringComparer.Ordinal)
+            .ToArray();
+        var reports = (await raft.Peers.ReportAsync(names)).ToDictionary(report => report.Silo, StringComparer.Ordinal);
+        return
+        [
+            .. names.Select(name =>
+            {
+                reports.TryGetValue(name, out var report);
+                members.TryGetValue(name, out var member);
+                return new RaftSiloStatus(
+                    name,
+                    member?.SiloAddress.ToParsableString(),
+                    member?.Status.ToString() ?? "Unknown",
+                    report is not null,
+                    report?.Replicas.Count(replica => replica.Fault.Length == 0 && replica.Role == (int)RaftRole.Leader)
+                        ?? 0,
+                    catalog is null ? null : Math.Max(CountPlaced(catalog, name), report?.Replicas.Count ?? 0),
+                    report?.Waits ?? ""
+                );
+            }),
+        ];
+    }
+
+    /// <summary>Hands a group's leadership to the replica on a silo, wherever the leader is.</summary>
+    public async Task TransferAsync(GroupRuntime runtime, string silo, CancellationToken cancellationToken)
+    {
+        var group = runtime.Descriptor;
+        var target = group.ReplicaOn(silo);
+        if (target.IsNone)
+        {
+            throw new RaftException(
+                $"{group.Id} has no replica on {silo}; it has some on "
+                    + $"{string.Join(", ", group.Members.Select(member => member.Silo))}."
+            );
+        }
+
+        var transfer = new LeaderTransfer { Group = group.Id.ToString(), Replica = target.Value };
+        var end = settings.Clock.Now + settings.RequestTimeout;
+        var last = "no leader is known";
+        using var timer = new PeriodicTimer(settings.TickInterval, settings.Time);
+        for (var round = 0; settings.Clock.Now < end; round++)
+        {
+            var status = await GetStatusAsync(runtime, cancellationToken);
+            if (status.Leader == silo)
+            {
+                return;
+            }
+
+            // A transfer that came to nothing is given up by the node after an election timeout; then it is repeated.
+            if (status.Leader is { } leader && round % settings.ElectionTicks == 0)
+            {
+                var outcome = await raft.Peers.ActAsync(leader, new PeerRequest { Transfer = transfer });
+                last = outcome.Reason;
+                if (outcome.Verdict == GroupOutcome.Types.Verdict.NoVoter)
+                {
+                    throw new RaftException($"{group.Id}: the replica on {silo} does not vote (yet): {last}.");
+                }
+            }
+
+            await timer.WaitForNextTickAsync(cancellationToken);
+        }
+
+        throw new RaftUnavailableException(
+            $"{group.Id}: leadership did not come to {silo} within {settings.RequestTimeout}: {last}."
+        );
+    }
+
+    /// <summary>Has replicas of a group moved and waits until they are.</summary>
+    /// <exception cref="RaftException">It is impossible, no majority answered, or another request has placed them
+    /// elsewhere meanwhile.</exception>
+    public async Task MoveAsync(
+        PlacementChange change,
+        GroupRuntime runtime,
+        IProgress<RaftGroupStatus>? watcher,
+        CancellationToken cancellationToken
+    )
+    {
+        await raft.Control.ProposeAsync(new MetaCommand { Changes = [change] }, cancellationToken);
+        using var timer = new PeriodicTimer(settings.TickInterval * 4, settings.Time);
+        while (true)
+        {
+            // What this silo knows of the group follows the desired state a little later; until then it is not so yet.
+            var status = await GetStatusAsync(runtime, cancellationToken);
+            watcher?.Report(status);
+            var voters = status
+                .Replicas.Where(replica => replica.Role is RaftReplicaRole.Leader or RaftReplicaRole.Follower)
+                .Select(replica => replica.Silo)
+                .ToHashSet(StringComparer.Ordinal);
+            if (change.Add.All(voters.Contains) && !status.Replicas.Any(replica => change.Leave.Contains(replica.Silo)))
+            {
+                return;
+            }
+
+            // The catalog at hand may be from before the request, so the group decides.
+            if (
+                raft.Catalog.Current is { } known
+                && !IsDesired(known, change)
+                && await raft.Control.TryReadAsync(cancellationToken) is { } current
+                && !IsDesired(current, change)
+            )
+            {
+                throw new RaftException(
+                    $"{change.Group}: another request has placed its replicas elsewhere meanwhile, so this change may "
+                        + "never be complete. The group's status shows where they are."
+                );
+            }
+
+            await timer.WaitForNextTickAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>Checksums of all replicas of a group at one index.</summary>
+    public async Task<IReadOnlyList<RaftChecksum>> GetChecksumsAsync(
+        RaftGroupId group,
+        CancellationToken cancellationToken
+    )
+    {
+        var runtime = await finder.FindAsync(group, cancellationToken);
+        var mark = new GroupMark { Group = group.ToString(), Mark = Guid.NewGuid().ToBytes() };
+        await MarkAsync(runtime, mark, cancellationToken);
+        return await Task.WhenAll(
+            runtime.Descriptor.Members.OrderBy(member => member.Replica).Select(member => ChecksumAsync(member, mark))
+        );
+    }
+
+    // A silo that does not answer, or whose replica does not run, is not empty: a silo that counts as empty is stopped
+    // for good, and with it may go the only copy.
+    private static int CountPlaced(Catalog catalog, string silo) =>
+        CatalogGroups.Placements(catalog).Count(placement => placement.IsOn(silo));
+
+    private static bool IsDesired(Catalog catalog, PlacementChange change)
+    {
+        var placement = catalog.PlacementOf(change.Group)!;
+        return change.Add.All(silo => placement.StayingOn(silo) is not null)
+            && change.Leave.All(silo => placement.StayingOn(silo) is null);
+    }
+
+    private async Task MarkAsync(GroupRuntime runtime, GroupMark mark, CancellationToken cancellationToken)
+    {
+        var end = settings.Clock.Now + settings.RequestTimeout;
+        var last = "no leader is known";
+        using var timer = new PeriodicTimer(settings.TickInterval * 2, settings.Time);
+        while (settings.Clock.Now < end)
+        {
+            if ((await GetStatusAsync(runtime, cancellationToken)).Leader is { } leader)
+            {
+                // A mark that was taken although no answer came does no harm: another one follows.
+                var outcome = await raft.Peers.ActAsync(leader, new PeerRequest { Mark = mark });
+                if (outcome.Verdict == GroupOutcome.Types.Verdict.Accepted)
+                {
+                    return;
+                }
+
+                last = outcome.Reason;
+            }
+
+            await timer.WaitForNextTickAsync(cancellationToken);
+        }
+
+        throw new RaftUnavailableException(
+            $"{mark.Group}: no leader took the mark for checksums within {settings.RequestTimeout}: {last}."
+        );
+    }
+
+    private async Task<RaftChecksum> ChecksumAsync(GroupMember member, GroupMark mark)
+    {
+        var request = new PeerRequest { Checksum = mark };
+        var answer = await raft.Peers.AskAsync(member.Silo, request, settings.RequestTimeout);
+        var (sha256, error) = answer?.Checksum?.Sha256 switch
+        {
+            null => (null, answer?.Failure ?? "it runs without Raft"),
+            "" => (null, "its state machine can't write its state out"),
+            var found => (found, ""),
+        };
+        return new RaftChecksum(member.Silo, member.Replica.Value, answer?.Checksum?.Applied ?? 0, sha256, error);
+    }
+}

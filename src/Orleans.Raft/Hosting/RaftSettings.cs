@@ -1,0 +1,102 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Hosting;
+
+/// <summary>Options of a silo → settings of its Raft.</summary>
+internal static class RaftSettings
+{
+    /// <summary>
+    /// Bytes of entries in one append, of which one may be larger: on a slow link a large one takes longer than a batch
+    /// may, and breaks the channel of all groups.
+    /// </summary>
+    public const int AppendBytes = 64 * 1024;
+
+    /// <summary>Bytes that a message between silos may have beside a command or query.</summary>
+    private const int EnvelopeBytes = 32 * 1024;
+
+    /// <summary>Settings of a silo.</summary>
+    public static RaftSiloSettings Of(RaftOptions options, IServiceProvider services)
+    {
+        var silo = services.GetRequiredService<ILocalSiloDetails>();
+        var messaging = services.GetRequiredService<IOptions<SiloMessagingOptions>>().Value;
+        var families = services
+            .GetServices<RaftGroupFamily>()
+            .ToDictionary(family => family.Name, StringComparer.Ordinal);
+        var maxRequestBytes = messaging.MaxMessageBodySize - EnvelopeBytes;
+        var (usualBytes, leastBytes) = options.InMemory ? (512L << 20, 4L << 20) : (4L << 30, 16L << 20);
+        return new RaftSiloSettings
+        {
+            Silo = silo.Name,
+            Address = silo.SiloAddress.ToParsableString(),
+            ServiceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
+            DataDirectory = options.DataDirectory ?? Path.Combine("raft-data", silo.Name),
+            InitialSilos = [.. options.InitialSilos],
+            Voters = services.GetService<ClusteringVoters>()?.SeenBy(silo.Name) ?? [],
+            Families = families.Values.ToDictionary(
+                family => family.Name,
+                family => new FamilySettings(
+                    family.Name,
+                    family.Options.Groups,
+                    family.Options.ReplicationFactor,
+                    family.Options.RequestTimeout ?? options.RequestTimeout,
+                    origin => family.Create(services, origin)
+                ),
+                StringComparer.Ordinal
+            ),
+            Errors = RaftErrors.Instance,
+            Node = family => Node(options, families.GetValueOrDefault(family)?.Options.ReadMode),
+            TickInterval = options.TickInterval,
+            ElectionTicks = options.ElectionTicks,
+            RequestTimeout = options.RequestTimeout,
+            ReplacementDelay = options.ReplacementDelay,
+            LeaderBalancingInterval = options.LeaderBalancing ? options.LeaderBalancingInterval : null,
+            SleepAfterTicks = options.Hibernation ? 2 * options.ElectionTicks : 0,
+            MaxWaiting = options.MaxWaitingRequests,
+            MaxRequestBytes = maxRequestBytes,
+            MaxFrameBytes = maxRequestBytes + (EnvelopeBytes / 2),
+
+            // An entry that fits no message would never get from its leader's log into another one's.
+            MaxEntryBytes = Math.Min(options.MaxEntryBytes, maxRequestBytes / 2),
+            WindowBytes = options.LaneWindowBytes,
+            Compacts = options.InMemory || services.GetService<IStateStoreFactory>() is not null,
+            CompactionEntries = options.CompactionEntries,
+            TailEntries = options.CompactionTailEntries,
+            CompactionBytes = options.CompactionBytes ?? usualBytes,
+            LeastCompactionBytes = leastBytes,
+            Time = services.GetRequiredService<TimeProvider>(),
+            Metrics = new RaftMetrics(services.GetRequiredService<IMeterFactory>().Create(RaftMetrics.Name)),
+            Logger = services.GetRequiredService<ILogger<RaftHost>>(),
+        };
+    }
+
+    private static RaftConfig Node(RaftOptions options, RaftReadMode? readMode)
+    {
+        var readsByLease = (readMode ?? options.ReadMode) == RaftReadMode.Lease;
+        return new()
+        {
+            // Each replica's own.
+            Id = ReplicaId.None,
+            ElectionTicks = options.ElectionTicks,
+            HeartbeatTicks = options.HeartbeatTicks,
+            MaxSizePerMessage = Math.Min(options.MaxEntryBytes, AppendBytes),
+            MaxCommittedSizePerReady = 4L * options.MaxEntryBytes,
+            MaxUncommittedSize = 4L * options.LaneWindowBytes,
+            MaxInflightMessages = options.MaxInflightAppends,
+            MaxInflightBytes = options.MaxInflightBytes,
+            ReadOnlyOption = readsByLease ? ReadOnlyOption.LeaseBased : ReadOnlyOption.Safe,
+
+            // No longer than a follower refuses votes anyway, so that no election waits for it. In safe mode none is
+            // given, and a leader that was configured otherwise has no lease.
+            VotePromise = readsByLease ? options.TickInterval * options.ElectionTicks : TimeSpan.Zero,
+            PreVote = options.PreVote,
+            CheckQuorum = options.CheckQuorum,
+        };
+    }
+}

@@ -1,0 +1,33 @@
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// How long a channel waits for an answer: longer for a peer that is known to answer late, or its channel would break
+/// each time before the answer comes, and carry nothing for as long as the peer, the link or this silo is slow. Used
+/// under the channel's lock.
+/// </summary>
+internal sealed class ChannelDeadline
+{
+    private readonly TimeSpan _least;
+    private readonly TimeSpan _most;
+
+    public ChannelDeadline(ChannelSettings settings)
+    {
+        Deadline = _least = settings.Deadline;
+
+        // Beyond two election timeouts no leader could be elected over the channel anyway.
+        _most = settings.Deadline * 4;
+    }
+
+    /// <summary>How long a batch may take.</summary>
+    public TimeSpan Deadline { get; private set; }
+
+    /// <summary>An answer came after its channel was given up.</summary>
+    /// <param name="time">How long it took, by its size.</param>
+    public void OnLateAnswer(TimeSpan time) => Deadline = Clamp(Math.Max(Deadline.Ticks, time.Ticks * 2));
+
+    /// <summary>An answer came in time: by and by the channel gets as strict again as the peer is quick.</summary>
+    /// <param name="time">How long it took, by its size.</param>
+    public void OnAnswer(TimeSpan time) => Deadline = Clamp(Math.Max(Deadline.Ticks / 8 * 7, time.Ticks * 3 / 2));
+
+    private TimeSpan Clamp(long ticks) => new(Math.Clamp(ticks, _least.Ticks, _most.Ticks));
+}

@@ -1,0 +1,89 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>How a channel treats a frame.</summary>
+internal enum ChannelClass
+{
+    /// <summary>Heartbeats, votes, answers, reads: goes first.</summary>
+    Control,
+
+    /// <summary>Entries and large requests: counts against the byte window and may be refused.</summary>
+    Load,
+
+    /// <summary>A part of a snapshot: on a channel of its own, one at a time, beside the others.</summary>
+    Part,
+}
+
+/// <summary>One thing to send over a channel.</summary>
+internal readonly struct ChannelFrame
+{
+    /// <summary>A body above this counts as load, not as control.</summary>
+    public const int ControlBytes = 4096;
+
+    // Addresses, incarnations and tags of an item, roughly.
+    private const int Overhead = 64;
+
+    private ChannelFrame(ChannelItem item, int size, ChannelClass channelClass)
+    {
+        Item = item;
+        Size = size;
+        Class = channelClass;
+    }
+
+    /// <summary>What is sent.</summary>
+    public ChannelItem Item { get; }
+
+    /// <summary>Bytes it will take, roughly.</summary>
+    public int Size { get; }
+
+    /// <summary>How the channel treats it.</summary>
+    public ChannelClass Class { get; }
+
+    /// <summary>
+    /// An append without entries: it names the last one that was sent, and a replica that has not got that yet refuses
+    /// it and is sent everything again.
+    /// </summary>
+    public bool FollowsEntries => Item.Message is { Type: MessageType.MsgApp, Entries.Count: 0 };
+
+    /// <summary>A frame with a protocol message.</summary>
+    public static ChannelFrame Of(ChannelItem addresses, Message message)
+    {
+        var size = Overhead;
+        foreach (var entry in message.Entries.AsSpan())
+        {
+            size += entry.Data.Length + 16;
+        }
+
+        return new ChannelFrame(
+            addresses with
+            {
+                Message = message,
+            },
+            size,
+            message.Entries.Count > 0 || message.Snapshot is not null ? ChannelClass.Load : ChannelClass.Control
+        );
+    }
+
+    /// <summary>A frame of a group client or for one.</summary>
+    public static ChannelFrame Of(ChannelItem addresses, ChannelItemKind kind, ReadOnlyMemory<byte> body) =>
+        new(
+            addresses with
+            {
+                Kind = kind,
+                Body = body,
+            },
+            body.Length + Overhead,
+            kind == ChannelItemKind.SnapshotPart ? ChannelClass.Part
+                : body.Length > ControlBytes ? ChannelClass.Load
+                : ChannelClass.Control
+        );
+
+    /// <summary>True when the frame is meant for an incarnation of the silo other than this one.</summary>
+    public bool IsForAnotherIncarnationThan(StoreIdentity incarnation) =>
+        Item.ToIncarnation.Store != default
+        && (
+            Item.ToIncarnation.Store != incarnation.StoreId || Item.ToIncarnation.OpenCounter != incarnation.OpenCounter
+        );
+}

@@ -1,0 +1,476 @@
+using System.Runtime.InteropServices;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// The sending half of a channel: gathers the frames of all groups for one silo and sends them in numbered batches, of
+/// which none is answered: the peer's own batches say what has arrived. Control frames go first. A channel that is
+/// broken sends nothing but handshakes, one at a time, until one has arrived: so a peer that does not answer costs
+/// little memory (docs/safety.md#channels).
+/// </summary>
+/// <remarks>
+/// The first few batches leave it to the peer when to say that they have arrived: it mostly has something to send soon.
+/// A further one, or a large one, requests its receipt at once, and only one of these is on its way to a near silo:
+/// what comes meanwhile shares the next.
+/// </remarks>
+internal sealed partial class ChannelSender
+{
+    // A near silo answers within a fraction of this.
+    private static readonly TimeSpan LateAnswer = TimeSpan.FromMilliseconds(10);
+
+    // How often the way to the peer is measured where no batch requests its receipt otherwise.
+    private static readonly TimeSpan MeasuringInterval = TimeSpan.FromSeconds(1);
+
+    // After this part of a batch's deadline the peer's process is looked for.
+    private const int ProbesPerDeadline = 4;
+
+    // Load from which on the link's capacity counts, and not only its length.
+    private const int MeasuredBytes = 16 * 1024;
+
+    private readonly Lock _gate = new();
+    private readonly string _peer;
+    private readonly ChannelSettings _settings;
+    private readonly IChannelTransport _transport;
+    private readonly IReplicaScheduler _scheduler;
+    private readonly IReplicaClock _clock;
+    private readonly IChannelEvents _events;
+    private readonly Queue<ChannelFrame> _control = new();
+
+    // Of the batch that is being made; used by the scheduler only.
+    private readonly List<ChannelItem> _frames = [];
+    private readonly ChannelLoad _load;
+    private readonly ChannelFlow _flow;
+    private readonly ChannelDeadline _deadline;
+    private readonly ChannelParts _parts;
+    private readonly OpenBatches _open = new();
+    private readonly ReceivedBatches _received = new();
+
+    // The peer's incarnation once it has a batch of this session; default while the channel is broken.
+    private StoreIdentity _peerIncarnation;
+    private StoreIdentity _lastIncarnation;
+    private volatile SiloPhase _peerPhase;
+    private TimeSpan _silentSince;
+    private long _controlBytes;
+    private bool _isFlushPosted;
+    private bool _isProbing;
+    private TimeSpan _lastSent = TimeSpan.FromDays(-1);
+    private TimeSpan _lastReceiptRequest = TimeSpan.FromDays(-1);
+    private TimeSpan _nextHandshake = TimeSpan.FromDays(-1);
+    private bool _hasAddress = true;
+    private long _dropped;
+
+    public ChannelSender(
+        string peer,
+        ChannelSettings settings,
+        IChannelTransport transport,
+        IReplicaScheduler scheduler,
+        IReplicaClock clock,
+        IChannelEvents events
+    )
+    {
+        _peer = peer;
+        _settings = settings;
+        _transport = transport;
+        _scheduler = scheduler;
+        _clock = clock;
+        _events = events;
+        _silentSince = clock.Now;
+        _load = new ChannelLoad(settings.WindowBytes);
+        _parts = new ChannelParts(settings.PartWindowBytes);
+        _deadline = new ChannelDeadline(settings);
+        _flow = new ChannelFlow(settings, _deadline);
+    }
+
+    /// <summary>Frames that were refused, lost with a break, or addressed to an incarnation that is over.</summary>
+    public long Dropped => Interlocked.Read(ref _dropped);
+
+    /// <summary>Bytes of load waiting or on their way.</summary>
+    public long WindowBytes
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _load.Bytes;
+            }
+        }
+    }
+
+    /// <summary>Bytes of everything that waits or is on its way.</summary>
+    public long HeldBytes
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _load.Bytes + _controlBytes + _parts.Bytes;
+            }
+        }
+    }
+
+    /// <summary>The peer's incarnation by its last batch; default while the channel is broken.</summary>
+    public StoreIdentity PeerIncarnation
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _peerIncarnation;
+            }
+        }
+    }
+
+    /// <summary>How far the peer's shutdown has come, by the last batch of its present incarnation.</summary>
+    public SiloPhase PeerPhase => _peerPhase;
+
+    /// <summary>Since when the peer has not answered; null while it does.</summary>
+    public TimeSpan? SilentSince
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _peerIncarnation.IsDefault ? _silentSince : null;
+            }
+        }
+    }
+
+    // The end of a peer that stops is to be noticed soon.
+    private TimeSpan IdleInterval => _peerPhase == SiloPhase.Running ? _settings.IdleInterval : _settings.BeatInterval;
+
+    /// <summary>Queues a frame. False when it was refused: the window is full, or the peer does not answer.</summary>
+    public bool TrySend(in ChannelFrame frame)
+    {
+        lock (_gate)
+        {
+            if (frame.Size > _settings.MaxFrameBytes)
+            {
+                // Sent, it would fail, and break the channel for all groups each time that its own tries again.
+                Drop_NeedsGate(DropReason.TooLarge);
+                return false;
+            }
+
+            if (!TryQueue_NeedsGate(frame))
+            {
+                Drop_NeedsGate(_peerIncarnation.IsDefault ? DropReason.Silent : DropReason.WindowFull);
+                return false;
+            }
+
+            PostFlush_NeedsGate();
+            return true;
+        }
+    }
+
+    /// <summary>
+    /// Breaks the session when a batch is overdue; sends a handshake or a heartbeat when nothing was sent lately; sends
+    /// a receipt that has found no batch.
+    /// </summary>
+    public void OnTick()
+    {
+        var (isOverdue, isLate) = (false, false);
+        var hasAddress = _settings.HasAddress(_peer);
+        var now = _clock.Now;
+        lock (_gate)
+        {
+            isOverdue = _open.IsAny(batch => now - batch.SentAt > DeadlineFor(batch));
+            if (isOverdue)
+            {
+                Break_NeedsGate();
+            }
+
+            isLate = !_isProbing && _open.IsAny(batch => now - batch.SentAt > _deadline.Deadline / ProbesPerDeadline);
+            _isProbing |= isLate;
+            ForgetOverduePart_NeedsGate(now);
+            SeeAddress_NeedsGate(hasAddress);
+            if (
+                _received.OnTick()
+                || _control.Count + _load.Count > 0
+                || (_open.Count == 0 && (_peerIncarnation.IsDefault || now - _lastSent >= IdleInterval))
+            )
+            {
+                PostFlush_NeedsGate();
+            }
+        }
+
+        if (isOverdue)
+        {
+            _events.SendFailed(_peer, new TimeoutException("it has not acknowledged a batch in time"));
+            _events.PeerUnreachable(_peer);
+        }
+
+        if (isLate)
+        {
+            _ = ProbeAsync(now);
+        }
+    }
+
+    // A process that was killed leaves batches without a receipt, like one that hangs. Only the first can be told before
+    // they are overdue.
+    private async Task ProbeAsync(TimeSpan since)
+    {
+        Exception? failure = null;
+        try
+        {
+            await _transport.ProbeAsync(_peer).ConfigureAwait(false);
+        }
+        catch (Exception exception)
+        {
+            failure = exception;
+        }
+
+        lock (_gate)
+        {
+            _isProbing = false;
+            if (failure is null || !_open.IsAny(batch => batch.SentAt <= since))
+            {
+                return;
+            }
+
+            Break_NeedsGate();
+        }
+
+        _events.SendFailed(_peer, failure);
+        _events.PeerUnreachable(_peer);
+    }
+
+    private TimeSpan DeadlineFor(in OpenBatch batch) =>
+        DeadlineFor(batch.LoadBytes) + (batch.WantsReceipt ? TimeSpan.Zero : _settings.BeatInterval);
+
+    // A batch that is large because a single frame is has more by its size, else it would never pass a slow link.
+    private TimeSpan DeadlineFor(long bytes) => _deadline.Deadline * SizeOf(bytes);
+
+    private double SizeOf(long bytes) => Math.Max(1, (double)bytes / _settings.MaxBatchBytes);
+
+    private bool TryQueue_NeedsGate(in ChannelFrame frame) =>
+        frame.Class switch
+        {
+            // Behind what it follows on, else among what goes first.
+            ChannelClass.Control => frame.FollowsEntries && _load.Waits(frame)
+                ? _load.TryAdd(frame)
+                : QueueControl_NeedsGate(frame),
+            ChannelClass.Load => !_peerIncarnation.IsDefault && _load.TryAdd(frame),
+            ChannelClass.Part => !_peerIncarnation.IsDefault && _parts.TryAdd(frame),
+        };
+
+    private bool QueueControl_NeedsGate(in ChannelFrame frame)
+    {
+        while (
+            _control.Count > 0
+            && (_control.Count >= _settings.MaxControlFrames || _controlBytes + frame.Size > _settings.MaxControlBytes)
+        )
+        {
+            _controlBytes -= _control.Dequeue().Size;
+            Drop_NeedsGate(DropReason.ControlFull);
+        }
+
+        _control.Enqueue(frame);
+        _controlBytes += frame.Size;
+        return true;
+    }
+
+    private void PostFlush_NeedsGate()
+    {
+        if (!_isFlushPosted)
+        {
+            _isFlushPosted = true;
+            _scheduler.PostFlush(static channel => ((ChannelSender)channel!).Flush(), this);
+        }
+    }
+
+    private void Flush()
+    {
+        lock (_gate)
+        {
+            _isFlushPosted = false;
+        }
+
+        while (TryTakeBatch(out var batch))
+        {
+            Send(batch, CollectionsMarshal.AsSpan(_frames));
+        }
+
+        if (TryTakePart(out var header, out var part))
+        {
+            Send(header, [part.Frame.Item]);
+        }
+
+        if (TryTakeReceipt(out var receipt))
+        {
+            Send(receipt, []);
+        }
+    }
+
+    private bool TryTakeBatch(out ChannelHeader batch)
+    {
+        batch = default;
+        _frames.Clear();
+        lock (_gate)
+        {
+            var now = _clock.Now;
+            var isHandshake = _peerIncarnation.IsDefault;
+            if (!(isHandshake ? MaySendHandshake_NeedsGate(now) : MayTakeBatch_NeedsGate(now)))
+            {
+                return false;
+            }
+
+            var loadBytes = isHandshake ? 0 : TakeFrames_NeedsGate(now);
+            if (_frames.Count == 0)
+            {
+                // A heartbeat: no group has anything to send. The capacity of the last burst is given back.
+                _frames.TrimExcess();
+                _control.TrimExcess();
+            }
+
+            var wantsReceipt =
+                isHandshake
+                || _open.Count >= _settings.MaxInFlight - 1
+                || loadBytes >= MeasuredBytes
+                || now - _lastReceiptRequest >= MeasuringInterval;
+            var sent = _open.Add(now, loadBytes, wantsReceipt);
+            batch = Header_NeedsGate() with { Sequence = sent.Sequence, WantsReceipt = wantsReceipt };
+            _lastSent = now;
+            _lastReceiptRequest = wantsReceipt ? now : _lastReceiptRequest;
+        }
+
+        return true;
+    }
+
+    private bool TryTakePart(out ChannelHeader header, out SentPart part)
+    {
+        lock (_gate)
+        {
+            (header, part) = (default, null!);
+            while (!_peerIncarnation.IsDefault && _parts.TryTake(_clock.Now, out part))
+            {
+                if (!part.Frame.IsForAnotherIncarnationThan(_peerIncarnation))
+                {
+                    header = Header_NeedsGate() with { Part = part.Number, WantsReceipt = true };
+                    return true;
+                }
+
+                _parts.Forget();
+                Drop_NeedsGate(DropReason.OtherLife);
+            }
+
+            return false;
+        }
+    }
+
+    private bool TryTakeReceipt(out ChannelHeader receipt)
+    {
+        lock (_gate)
+        {
+            var isDue = _received.IsUrgent;
+            receipt = isDue ? Header_NeedsGate() : default;
+            return isDue;
+        }
+    }
+
+    // Every batch carries the receipt, and so names the incarnation whose batches it is for. A handshake to a silo that
+    // has not sent lately names none: it may have another one by now.
+    private ChannelHeader Header_NeedsGate()
+    {
+        var isNamed = !_peerIncarnation.IsDefault || _received.IsUrgent;
+        var (to, receipt) = (_received.From, _received.Take());
+        return _settings.Header with
+        {
+            ToStore = isNamed ? to.StoreId : default,
+            ToOpenCounter = isNamed ? to.OpenCounter : 0,
+            Session = _open.Session,
+            FromPhase = (int)_settings.Phase(),
+            Receipt = isNamed ? receipt : default,
+        };
+    }
+
+    // A peer that waits for a receipt gets the handshake at once: the receipt rides on it.
+    private bool MaySendHandshake_NeedsGate(TimeSpan now) =>
+        _received.IsUrgent
+            ? _open.Count < _settings.MaxInFlight
+            : _hasAddress && _open.Count == 0 && now >= _nextHandshake;
+
+    // The last place is kept for control: it need not wait until load is answered.
+    private bool MayTakeBatch_NeedsGate(TimeSpan now) =>
+        _control.Count > 0 ? _open.AwaitedCount < Batches_NeedsGate(now)
+        : _load.Count > 0 ? MayTakeLoad_NeedsGate(now)
+        : _open.Count == 0 && now - _lastSent >= IdleInterval;
+
+    private bool MayTakeLoad_NeedsGate(TimeSpan now) =>
+        _open.AwaitedBytes == 0 || (_open.AwaitedCount < Batches_NeedsGate(now) - 1 && _load.SentBytes < _flow.Limit);
+
+    // Where the answer is late the batch may be lost, or the silo is not as near any more: the other groups' heartbeats
+    // must not wait until that is certain.
+    private int Batches_NeedsGate(TimeSpan now) =>
+        now - _lastSent >= LateAnswer ? _settings.MaxInFlight : _flow.Batches;
+
+    private long TakeFrames_NeedsGate(TimeSpan now)
+    {
+        var size = 0L;
+        var isLoadsTurn = _load.WasPassedOver && MayTakeLoad_NeedsGate(now);
+        while (!isLoadsTurn && size < _settings.MaxBatchBytes && _control.TryDequeue(out var frame))
+        {
+            _controlBytes -= frame.Size;
+            size += Take_NeedsGate(frame);
+        }
+
+        var loadBytes = 0L;
+        if (!MayTakeLoad_NeedsGate(now))
+        {
+            return loadBytes;
+        }
+
+        // The first one goes whatever its size, unless there is control in the batch. Then the next batch is its own: on
+        // a busy channel there is always control.
+        for (var room = size == 0 ? long.MaxValue : Room(); _load.TryTake(room, out var frame); room = Room())
+        {
+            loadBytes += frame.Size;
+            size += Take_NeedsGate(frame);
+        }
+
+        _load.WasPassedOver = loadBytes == 0 && _load.Count > 0;
+        return loadBytes;
+
+        long Room() => Math.Min(_settings.MaxBatchBytes - size, _flow.BatchBytes - loadBytes);
+    }
+
+    private int Take_NeedsGate(in ChannelFrame frame)
+    {
+        if (frame.IsForAnotherIncarnationThan(_peerIncarnation))
+        {
+            // An answer to a request of the peer's former incarnation: its present incarnation must not take it for its
+            // own (docs/safety.md#incarnations).
+            Drop_NeedsGate(DropReason.OtherLife);
+            return 0;
+        }
+
+        _frames.Add(frame.Item);
+        return frame.Size;
+    }
+
+    private void Send(in ChannelHeader header, ReadOnlySpan<ChannelItem> items)
+    {
+        try
+        {
+            var bytes = ChannelCodec.Encode(header, items);
+            _settings.Metrics.BatchSent(_peer, items.Length, bytes.Length);
+            _transport.Send(_peer, bytes);
+        }
+        catch (Exception exception)
+        {
+            // Whatever it was, the batch is lost; the next tick sends a handshake.
+            lock (_gate)
+            {
+                Break_NeedsGate();
+            }
+
+            _events.SendFailed(_peer, exception);
+            _events.PeerUnreachable(_peer);
+        }
+    }
+
+    private void Drop_NeedsGate(DropReason reason, int count = 1)
+    {
+        _dropped += count;
+        _settings.Metrics.Dropped(reason, count);
+    }
+}

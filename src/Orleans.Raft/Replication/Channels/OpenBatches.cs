@@ -1,0 +1,121 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>A numbered batch whose receipt has not come yet.</summary>
+/// <param name="Sequence">Its number.</param>
+/// <param name="SentAt">When it was sent.</param>
+/// <param name="LoadBytes">Load in it.</param>
+/// <param name="WantsReceipt">The batch requests its receipt at once.</param>
+/// <param name="IsAlone">It had no load, and nothing else was on its way.</param>
+internal readonly record struct OpenBatch(
+    long Sequence,
+    TimeSpan SentAt,
+    long LoadBytes,
+    bool WantsReceipt,
+    bool IsAlone
+);
+
+/// <summary>The batches of a channel that are on their way. Used under the channel's lock.</summary>
+internal sealed class OpenBatches
+{
+    // So many sessions may begin and end before the receipt of the slowest peer that is waited for.
+    private const int MaxLate = 5;
+
+    // A handful at most.
+    private readonly List<OpenBatch> _batches = [];
+    private long _sequence;
+
+    // The first batch of each of the sessions that were given up last.
+    private readonly List<(long Session, OpenBatch Batch)> _late = [];
+
+    /// <summary>Grows when batches were lost.</summary>
+    public long Session { get; private set; } = 1;
+
+    /// <summary>All that are on their way.</summary>
+    public int Count => _batches.Count;
+
+    /// <summary>Batches that requested a receipt at once.</summary>
+    public int AwaitedCount { get; private set; }
+
+    /// <summary>Bytes of load in those.</summary>
+    public long AwaitedBytes { get; private set; }
+
+    /// <summary>Numbers a batch that is sent now.</summary>
+    public OpenBatch Add(TimeSpan now, long loadBytes, bool wantsReceipt)
+    {
+        var isAlone = loadBytes == 0 && _batches.Count == 0;
+        var batch = new OpenBatch(++_sequence, now, loadBytes, wantsReceipt, isAlone);
+        _batches.Add(batch);
+        AwaitedCount += wantsReceipt ? 1 : 0;
+        AwaitedBytes += wantsReceipt ? loadBytes : 0;
+        return batch;
+    }
+
+    /// <summary>Takes out one that has arrived; false if the receipt names no further one.</summary>
+    public bool TryTake(in ChannelReceipt receipt, out OpenBatch batch)
+    {
+        for (var i = 0; i < _batches.Count && receipt.Session == Session; i++)
+        {
+            batch = _batches[i];
+
+            // No receipt can name one that was overtaken so often. The channel works, and what it has lost is repeated.
+            if (receipt.Covers(batch.Sequence) || receipt.Sequence - batch.Sequence > ChannelReceipt.Reach)
+            {
+                _batches.RemoveAt(i);
+                AwaitedCount -= batch.WantsReceipt ? 1 : 0;
+                AwaitedBytes -= batch.WantsReceipt ? batch.LoadBytes : 0;
+                return true;
+            }
+        }
+
+        batch = default;
+        return false;
+    }
+
+    /// <summary>Takes out one that was given up and has arrived after all.</summary>
+    public bool TryTakeLate(in ChannelReceipt receipt, out OpenBatch batch)
+    {
+        for (var i = 0; i < _late.Count; i++)
+        {
+            batch = _late[i].Batch;
+            if (receipt.Session == _late[i].Session && receipt.Covers(batch.Sequence))
+            {
+                _late.RemoveRange(0, i + 1);
+                return true;
+            }
+        }
+
+        batch = default;
+        return false;
+    }
+
+    /// <summary>True if one of them is overdue.</summary>
+    public bool IsAny(Func<OpenBatch, bool> isOverdue)
+    {
+        foreach (var batch in _batches)
+        {
+            if (isOverdue(batch))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Gives all of them up and begins a session.</summary>
+    public void GiveUp()
+    {
+        if (_batches.Count > 0)
+        {
+            _late.Add((Session, _batches[0]));
+            _late.RemoveRange(0, Math.Max(0, _late.Count - MaxLate));
+        }
+
+        _batches.Clear();
+        (AwaitedCount, AwaitedBytes) = (0, 0);
+        Session++;
+        _sequence = 0;
+    }
+}

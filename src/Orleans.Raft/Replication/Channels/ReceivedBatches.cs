@@ -1,0 +1,54 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// What has arrived from the peer of a channel, as the batches to it say. A receipt rides on the next batch; where none
+/// goes soon it has one of its own: at once if the peer waits for it, else with the next tick. Used under the channel's
+/// lock.
+/// </summary>
+internal sealed class ReceivedBatches
+{
+    private bool _isDue;
+    private ChannelReceipt _receipt;
+
+    /// <summary>The peer's incarnation; default before its first batch.</summary>
+    public StoreIdentity From { get; private set; }
+
+    /// <summary>The receipt must go now, in a batch of its own if nothing else is to be sent.</summary>
+    public bool IsUrgent { get; set; }
+
+    /// <summary>A batch has arrived.</summary>
+    /// <param name="from">The incarnation that it comes from.</param>
+    /// <param name="header">Its head.</param>
+    /// <param name="isRefused">It was meant for another incarnation of this silo; the receipt names the present
+    /// one.</param>
+    public void Add(StoreIdentity from, in ChannelHeader header, bool isRefused)
+    {
+        if (from != From)
+        {
+            (From, _receipt) = (from, default);
+        }
+
+        // A batch with neither number is only a receipt, and gets none itself.
+        if (header.Sequence > 0 || header.Part > 0)
+        {
+            _isDue = true;
+            IsUrgent |= header.WantsReceipt || isRefused;
+            if (!isRefused)
+            {
+                _receipt = _receipt.With(header.Session, header.Sequence, header.Part);
+            }
+        }
+    }
+
+    /// <summary>The receipt for a batch that goes now.</summary>
+    public ChannelReceipt Take()
+    {
+        _isDue = IsUrgent = false;
+        return _receipt;
+    }
+
+    /// <summary>A tick: a receipt that has found no batch to ride on is urgent now. True if there is one.</summary>
+    public bool OnTick() => IsUrgent |= _isDue;
+}

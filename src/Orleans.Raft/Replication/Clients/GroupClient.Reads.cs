@@ -1,0 +1,362 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <content>Reads: on the silo's own replica first, on the leader when that does not answer soon
+/// (docs/safety.md#lagging-reads).</content>
+internal sealed partial class GroupClient
+{
+    /// <summary>Answers a query from a state that holds every write acknowledged before the call.</summary>
+    public Task<ReadOnlyMemory<byte>> ReadAsync(ReadOnlyMemory<byte> query, CancellationToken cancellationToken) =>
+        ReadAsync(query, isElsewhere: false, cancellationToken);
+
+    /// <summary>
+    /// Answers a query; by choice not on this silo's own replica, which lacks something that others have.
+    /// </summary>
+    public Task<ReadOnlyMemory<byte>> ReadAsync(
+        ReadOnlyMemory<byte> query,
+        bool isElsewhere,
+        CancellationToken cancellationToken
+    )
+    {
+        var read = new OpenRead(query, _clock.Now + _settings.Budget);
+        if (isElsewhere)
+        {
+            read.Lost.Add(_routes.Local);
+        }
+
+        return AnswerAsync(read, cancellationToken);
+    }
+
+    /// <summary>Answers a query on the named replica, or on any; the result names the replica.</summary>
+    /// <exception cref="RaftException">The named replica can't answer it; no other one is tried.</exception>
+    public async Task<ReplicaAnswer> ReadOnAsync(
+        ReadOnlyMemory<byte> query,
+        ReplicaId replica,
+        CancellationToken cancellationToken
+    )
+    {
+        var read = new OpenRead(query, _clock.Now + _settings.Budget) { Only = replica };
+        var answer = await AnswerAsync(read, cancellationToken);
+        return new ReplicaAnswer(read.By, answer);
+    }
+
+    private Task<ReadOnlyMemory<byte>> AnswerAsync(OpenRead read, CancellationToken cancellationToken)
+    {
+        if (cancellationToken.CanBeCanceled)
+        {
+            return WithCancellationAsync(read, cancellationToken);
+        }
+
+        try
+        {
+            Begin(read);
+            return read.Answer.Task;
+        }
+        catch (Exception exception)
+        {
+            return Task.FromException<ReadOnlyMemory<byte>>(exception);
+        }
+    }
+
+    private void Begin(OpenRead read)
+    {
+        RefuseIfTooLarge(read.Query);
+        lock (_gate)
+        {
+            RefuseIfGivenUp_NeedsGate();
+            if (Tasks.Reads.Count >= _settings.MaxWaiting)
+            {
+                throw _settings.Errors.Busy(
+                    $"{_group}: {Tasks.Reads.Count} reads of this silo wait already; the limit is "
+                        + $"{_settings.MaxWaiting}. Try later."
+                );
+            }
+
+            read.Request = _nextRead++;
+            Tasks.Reads.Add(read.Request, read);
+            Tasks.ReadsToSend.Enqueue(read);
+            _routes.NeedTicks();
+            FlushOrGather_NeedsGate(isAlone: Tasks.Reads.Count == 1);
+        }
+    }
+
+    private async Task<ReadOnlyMemory<byte>> WithCancellationAsync(OpenRead read, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        Begin(read);
+        try
+        {
+            return await read.Answer.Task.WaitAsync(cancellationToken);
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                _tasks?.Reads.Remove(read.Request);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnReadQueried(long request, ReplicaId by)
+    {
+        lock (_gate)
+        {
+            if (_tasks is not null && _tasks.Reads.TryGetValue(request, out var read) && read.To == by)
+            {
+                // It does not lag. What takes long is likely a storage that all replicas have in common, and if slow
+                // answers made further queries, it would never get over a bad moment.
+                read.SendAgainAt = _clock.Now + ResendDelayOf(read);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnReadAnswer(
+        long request,
+        ReplicaId by,
+        RefusalKind kind,
+        ReplicaId leader,
+        long term,
+        ReadOnlyMemory<byte> answer
+    )
+    {
+        lock (_gate)
+        {
+            if (!leader.IsNone && (kind == RefusalKind.None || leader != by))
+            {
+                SetLeader_NeedsGate(leader, term);
+            }
+            else if (_leader == by && (kind == RefusalKind.NotLeader || (kind == RefusalKind.Gone && leader.IsNone)))
+            {
+                // A leader that only lacks the requested rows names itself, and still leads.
+                ForgetLeader_NeedsGate();
+            }
+
+            if (_tasks is null || !_tasks.Reads.TryGetValue(request, out var read))
+            {
+                return;
+            }
+
+            switch (kind)
+            {
+                case RefusalKind.None:
+                    Tasks.Reads.Remove(request);
+                    Ended(read, "done");
+                    read.By = by;
+                    read.Answer.TrySetResult(answer);
+                    break;
+                case RefusalKind.Failed:
+                    Tasks.Reads.Remove(request);
+                    Ended(read, "failed");
+                    read.Answer.TrySetException(
+                        _settings.Errors.Refused(
+                            $"{_group}: the state machine failed on the query: "
+                                + $"{System.Text.Encoding.UTF8.GetString(answer.Span)}"
+                        )
+                    );
+                    break;
+                case RefusalKind.Gone when read.Only == by && !by.IsNone:
+                    Tasks.Reads.Remove(request);
+                    Ended(read, "failed");
+                    read.Answer.TrySetException(
+                        _settings.Errors.Refused(
+                            $"{_group}: replica {by} can't answer this query any more, and no other can."
+                        )
+                    );
+                    break;
+                default:
+                    if (read.To == by)
+                    {
+                        read.AvoidsLocal |= by == _routes.Local;
+                        if (kind == RefusalKind.Gone)
+                        {
+                            read.Lost.Add(by);
+                        }
+
+                        read.To = ReplicaId.None;
+                        read.SendAgainAt = _clock.Now + _settings.RetryAfter;
+                    }
+
+                    break;
+            }
+        }
+    }
+
+    private void Ended(OpenRead read, string outcome) =>
+        _settings.Metrics.Read(_group.Name, outcome, _clock.Now - read.Deadline + _settings.Budget);
+
+    private void FlushReads_NeedsGate()
+    {
+        for (var count = Tasks.ReadsToSend.Count; count > 0; count--)
+        {
+            var read = Tasks.ReadsToSend.Dequeue();
+            if (Tasks.Reads.ContainsKey(read.Request))
+            {
+                SendRead_NeedsGate(read);
+            }
+        }
+    }
+
+    private void SendRead_NeedsGate(OpenRead read)
+    {
+        var useLocal = read.Only.IsNone && _routes.ReadsLocally && !read.AvoidsLocal && !read.HasLost(_routes.Local);
+        read.To =
+            useLocal ? _routes.Local
+            : read.Only.IsNone ? Target_NeedsGate()
+            : read.Only;
+        if (read.Only.IsNone && read.HasLost(read.To))
+        {
+            read.To = NextOther_NeedsGate(read);
+        }
+
+        read.AvoidsLocal = false;
+
+        // The own replica gets a short time, since it may lag; the leader gets longer.
+        var mayLag = useLocal && read.To != _leader;
+        read.SendAgainAt = _clock.Now + (mayLag ? _settings.LocalResendAfter : ResendDelayOf(read));
+        if (!_routes.TrySend(read.To, ChannelItemKind.Read, read.Request, read.Query))
+        {
+            PassOver(read);
+            read.SendAgainAt = _clock.Now + _settings.RetryAfter;
+        }
+    }
+
+    // The first replica that does not answer may be down. After that it is likelier that all are slow, and repeats make
+    // them slower.
+    private TimeSpan ResendDelayOf(OpenRead read) =>
+        _settings.ResendAfter * (1 << Math.Clamp(read.SilentCount - 1, 0, 4));
+
+    private static void PassOver(OpenRead read)
+    {
+        if (!read.To.IsNone)
+        {
+            read.Lost.Add(read.To);
+            read.To = ReplicaId.None;
+        }
+    }
+
+    // A replica that does not lead answers linearizable reads as well: it gets the index from the leader.
+    private ReplicaId NextOther_NeedsGate(OpenRead read)
+    {
+        var others = _routes.Replicas.Where(replica => !read.HasLost(replica)).ToArray();
+        if (others.Length > 0)
+        {
+            return others[Guess_NeedsGate(others.Length)];
+        }
+
+        // All replicas were tried in vain; the first ones may be able to answer by now.
+        read.Lost.Clear();
+        return _routes.Replicas[Guess_NeedsGate(_routes.Replicas.Count)];
+    }
+
+    private void OnReadTick_NeedsGate(TimeSpan now)
+    {
+        List<OpenRead>? overdue = null;
+        foreach (var read in Tasks.Reads.Values)
+        {
+            if (now >= read.Deadline || now >= read.SendAgainAt)
+            {
+                (overdue ??= []).Add(read);
+            }
+        }
+
+        foreach (var read in overdue ?? [])
+        {
+            if (now >= read.Deadline)
+            {
+                Tasks.Reads.Remove(read.Request);
+                Ended(read, "unavailable");
+                read.Answer.TrySetException(
+                    _settings.Errors.Unavailable(
+                        $"{_group}: no replica could answer the read within {_settings.Budget}. Is a majority of the "
+                            + $"group's silos running? {DescribeTarget_NeedsGate()}"
+                    )
+                );
+            }
+            else
+            {
+                // A leader that is slow to answer a read still leads: commands must not look for another one because of
+                // it. If there is another one, the next replica's answer names it.
+                read.SilentCount += read.To.IsNone ? 0 : 1;
+                PassOver(read);
+                read.SendAgainAt = TimeSpan.MaxValue;
+                Tasks.ReadsToSend.Enqueue(read);
+            }
+        }
+    }
+
+    private void RetryReads_NeedsGate(ReplicaId refusedBy)
+    {
+        foreach (var read in Tasks.Reads.Values)
+        {
+            if (read.To == refusedBy && read.SendAgainAt != TimeSpan.MaxValue)
+            {
+                read.AvoidsLocal |= refusedBy == _routes.Local;
+                read.To = ReplicaId.None;
+                read.SendAgainAt = _clock.Now + _settings.RetryAfter;
+            }
+        }
+    }
+
+    // A new leader is known: what waited for one goes on at once.
+    private void MoveReads_NeedsGate()
+    {
+        foreach (var read in Tasks.Reads.Values)
+        {
+            if (
+                read.Only.IsNone
+                && read.SendAgainAt != TimeSpan.MaxValue
+                && read.To != _leader
+                && (read.To.IsNone || read.To != _routes.Local)
+            )
+            {
+                // It may not have answered for want of a leader.
+                read.Lost.Remove(_leader);
+                read.SendAgainAt = TimeSpan.MaxValue;
+                Tasks.ReadsToSend.Enqueue(read);
+            }
+        }
+    }
+
+    private sealed class OpenRead(ReadOnlyMemory<byte> query, TimeSpan deadline)
+    {
+        private HashSet<ReplicaId>? _lost;
+
+        public ReadOnlyMemory<byte> Query { get; } = query;
+
+        public TimeSpan Deadline { get; } = deadline;
+
+        public TaskCompletionSource<ReadOnlyMemory<byte>> Answer { get; } =
+            new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public long Request { get; set; }
+
+        /// <summary>The one that can answer it; none where all can.</summary>
+        public ReplicaId Only { get; init; }
+
+        /// <summary>The replica that has answered it.</summary>
+        public ReplicaId By { get; set; }
+
+        /// <summary>The replica that it was last sent to; none once that has refused it or has timed out.</summary>
+        public ReplicaId To { get; set; }
+
+        /// <summary>True when the next try goes to the leader rather than to the silo's own replica.</summary>
+        public bool AvoidsLocal { get; set; }
+
+        /// <summary>
+        /// Replicas that can't answer it, even where they lead, or have timed out. Not tried again before all
+        /// others.
+        /// </summary>
+        public HashSet<ReplicaId> Lost => _lost ??= [];
+
+        public bool HasLost(ReplicaId replica) => _lost is not null && _lost.Contains(replica);
+
+        /// <summary>Number of replicas that have timed out in a row.</summary>
+        public int SilentCount { get; set; }
+
+        public TimeSpan SendAgainAt { get; set; } = TimeSpan.MaxValue;
+    }
+}

@@ -1,0 +1,442 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// A silo's client of one group. Gathers commands into batches for the last known leader, and sends what is
+/// unanswered again, under the same sequence numbers, as soon as another leader is known; it never waits for a call
+/// to fail (docs/safety.md#sessions, #resending).
+/// </summary>
+internal sealed partial class GroupClient : IGroupClientPort
+{
+    private readonly Lock _gate = new();
+    private readonly RaftGroupId _group;
+    private readonly GroupClientSettings _settings;
+    private readonly IGroupRoutes _routes;
+    private readonly IReplicaScheduler _scheduler;
+    private readonly IReplicaClock _clock;
+
+    // What waits for an answer; null of most groups at most times.
+    private volatile ClientTasks? _tasks;
+    private int _waiting;
+    private bool _isFlushPosted;
+
+    // Why nothing can be done any more, or null.
+    private string? _givenUpReason;
+
+    private ReplicaId _leader;
+    private long _leaderTerm;
+
+    // The leader that was given up last, and of which term it was.
+    private ReplicaId _givenUp;
+    private long _givenUpTerm;
+    private int _nextGuess;
+    private TimeSpan _notBefore;
+
+    // The last replica tried took nothing: single commands probe for all that wait, which would else be encoded for
+    // each try.
+    private bool _isProbing;
+
+    private long _session;
+    private Guid _nonce;
+    private long _nextSequence = 1;
+    private long _lowWater = 1;
+    private TimeSpan _registerAgainAt;
+
+    private long _nextRead;
+
+    public GroupClient(
+        RaftGroupId group,
+        GroupClientSettings settings,
+        IGroupRoutes routes,
+        IReplicaScheduler scheduler,
+        IReplicaClock clock
+    )
+    {
+        _group = group;
+        _settings = settings;
+        _routes = routes;
+        _scheduler = scheduler;
+        _clock = clock;
+        _nextRead = settings.FirstRequest;
+    }
+
+    /// <summary>The last known leader, or none.</summary>
+    public ReplicaId Leader
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _leader;
+            }
+        }
+    }
+
+    /// <summary>Commands without an answer.</summary>
+    public int WaitingCount => Volatile.Read(ref _waiting);
+
+    /// <summary>Nothing waits, as in most groups at most times: no ticks are needed. Read from any thread.</summary>
+    public bool IsIdle => _tasks is null;
+
+    private ClientTasks Tasks => _tasks ??= new ClientTasks();
+
+    /// <summary>Replicates a command and returns the state machine's answer.</summary>
+    public Task<ReadOnlyMemory<byte>> ProposeAsync(ReadOnlyMemory<byte> command, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        RefuseIfTooLarge(command);
+        var pending = new PendingCommand(command, _clock.Now + _settings.Budget);
+        lock (_gate)
+        {
+            RefuseIfGivenUp_NeedsGate();
+            if (_waiting >= _settings.MaxWaiting)
+            {
+                throw _settings.Errors.Busy(
+                    $"{_group}: {_waiting} commands of this silo wait already; the limit is {_settings.MaxWaiting}. "
+                        + $"Nothing was done; try later."
+                );
+            }
+
+            _waiting++;
+            Tasks.ByDeadline.Enqueue(pending);
+            Tasks.Queue.AddLast(pending);
+            _routes.NeedTicks();
+            FlushOrGather_NeedsGate(isAlone: Tasks.Batches.Count == 0 && Tasks.Queue.Count == 1);
+        }
+
+        return cancellationToken.CanBeCanceled
+            ? WithCancellationAsync(pending, cancellationToken)
+            : pending.Answer.Task;
+    }
+
+    /// <summary>Time passes: deadlines, repeats, retries.</summary>
+    public void OnTick()
+    {
+        if (IsIdle)
+        {
+            // What comes this moment has its first deadline later.
+            return;
+        }
+
+        lock (_gate)
+        {
+            var now = _clock.Now;
+            ExpireCommands_NeedsGate(now);
+            for (var i = Tasks.Batches.Count - 1; i >= 0; i--)
+            {
+                if (now >= Tasks.Batches[i].ResendAt)
+                {
+                    Requeue_NeedsGate(Tasks.Batches[i]);
+                    ForgetLeader_NeedsGate();
+                }
+            }
+
+            OnReadTick_NeedsGate(now);
+            if (Tasks.IsEmpty)
+            {
+                // Cleared only here: until then the ticks come that were requested with it.
+                _tasks = null;
+            }
+            else if ((Tasks.Queue.Count > 0 || Tasks.ReadsToSend.Count > 0) && now >= _notBefore)
+            {
+                PostFlush_NeedsGate();
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnLeader(ReplicaId leader, long term)
+    {
+        lock (_gate)
+        {
+            SetLeader_NeedsGate(leader, term);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnRegistered(Guid nonce, long session)
+    {
+        lock (_gate)
+        {
+            if (_session == 0 && nonce == _nonce)
+            {
+                _session = session;
+                _registerAgainAt = default;
+                PostFlush_NeedsGate();
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnAnswer(long session, long sequence, bool isExpired, ReadOnlyMemory<byte> answer)
+    {
+        lock (_gate)
+        {
+            if (session != _session || _tasks is null || !_tasks.Numbered.Remove(sequence, out var command))
+            {
+                return;
+            }
+
+            // Some replica takes commands, though an answer doesn't name it.
+            _isProbing = false;
+            Settle_NeedsGate(command);
+            if (!isExpired)
+            {
+                Finish_NeedsGate(command, "done");
+                command.Answer.TrySetResult(answer);
+                while (Tasks.ByDeadline.TryPeek(out var oldest) && oldest.IsFinished)
+                {
+                    // Not left to the next tick: its payload would outlive a collection.
+                    Tasks.ByDeadline.Dequeue();
+                }
+            }
+            else
+            {
+                OnExpired_NeedsGate(command);
+            }
+
+            if (Tasks.Queue.Count > 0)
+            {
+                PostFlush_NeedsGate();
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnRefused(ReplicaId by, RefusalKind kind, ReplicaId leader, long term, RefusedCommands refused)
+    {
+        lock (_gate)
+        {
+            if (_tasks is not null)
+            {
+                TakeBack_NeedsGate(by, refused);
+            }
+
+            _registerAgainAt = default;
+            if (kind == RefusalKind.Busy)
+            {
+                // A replica that is too busy still leads; a client that has only guessed did not know that.
+                SetLeader_NeedsGate(leader, term);
+                _isProbing = true;
+                _notBefore = _clock.Now + _settings.RetryAfter;
+                return;
+            }
+
+            if (leader == by || leader.IsNone)
+            {
+                leader = ReplicaId.None;
+            }
+
+            SetLeader_NeedsGate(leader, term);
+            if (_leader == by || _leader.IsNone)
+            {
+                // Without a known leader, trying the next replica at once would go round as fast as the network allows
+                // until there is a leader.
+                ForgetLeader_NeedsGate();
+            }
+        }
+    }
+
+    /// <summary>Takes an answer of a replica on another silo.</summary>
+    /// <exception cref="WireFormatException">The body does not match the kind.</exception>
+    public void Receive(in ChannelItem item)
+    {
+        switch (item.Kind)
+        {
+            case ChannelItemKind.Answers:
+                OnAnswers(ClientCodec.ReadAnswers(item.Body));
+                break;
+            case ChannelItemKind.Refusal:
+                var refusal = ClientCodec.ReadRefusal(item.Body);
+                OnRefused(
+                    item.From,
+                    (RefusalKind)refusal.Kind,
+                    refusal.Leader,
+                    refusal.Term,
+                    new RefusedCommands(refusal.Session, refusal.Sequences)
+                );
+                break;
+            case ChannelItemKind.ReadAnswer:
+                var read = ClientCodec.ReadQueryAnswer(item.Body);
+                OnReadAnswer(read.Request, item.From, (RefusalKind)read.Kind, read.Leader, read.Term, read.Data);
+                break;
+            default:
+                throw new WireFormatException($"{_group}: an item of kind {item.Kind} is not for a group client.");
+        }
+    }
+
+    private void OnAnswers(AnswersBody body)
+    {
+        if (body.Nonce != default)
+        {
+            OnRegistered(body.Nonce, body.Session);
+        }
+
+        foreach (var answer in body.Answers)
+        {
+            OnAnswer(body.Session, answer.Sequence, answer.IsExpired, answer.Data);
+        }
+    }
+
+    private void RefuseIfTooLarge(ReadOnlyMemory<byte> request)
+    {
+        if (request.Length > _settings.MaxRequestBytes)
+        {
+            throw _settings.Errors.Refused(
+                $"{_group}: a request of {request.Length} bytes; silos send each other up to "
+                    + $"{_settings.MaxRequestBytes}, by SiloMessagingOptions.MaxMessageBodySize. Nothing was done."
+            );
+        }
+    }
+
+    private void TakeBack_NeedsGate(ReplicaId by, RefusedCommands refused)
+    {
+        CountRefusals_NeedsGate(refused);
+        for (var i = Tasks.Batches.Count - 1; i >= 0; i--)
+        {
+            if (Tasks.Batches[i].To == by)
+            {
+                Requeue_NeedsGate(Tasks.Batches[i]);
+            }
+        }
+
+        RetryReads_NeedsGate(by);
+    }
+
+    private void SetLeader_NeedsGate(ReplicaId leader, long term)
+    {
+        if (term < _leaderTerm || (term == _leaderTerm && leader == _leader))
+        {
+            return;
+        }
+
+        if (leader.IsNone)
+        {
+            if (term > _leaderTerm)
+            {
+                // An election goes on; what was sent to the former leader may still be answered, so it stays until a
+                // new one is known.
+                _leader = ReplicaId.None;
+                _leaderTerm = term;
+            }
+
+            return;
+        }
+
+        if (term == _givenUpTerm && leader == _givenUp && _clock.Now < _notBefore)
+        {
+            // Between a deposed leader and a replica that still names it, everything that waits would go to and
+            // fro as fast as the network allows. Elected again, in a new term, it is accepted at once.
+            return;
+        }
+
+        _leader = leader;
+        _leaderTerm = term;
+        _isProbing = false;
+        _notBefore = default;
+        _registerAgainAt = default;
+        if (_tasks is null)
+        {
+            // No command or read waits for a leader.
+            return;
+        }
+
+        for (var i = Tasks.Batches.Count - 1; i >= 0; i--)
+        {
+            if (Tasks.Batches[i].To != leader || Tasks.Batches[i].Term < term)
+            {
+                Requeue_NeedsGate(Tasks.Batches[i]);
+            }
+        }
+
+        MoveReads_NeedsGate();
+        PostFlush_NeedsGate();
+    }
+
+    private void ForgetLeader_NeedsGate()
+    {
+        if (!_leader.IsNone)
+        {
+            (_givenUp, _givenUpTerm) = (_leader, _leaderTerm);
+        }
+
+        _leader = ReplicaId.None;
+        _isProbing = true;
+        _notBefore = _clock.Now + _settings.RetryAfter;
+    }
+
+    // A single command leaves at once; commands that arrive while others are under way gather for a moment.
+    private void FlushOrGather_NeedsGate(bool isAlone)
+    {
+        if (!isAlone || _isFlushPosted)
+        {
+            PostFlush_NeedsGate();
+            return;
+        }
+
+        // The caller's context is the caller's: what a replica or a channel does for it belongs to all.
+        using var flow = ExecutionContext.IsFlowSuppressed() ? default : ExecutionContext.SuppressFlow();
+        Flush_NeedsGate();
+    }
+
+    private void PostFlush_NeedsGate()
+    {
+        if (!_isFlushPosted)
+        {
+            _isFlushPosted = true;
+            _scheduler.PostFlush(static client => ((GroupClient)client!).Flush(), this);
+        }
+    }
+
+    // Where to send: the last known leader; else the silo's own replica, which names it; else each in turn.
+    private ReplicaId Target_NeedsGate()
+    {
+        if (!_leader.IsNone)
+        {
+            return _leader;
+        }
+
+        var replicas = _routes.Replicas;
+        return replicas.Count == 0 ? ReplicaId.None : replicas[Guess_NeedsGate(replicas.Count)];
+    }
+
+    // Kept small: in a group without a leader for days, the count would overflow.
+    private int Guess_NeedsGate(int count)
+    {
+        var guess = _nextGuess % count;
+        _nextGuess = guess + 1;
+        return guess;
+    }
+
+    /// <summary>
+    /// What waits for an answer. Apart from the client, because a silo holds thousands of clients for which nothing
+    /// does.
+    /// </summary>
+    private sealed class ClientTasks
+    {
+        /// <summary>
+        /// Commands not under way, in the order in which they came; what is sent again goes before them.
+        /// </summary>
+        public LinkedList<PendingCommand> Queue { get; } = new();
+
+        /// <summary>Commands with a number, answered by number. Their lowest is the low-water mark.</summary>
+        public Dictionary<long, PendingCommand> Numbered { get; } = [];
+
+        /// <summary>All commands in order of their deadline, which is the order in which they came.</summary>
+        public Queue<PendingCommand> ByDeadline { get; } = new();
+
+        /// <summary>Commands that are under way.</summary>
+        public List<SentBatch> Batches { get; } = [];
+
+        /// <summary>Reads without an answer, by number.</summary>
+        public Dictionary<long, OpenRead> Reads { get; } = [];
+
+        /// <summary>Those of them that are to be sent, for the first time or again.</summary>
+        public Queue<OpenRead> ReadsToSend { get; } = new();
+
+        public bool IsEmpty =>
+            ByDeadline.Count == 0 && Queue.Count == 0 && Numbered.Count == 0 && Batches.Count == 0 && Reads.Count == 0;
+    }
+}

@@ -1,0 +1,295 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>Returns why an item between replicas is refused for its sender; null if it is accepted.</summary>
+/// <param name="group">The group, as this silo knows it.</param>
+/// <param name="item">The item.</param>
+/// <param name="source">The process that sent it.</param>
+internal delegate string? SenderCheck(GroupDescriptor group, in ChannelItem item, PeerProcess source);
+
+/// <summary>
+/// Connects the groups of a silo with its channels: hands arriving items to replicas and clients, sends frames, and
+/// notifies replicas of silos that do not answer. What it refuses is counted by reason, and logged now and then.
+/// </summary>
+/// <param name="silo">This silo's name.</param>
+/// <param name="incarnation">This incarnation of the silo's store.</param>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="check">Judges the senders of items between replicas.</param>
+/// <param name="lostAfter">Time without contact after which groups count a silo as lost: half an election
+/// timeout.</param>
+/// <param name="clock">Measures that time.</param>
+/// <param name="metrics">Counts what is refused.</param>
+/// <param name="logger">Takes the log lines.</param>
+internal sealed partial class ChannelRouter(
+    string silo,
+    StoreIdentity incarnation,
+    GroupRegistry groups,
+    SenderCheck check,
+    TimeSpan lostAfter,
+    IReplicaClock clock,
+    RaftMetrics metrics,
+    ILogger logger
+) : IReplicaOutlet, IChannelSink, IChannelEvents
+{
+    private readonly DropLog _dropLog = new(clock);
+
+    // Silos that answer, or did until their channel broke.
+    private readonly ConcurrentDictionary<string, bool> _reached = new(StringComparer.Ordinal);
+
+    // The process that sends on each silo's channel; used on the channels' scheduler only.
+    private readonly Dictionary<string, PeerProcess> _processes = new(StringComparer.Ordinal);
+
+    // Silos that the groups count as lost; used by the ticker only.
+    private readonly HashSet<string> _lost = new(StringComparer.Ordinal);
+    private IReplicaScheduler _scheduler = PoolScheduler.Instance;
+    private volatile ChannelHub? _channels;
+    private volatile SiloPhase _phase;
+
+    /// <summary>How far this silo is on its way out; the other silos learn it with each answer.</summary>
+    public SiloPhase Phase
+    {
+        get => _phase;
+        set
+        {
+            _phase = value;
+            if (_channels is { } channels)
+            {
+                channels.Phase = value;
+            }
+        }
+    }
+
+    /// <summary>The sending halves of the channels; none before they are open.</summary>
+    public IEnumerable<KeyValuePair<string, ChannelSender>> Senders => _channels?.Senders ?? [];
+
+    /// <summary>Opens the channels: from now on items come and go.</summary>
+    /// <param name="settings">Identity of this silo, and limits.</param>
+    /// <param name="transport">Carries the batches.</param>
+    /// <param name="scheduler">Runs the channels, one piece of work at a time.</param>
+    /// <param name="peers">Silos to which a channel is made at once.</param>
+    public void Open(
+        ChannelSettings settings,
+        IChannelTransport transport,
+        IReplicaScheduler scheduler,
+        IEnumerable<string> peers
+    )
+    {
+        _scheduler = scheduler;
+        var channels = new ChannelHub(settings, transport, scheduler, clock, this, this) { Phase = _phase };
+        foreach (var peer in peers.Where(peer => !string.Equals(peer, silo, StringComparison.Ordinal)))
+        {
+            channels.To(peer);
+        }
+
+        _channels = channels;
+    }
+
+    /// <summary>The channel to a silo; null before the channels are open.</summary>
+    public ChannelSender? To(string peer) => _channels?.To(peer);
+
+    /// <summary>Whether a silo answers on its channel.</summary>
+    public bool IsAlive(string peer) => To(peer) is { SilentSince: null };
+
+    /// <summary>Raised on the channels' scheduler when the first batch of a silo's new process arrives.</summary>
+    public event Action<string, PeerProcess>? ProcessChanged;
+
+    /// <summary>
+    /// The channels, which take what arrives; null before they are open, when no batch can mean this silo.
+    /// </summary>
+    public ChannelHub? Channels => _channels;
+
+    /// <summary>One tick of the channels. Called by the ticker only.</summary>
+    public void Tick()
+    {
+        WatchSilos();
+        _scheduler.Post(static router => ((ChannelRouter)router!)._channels?.OnTick(), this);
+    }
+
+    /// <inheritdoc/>
+    public bool TrySend(string silo, in ChannelFrame frame) =>
+        _channels is { } channels && channels.To(silo).TrySend(frame);
+
+    /// <inheritdoc/>
+    public void NeedTicks(RaftGroupId group)
+    {
+        if (groups.TryFind(group, out var runtime))
+        {
+            runtime.NeedTicks();
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Refused(string peer, DropReason reason, string detail)
+    {
+        metrics.Dropped(reason);
+        if (_dropLog.IsDue(peer, reason))
+        {
+            LogChannelRefused(logger, silo, peer, reason, detail);
+        }
+    }
+
+    /// <inheritdoc/>
+    void IChannelSink.ProcessChanged(string peer, PeerProcess source)
+    {
+        _processes[peer] = source;
+        ProcessChanged?.Invoke(peer, source);
+    }
+
+    /// <inheritdoc/>
+    void IChannelSink.Deliver(string peer, in ChannelItem item)
+    {
+        var id = new RaftGroupId(item.GroupName, item.GroupIndex);
+        if (!groups.TryFind(id, out var group))
+        {
+            Refused(peer, DropReason.UnknownGroup, $"{id} is not known here");
+        }
+        else if (item.GroupIncarnation != group.Descriptor.Incarnation)
+        {
+            Refused(peer, DropReason.OtherIncarnation, $"{id} is of another incarnation there; was it created anew?");
+        }
+        else if (!item.To.IsNone)
+        {
+            DeliverToReplica(peer, group, item);
+        }
+        else if (
+            item.ToIncarnation.Store != default
+            && new StoreIdentity(item.ToIncarnation.Store, item.ToIncarnation.OpenCounter) != incarnation
+        )
+        {
+            Refused(peer, DropReason.OtherLife, $"{id} answer for an earlier incarnation");
+        }
+        else
+        {
+            try
+            {
+                group.Client.Receive(item);
+            }
+            catch (WireFormatException exception)
+            {
+                Refused(peer, DropReason.Malformed, exception.Message);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    void IChannelEvents.PeerReached(string peer, StoreIdentity incarnation)
+    {
+        if (!_reached.TryGetValue(peer, out var isReached) || !isReached)
+        {
+            _reached[peer] = true;
+            LogChannelReached(logger, silo, peer, incarnation);
+            PostSiloChanged(peer, isLost: false);
+        }
+    }
+
+    /// <inheritdoc/>
+    void IChannelEvents.SendFailed(string peer, Exception exception)
+    {
+        if (_reached.TryGetValue(peer, out var isReached) && isReached)
+        {
+            LogLaneBroken(logger, silo, peer, exception.Message);
+        }
+    }
+
+    /// <inheritdoc/>
+    void IChannelEvents.PeerUnreachable(string peer)
+    {
+        if (!_reached.TryGetValue(peer, out var wasReached) || !wasReached)
+        {
+            return;
+        }
+
+        _reached[peer] = false;
+        foreach (var group in groups.All.Where(group => !group.Descriptor.ReplicaOn(peer).IsNone))
+        {
+            group.Replica?.Post(new ReplicaWork(ReplicaWorkKind.Unreachable, Silo: peer));
+        }
+    }
+
+    private void DeliverToReplica(string peer, GroupRuntime group, in ChannelItem item)
+    {
+        var id = group.Descriptor.Id;
+        if (!item.From.IsNone && check(group.Descriptor, item, _processes.GetValueOrDefault(peer)) is { } reason)
+        {
+            var isRemoved = group.Descriptor.Removed.Contains(item.From);
+            Refused(
+                peer,
+                isRemoved ? DropReason.Removed : DropReason.UnboundStore,
+                $"{id} from replica {item.From}, {reason}"
+            );
+        }
+        else if (group.Replica is { } replica)
+        {
+            replica.Post(new ReplicaWork(ReplicaWorkKind.Item, Silo: peer, Item: item));
+        }
+        else
+        {
+            Refused(peer, DropReason.NoReplica, $"{id} has no replica here");
+        }
+    }
+
+    // Liveness is per silo pair (docs/safety.md#sleeping-groups): a sleeping group has no heartbeats of its own, and
+    // the others need not wait for a timeout of their own.
+    private void WatchSilos()
+    {
+        foreach (var (peer, channel) in Senders)
+        {
+            // The channel has waited for half an election timeout by then, longer for a silo that always takes its
+            // time, or the silo's process is known to be gone.
+            if (channel.SilentSince is not { } since)
+            {
+                _lost.Remove(peer);
+            }
+            else if (clock.Now - since >= lostAfter && _lost.Add(peer))
+            {
+                PostSiloChanged(peer, isLost: true);
+            }
+        }
+    }
+
+    private void PostSiloChanged(string peer, bool isLost)
+    {
+        foreach (var group in groups.All)
+        {
+            if (
+                group.Replica is { } replica
+                && (replica.IsAsleep || isLost)
+                && !group.Descriptor.ReplicaOn(peer).IsNone
+            )
+            {
+                replica.PostSiloChanged(peer, isLost);
+            }
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.ChannelReached,
+        Level = LogLevel.Information,
+        Message = "Channel {Silo} to {Peer}: answers, store {Store}."
+    )]
+    private static partial void LogChannelReached(ILogger logger, string silo, string peer, StoreIdentity store);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.LaneBroken,
+        Level = LogLevel.Information,
+        Message = "Channel {Silo} to {Peer}: is broken and will be set up again: {Reason}"
+    )]
+    private static partial void LogLaneBroken(ILogger logger, string silo, string peer, string reason);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.ChannelRefused,
+        Level = LogLevel.Information,
+        Message = "Channel {Silo} from {Peer}: refused an item, {Reason}: {Detail}. Further ones are counted, and logged "
+            + "again after a while."
+    )]
+    private static partial void LogChannelRefused(
+        ILogger logger,
+        string silo,
+        string peer,
+        DropReason reason,
+        string detail
+    );
+}

@@ -1,0 +1,104 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// The groups that a silo knows, with or without a replica of its own. Spreads them over the slots of the tick
+/// interval, and lets callers wait for a group that is not there yet.
+/// </summary>
+/// <param name="time">Measures how long callers wait.</param>
+/// <param name="errors">Makes the error for callers that have waited too long.</param>
+internal sealed class GroupRegistry(TimeProvider time, IGroupErrors errors)
+{
+    // Groups that may tick at the same moment before they are spread.
+    private const int SharedSlot = 64;
+
+    private readonly ConcurrentDictionary<RaftGroupId, GroupRuntime> _groups = new();
+    private readonly TickSlot[] _slots = [.. Enumerable.Range(0, RaftTicker.Slots).Select(static _ => new TickSlot())];
+    private readonly Lock _gate = new();
+    private TaskCompletionSource _grown = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>All groups.</summary>
+    public IEnumerable<GroupRuntime> All => _groups.Select(static group => group.Value);
+
+    /// <summary>The replicas of this silo.</summary>
+    public IEnumerable<Replica> Replicas => All.Select(static group => group.Replica).OfType<Replica>();
+
+    /// <summary>How many groups there are.</summary>
+    public int Count => _groups.Count;
+
+    /// <summary>True while a group outside the first slot needs ticks.</summary>
+    public bool IsSpread => Array.FindIndex(_slots, 1, static slot => slot.TickedCount > 0) > 0;
+
+    /// <summary>Finds a group.</summary>
+    public bool TryFind(RaftGroupId id, [NotNullWhen(true)] out GroupRuntime? group) =>
+        _groups.TryGetValue(id, out group);
+
+    /// <summary>The silo's replica of a group; null where it holds none or does not know the group.</summary>
+    public Replica? ReplicaOf(RaftGroupId id) => TryFind(id, out var group) ? group.Replica : null;
+
+    /// <summary>Adds groups, those that are there already excepted, and wakes the callers that wait for one.</summary>
+    public void Add(IEnumerable<GroupRuntime> groups)
+    {
+        lock (_gate)
+        {
+            foreach (var group in groups)
+            {
+                if (_groups.TryAdd(group.Descriptor.Id, group))
+                {
+                    SlotForNext().Add(group);
+                }
+            }
+        }
+
+        Interlocked
+            .Exchange(ref _grown, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))
+            .TrySetResult();
+    }
+
+    /// <summary>Waits until something can be found that comes with new groups.</summary>
+    /// <param name="find">Looks for it, at once and after each <see cref="Add"/>; null while it is not there. What it
+    /// throws ends the wait.</param>
+    /// <param name="budget">How long to wait.</param>
+    /// <param name="describe">What is waited for and why it is not there, for the error.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<T> WaitAsync<T>(
+        Func<T?> find,
+        TimeSpan budget,
+        Func<string> describe,
+        CancellationToken cancellationToken
+    )
+        where T : class
+    {
+        var begun = time.GetTimestamp();
+        while (true)
+        {
+            // Taken before the look, so that nothing is missed that comes after it.
+            var grown = Volatile.Read(ref _grown).Task;
+            if (find() is { } found)
+            {
+                return found;
+            }
+
+            var left = budget - time.GetElapsedTime(begun);
+            try
+            {
+                await grown.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, time, cancellationToken);
+            }
+            catch (TimeoutException)
+            {
+                throw errors.Unavailable(describe());
+            }
+        }
+    }
+
+    /// <summary>One tick of the groups in a slot. Called by the ticker only.</summary>
+    public void Tick(int slot) => _slots[slot].Tick();
+
+    // Heartbeats of groups that tick together leave together, one message for each silo. Only where that would be much
+    // work at once the groups are spread.
+    private TickSlot SlotForNext() =>
+        Array.Find(_slots, static slot => slot.MemberCount < SharedSlot)
+        ?? _slots.MinBy(static slot => slot.MemberCount)!;
+}

@@ -1,0 +1,172 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>One group in one silo: what is known of it, its client, and its replica where the silo holds one.</summary>
+internal sealed class GroupRuntime : IGroupRoutes
+{
+    /// <summary>
+    /// Entries that a replica may be behind and still count as caught up: what a busy group has under way at any
+    /// moment. A read on it waits until they are applied.
+    /// </summary>
+    public const long ReadyLag = 1_000;
+
+    private readonly IReplicaOutlet _outlet;
+    private readonly ReplicaIncarnation _incarnation;
+    private readonly string _silo;
+    private volatile GroupDescriptor _descriptor;
+    private volatile Replica? _replica;
+
+    // 1 while the slot's ticker looks at the group. Set where the need arises, cleared by the ticker, which then looks
+    // once more.
+    private volatile TickSlot? _slot;
+    private int _isTicked;
+
+    public GroupRuntime(
+        GroupDescriptor descriptor,
+        GroupClientSettings settings,
+        IReplicaOutlet outlet,
+        StoreIdentity incarnation,
+        IReplicaScheduler scheduler,
+        IReplicaClock clock
+    )
+    {
+        _descriptor = descriptor;
+        _silo = settings.Silo;
+        _outlet = outlet;
+        _incarnation = new ReplicaIncarnation(incarnation.StoreId, incarnation.OpenCounter, 0);
+        Client = new GroupClient(descriptor.Id, settings, this, scheduler, clock);
+    }
+
+    /// <summary>What is known of the group.</summary>
+    public GroupDescriptor Descriptor => _descriptor;
+
+    /// <summary>The silo's client of the group.</summary>
+    public GroupClient Client { get; }
+
+    /// <summary>The silo's replica; null where it holds none.</summary>
+    public Replica? Replica
+    {
+        get => _replica;
+        set
+        {
+            _replica = value;
+            NeedTicks();
+        }
+    }
+
+    /// <summary>The replica's log, as it was opened for it.</summary>
+    public GroupLog? Log { get; set; }
+
+    /// <summary>Commands that the replica passes over, or has promised not to apply, as noted beside its log.</summary>
+    public ImmutableArray<SkippedCommand> Skipped { get; set; } = [];
+
+    /// <inheritdoc/>
+    public ReplicaId Local => Replica?.Id ?? ReplicaId.None;
+
+    /// <inheritdoc/>
+    public bool ReadsLocally => Replica is { } replica && replica.WhyNotReady(ReadyLag) is null;
+
+    /// <inheritdoc/>
+    public IReadOnlyList<ReplicaId> Replicas => InOrder(_descriptor);
+
+    /// <summary>The group's replicas have changed.</summary>
+    public void Update(GroupDescriptor descriptor)
+    {
+        _descriptor = descriptor;
+        Replica?.PostMembers(descriptor.Members);
+    }
+
+    /// <inheritdoc/>
+    public bool TrySend(ReplicaId replica, ChannelItemKind kind, long request, ReadOnlyMemory<byte> body)
+    {
+        if (replica == Local)
+        {
+            return TryPost(kind, request, body);
+        }
+
+        var silo = Descriptor.SiloOf(replica);
+        if (silo is null)
+        {
+            return false;
+        }
+
+        var addresses = new ChannelItem(
+            Descriptor.Id.Name,
+            Descriptor.Id.Index,
+            Descriptor.Incarnation,
+            ReplicaId.None,
+            replica,
+            _incarnation,
+            default
+        );
+        var content = kind == ChannelItemKind.Read ? ClientCodec.Encode(new QueryBody(request, body)) : body;
+        return _outlet.TrySend(silo, ChannelFrame.Of(addresses, kind, content));
+    }
+
+    /// <summary>The group belongs to a slot from now on.</summary>
+    public void Join(TickSlot slot)
+    {
+        _slot = slot;
+        NeedTicks();
+    }
+
+    /// <inheritdoc/>
+    public void NeedTicks()
+    {
+        // An exchange, not a look: what made the need must be visible to the ticker before it is seen that it ticks.
+        if (_slot is { } slot && Interlocked.Exchange(ref _isTicked, 1) == 0)
+        {
+            slot.Wake(this);
+        }
+    }
+
+    /// <summary>
+    /// Time passes. False when nothing here needs the next tick: then <see cref="NeedTicks"/> brings the group back.
+    /// Called by the slot only.
+    /// </summary>
+    public bool Tick()
+    {
+        if (_replica is { NeedsTicks: true } replica)
+        {
+            replica.PostTick();
+        }
+
+        Client.OnTick();
+        if (NeedsTicks)
+        {
+            return true;
+        }
+
+        // Looked at again afterwards: a caller that came meanwhile has seen that the group is ticked, and relies on it.
+        Interlocked.Exchange(ref _isTicked, 0);
+        return NeedsTicks && Interlocked.Exchange(ref _isTicked, 1) == 0;
+    }
+
+    private bool NeedsTicks => _replica is { NeedsTicks: true } || !Client.IsIdle;
+
+    private ReplicaId[] InOrder(GroupDescriptor descriptor) =>
+        [
+            .. descriptor
+                .Members.OrderBy(member => member.IsLeaving)
+                .ThenBy(member => !string.Equals(member.Silo, _silo, StringComparison.Ordinal))
+                .Select(member => member.Replica),
+        ];
+
+    private bool TryPost(ChannelItemKind kind, long request, ReadOnlyMemory<byte> body)
+    {
+        if (Replica is not { } replica)
+        {
+            return false;
+        }
+
+        replica.Post(
+            kind == ChannelItemKind.Read
+                ? new ReplicaWork(ReplicaWorkKind.Read, Number: request, Data: body)
+                : new ReplicaWork(ReplicaWorkKind.Propose, Data: body)
+        );
+        return true;
+    }
+}

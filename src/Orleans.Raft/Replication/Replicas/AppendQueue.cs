@@ -1,0 +1,176 @@
+using Orleans.Raft.Core;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// What a replica writes to its log: entries, term, vote and commit index. Writes may complete in any order; what
+/// depends on them is handed out in the order in which they were begun.
+/// </summary>
+internal sealed class AppendQueue(ReplicaContext context)
+{
+    // Writes on their way to the disk, in order, and those that are done, to be used again. Linked by themselves: a silo
+    // holds thousands of replicas that write nothing.
+    private PendingAppend? _first;
+    private PendingAppend? _last;
+    private PendingAppend? _spare;
+
+    // As the log has it, writes that are on their way included, and the commit index that the node has reached since.
+    private HardState _stored = context.Settings.Log.Reader.InitialState.HardState;
+    private long _committed;
+    private long _lastTick;
+
+    /// <summary>True when nothing is on its way to the disk.</summary>
+    public bool IsEmpty => _first is null;
+
+    /// <summary>Writes that are done and kept to be used again.</summary>
+    public int SpareCount
+    {
+        get
+        {
+            var count = 0;
+            for (var spare = _spare; spare is not null; spare = spare.Next)
+            {
+                count++;
+            }
+
+            return count;
+        }
+    }
+
+    /// <summary>A write to be filled and given to <see cref="Write"/>.</summary>
+    public PendingAppend Next()
+    {
+        if (_spare is not { } append)
+        {
+            return new PendingAppend();
+        }
+
+        _spare = append.Next;
+        append.Next = null;
+        return append;
+    }
+
+    /// <summary>Adds the node's term, vote and commit index.</summary>
+    /// <remarks>
+    /// A change of only the commit index causes no write: it goes with the next entries, or by itself when none come.
+    /// After a crash it is found again, at the latest by the next leader's first commit; what was applied counts as
+    /// committed then.
+    /// </remarks>
+    public void Add(PendingAppend append, in HardState state)
+    {
+        if (state == default)
+        {
+            return;
+        }
+
+        _committed = state.Commit;
+        if (state.Term != _stored.Term || state.Vote != _stored.Vote || !append.Batch.IsEmpty)
+        {
+            Store(append, state);
+        }
+    }
+
+    /// <summary>
+    /// Begins a write. True when there was nothing to write: then it is complete, and its responses only wait for those
+    /// of earlier writes.
+    /// </summary>
+    public bool Write(PendingAppend append)
+    {
+        _last = _first is null ? _first = append : _last!.Next = append;
+        append.StartedAt = context.Clock.Now;
+        if (append.Batch.IsEmpty)
+        {
+            return true;
+        }
+
+        _ = WriteAsync(append);
+        return false;
+    }
+
+    /// <summary>
+    /// Writes the commit index when nothing else was written for a while, so that a replica that restarts without the
+    /// others has its state up to there without asking others.
+    /// </summary>
+    public void StoreCommitWhenQuiet()
+    {
+        if (context.Ticks - _lastTick >= context.Settings.Node.ElectionTicks && IsEmpty)
+        {
+            StoreCommit();
+        }
+    }
+
+    /// <summary>Writes the commit index if the log has an earlier one.</summary>
+    public void StoreCommit()
+    {
+        if (_committed > _stored.Commit)
+        {
+            var append = Next();
+            Store(append, _stored with { Commit = _committed });
+            Write(append);
+        }
+    }
+
+    /// <summary>A write is durable.</summary>
+    public void Complete(PendingAppend written)
+    {
+        if (!written.Batch.IsEmpty)
+        {
+            context.Silo.Metrics.LogWritten(context.Clock.Now - written.StartedAt);
+        }
+
+        written.IsDurable = true;
+    }
+
+    /// <summary>Takes the oldest write out, if it is durable; give it to <see cref="Recycle"/> afterwards.</summary>
+    public bool TryTakeDurable(out PendingAppend append)
+    {
+        append = _first!;
+        if (append is not { IsDurable: true })
+        {
+            return false;
+        }
+
+        _first = append.Next;
+        append.Next = null;
+        return true;
+    }
+
+    /// <summary>Takes a write back that is done with.</summary>
+    public void Recycle(PendingAppend append)
+    {
+        append.Batch.Clear();
+        append.Requests.Clear();
+        append.Responses.Clear();
+        append.Install = null;
+        append.IsDurable = false;
+        append.Next = _spare;
+        _spare = append;
+    }
+
+    /// <summary>Gives memory back that a busy time needed.</summary>
+    public void Shrink() => _spare = null;
+
+    private void Store(PendingAppend append, in HardState state)
+    {
+        append.Batch.SetHardState(context.Settings.Log, state);
+        _stored = state;
+        _lastTick = context.Ticks;
+    }
+
+    private async Task WriteAsync(PendingAppend append)
+    {
+        try
+        {
+            await context.Silo.Store.WriteAsync(append.Batch).ConfigureAwait(false);
+
+            // On the writer's thread, where nothing else may be done.
+            context.Loop.Post(new ReplicaWork(ReplicaWorkKind.Written, Payload: append));
+        }
+        catch (Exception exception)
+        {
+            // Whether it is durable is unknown: the replica must not answer anything any more. It faults on its own
+            // scheduler.
+            context.Loop.Post(new ReplicaWork(ReplicaWorkKind.WriteFailed, Payload: exception));
+        }
+    }
+}

@@ -1,0 +1,151 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// Handing leadership to another replica: before the silo stops, when its disk hangs or another store holds it up, and
+/// as the last thing when its log has failed.
+/// </summary>
+internal sealed class HandOver(ReplicaContext context)
+{
+    private readonly HandOverPolicy _policy = new(context.Silo.StallLimit);
+
+    // The term of the last hand-over that began here; 0 before the first.
+    private long _givenAwayTerm;
+
+    /// <summary>
+    /// The last term in which this replica led and handed leadership over by itself; 0 if it never did. Read from any
+    /// thread.
+    /// </summary>
+    public long GivenAwayTerm => Volatile.Read(ref _givenAwayTerm);
+
+    /// <summary>The role or the leader has changed.</summary>
+    public void OnRoleChanged(bool isApplyBlocked)
+    {
+        if (isApplyBlocked)
+        {
+            _policy.Postpone(context.Now);
+        }
+        else
+        {
+            _policy.Restart(context.Now);
+        }
+    }
+
+    /// <summary>Hands leadership over where this replica can't apply what is committed and others can.</summary>
+    /// <param name="applyBlockedReason">Why it applies nothing more; null while it goes on. That does not get better by
+    /// waiting.</param>
+    /// <param name="stalledFor">How long another store holds it up; null while it does not.</param>
+    /// <param name="backlog">Entries that wait to be applied.</param>
+    public void OnTick(string? applyBlockedReason, TimeSpan? stalledFor, long backlog)
+    {
+        var isDue = applyBlockedReason is not null
+            ? _policy.IsRested(context.Now)
+            : stalledFor is { } time && _policy.IsOver(time, context.Now);
+        if (!isDue || context.Soft.Role != RaftRole.Leader)
+        {
+            return;
+        }
+
+        if (
+            To(context.Silo.MayLead, applyBlockedReason ?? "its backing storage holds it up")
+            && applyBlockedReason is null
+        )
+        {
+            ReplicaEvents.LogHeldUp(context.Logger, context.Group, context.Id, context.Node.Term, backlog);
+            _policy.HandedOver(context.Now);
+        }
+        else
+        {
+            _policy.Postpone(context.Now);
+        }
+    }
+
+    /// <summary>
+    /// Hands leadership to the most caught-up voter whose silo is eligible. False where there is none, or this replica
+    /// does not lead.
+    /// </summary>
+    public bool To(Func<string, bool> isEligible, string reason)
+    {
+        if (context.Node.Role != RaftRole.Leader || FindSuccessor(isEligible) is not { IsNone: false } successor)
+        {
+            return false;
+        }
+
+        var result = To(successor);
+        ReplicaEvents.LogHandOver(
+            context.Logger,
+            context.Group,
+            context.Id,
+            context.Node.Term,
+            successor,
+            reason,
+            result
+        );
+        return result.IsAccepted;
+    }
+
+    /// <summary>Hands leadership to a replica.</summary>
+    public TransferResult To(ReplicaId successor)
+    {
+        var result = context.Node.TransferLeadership(successor, context.Now);
+        if (result.IsAccepted && context.Node.Role == RaftRole.Leader && successor != context.Id)
+        {
+            Volatile.Write(ref _givenAwayTerm, context.Node.Term);
+        }
+
+        return result;
+    }
+
+    /// <summary>
+    /// The log has failed and this replica sends nothing more: the voter that has most of its log gets TimeoutNow, so
+    /// that the group need not wait for an election timeout. No transfer by the node's own rules, which would wait for
+    /// answers; which replica may be elected is up to the voters anyway.
+    /// </summary>
+    public void CampaignSuccessor()
+    {
+        if (context.Node.Role != RaftRole.Leader || FindSuccessor(context.Silo.MayLead) is not { IsNone: false } next)
+        {
+            return;
+        }
+
+        ReplicaEvents.LogGivesWay(context.Logger, context.Group, context.Id, context.Node.Term, next);
+        var message = new Message
+        {
+            Type = MessageType.MsgTimeoutNow,
+            From = context.Id,
+            To = next,
+            Term = context.Node.Term,
+        };
+        if (context.Peers.TryFind(next, out var peer))
+        {
+            context.Outlet.TrySend(peer.Silo, ChannelFrame.Of(context.Addresses(next, default), message));
+        }
+    }
+
+    private ReplicaId FindSuccessor(Func<string, bool> isEligible)
+    {
+        var status = context.Node.Status();
+        var best = ReplicaId.None;
+        var match = -1L;
+
+        // Of equals the next one by number, so that leadership gets round to one that is well. Two that are held up would
+        // hand it to each other else.
+        foreach (var peer in status.Peers.OrderBy(peer => peer.Id.Value < context.Id.Value))
+        {
+            if (
+                peer.Id != context.Id
+                && peer.Match > match
+                && status.ConfState.Voters.Contains(peer.Id)
+                && context.Peers.TryFind(peer.Id, out var known)
+                && isEligible(known.Silo)
+            )
+            {
+                (best, match) = (peer.Id, peer.Match);
+            }
+        }
+
+        return best;
+    }
+}

@@ -1,0 +1,238 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// The next step from a group's configuration to the catalog's desired state: a new replica starts as a learner and
+/// votes once it has caught up; with its promotion one that leaves goes, in one joint change; one new replica at a time
+/// (docs/safety.md#replacement).
+/// </summary>
+internal static class MembershipPlanner
+{
+    /// <summary>Committed entries that a learner may lack when it is promoted.</summary>
+    public const long MaxLag = 500;
+
+    /// <summary>The next step; only a leader has one.</summary>
+    /// <param name="status">The leader's.</param>
+    /// <param name="placement">The desired state: where the replicas are to be.</param>
+    /// <param name="partial">Replicas that lack a part of the state although their logs have caught up; until they have
+    /// fetched it no replica is replaced, since it may be the last to have that part.</param>
+    public static MembershipStep Next(RaftStatus status, GroupPlacement placement, ImmutableArray<ReplicaId> partial)
+    {
+        if (status.SoftState.Role != RaftRole.Leader)
+        {
+            return MembershipStep.Wait("does not lead");
+        }
+
+        var conf = status.ConfState;
+        if (conf.IsJoint)
+        {
+            return MembershipStep.Wait("leaves the joint configuration");
+        }
+
+        var stay = placement
+            .Replicas.Where(replica => !replica.IsLeaving)
+            .Select(replica => replica.Replica)
+            .ToImmutableSortedSet();
+        var over = placement
+            .Replicas.Where(replica => replica.IsLeaving)
+            .Select(replica => replica.Replica)
+            .Concat(placement.Removed)
+            .ToImmutableSortedSet();
+        var step = Grow(status, stay, over, partial) ?? Shrink(status, stay, over, partial);
+        if (step is not null)
+        {
+            return step;
+        }
+
+        var left = placement
+            .Replicas.Where(replica => replica.IsLeaving && !IsIn(conf, replica.Replica))
+            .Select(replica => replica.Replica)
+            .ToImmutableArray();
+        return new MembershipStep(null, default, left, left.IsEmpty ? "is as desired" : "has let them go")
+        {
+            IsDone = left.IsEmpty,
+        };
+    }
+
+    /// <summary>
+    /// Replicas that lack a part of the state, by the silos' reports. A learner without a report may lack it,
+    /// too.
+    /// </summary>
+    public static ImmutableArray<ReplicaId> FindPartial(IEnumerable<SiloReport> silos, GroupPlacement placement)
+    {
+        var reports = silos.SelectMany(silo => silo.Replicas).ToArray();
+        if (reports.All(report => report.Role != (int)RaftRole.Leader))
+        {
+            // After a pause of the leader's process every report is late, its own too. Then no replica is known to have
+            // all.
+            return [.. placement.Replicas.Select(member => member.Replica)];
+        }
+
+        var partial = reports
+            .Where(report => report.Fault.Length == 0 && (report.IsPartial || report.Applied == 0))
+            .Select(report => report.Replica);
+        var silent = reports
+            .Where(report => report.Role == (int)RaftRole.Leader)
+            .SelectMany(report => report.Learners)
+            .Except(reports.Select(report => report.Replica));
+        return [.. partial.Union(silent).Select(replica => new ReplicaId(replica))];
+    }
+
+    private static MembershipStep? Grow(
+        RaftStatus status,
+        ImmutableSortedSet<ReplicaId> stay,
+        ImmutableSortedSet<ReplicaId> over,
+        ImmutableArray<ReplicaId> partial
+    )
+    {
+        var conf = status.ConfState;
+        foreach (var learner in conf.Learners)
+        {
+            if (over.Contains(learner))
+            {
+                return Of($"removes the learner {learner}", new ConfChangeSingle(ConfChangeType.RemoveNode, learner));
+            }
+        }
+
+        var silent = ReplicaId.None;
+        foreach (var learner in conf.Learners.Where(stay.Contains))
+        {
+            if (IsSilent(status, learner))
+            {
+                // Its silo may never come (back). Those that are there must not wait for it: they may be all that is
+                // left beside one copy.
+                silent = learner;
+                continue;
+            }
+
+            if (!HasCaughtUp(status, learner))
+            {
+                return MembershipStep.Wait($"waits for the learner {learner} to catch up");
+            }
+
+            if (
+                AwaitPayloads(partial, replica =>
+                    replica == learner || (stay.Contains(replica) && conf.Voters.Contains(replica))
+                ) is
+                { } waits
+            )
+            {
+                return waits;
+            }
+
+            // Rather one that is lost than one that still counts.
+            var goes = conf
+                .Voters.Where(voter => over.Contains(voter) && voter != status.Id)
+                .OrderByDescending(voter => IsSilent(status, voter))
+                .FirstOrDefault();
+            return goes.IsNone
+                ? Of($"makes {learner} a voter", new ConfChangeSingle(ConfChangeType.AddNode, learner))
+                : Of(
+                    $"makes {learner} a voter in place of {goes}",
+                    new ConfChangeSingle(ConfChangeType.AddNode, learner),
+                    new ConfChangeSingle(ConfChangeType.RemoveNode, goes)
+                );
+        }
+
+        var missing = stay.FirstOrDefault(replica => !IsIn(conf, replica));
+        return !missing.IsNone
+                ? Of($"adds {missing} as a learner", new ConfChangeSingle(ConfChangeType.AddLearnerNode, missing))
+            : !silent.IsNone ? MembershipStep.Wait($"waits for the learner {silent} to catch up")
+            : null;
+    }
+
+    private static MembershipStep? Shrink(
+        RaftStatus status,
+        ImmutableSortedSet<ReplicaId> stay,
+        ImmutableSortedSet<ReplicaId> over,
+        ImmutableArray<ReplicaId> partial
+    )
+    {
+        var voters = status.ConfState.Voters;
+        var going = voters.Where(over.Contains).ToImmutableArray();
+        if (going.IsEmpty)
+        {
+            return null;
+        }
+
+        if (AwaitPayloads(partial, replica => stay.Contains(replica) && voters.Contains(replica)) is { } waits)
+        {
+            return waits;
+        }
+
+        var others = going.Remove(status.Id);
+        if (others.IsEmpty)
+        {
+            // A leader that leaves hands over first, which saves an election timeout.
+            var successor = status
+                .Peers.Where(peer =>
+                    peer.Id != status.Id && stay.Contains(peer.Id) && voters.Contains(peer.Id) && peer.IsRecentlyActive
+                )
+                .DefaultIfEmpty()
+                .MaxBy(peer => peer.Match);
+            return successor.Id.IsNone
+                ? MembershipStep.Wait("leaves, and no other voter can lead")
+                : new MembershipStep(null, successor.Id, [], "it leaves the group");
+        }
+
+        var rest = voters.RemoveRange(others);
+        var alive = rest.Count(voter =>
+            voter == status.Id || status.Peers.Any(peer => peer.Id == voter && peer.IsRecentlyActive)
+        );
+        return alive <= rest.Length / 2
+            ? MembershipStep.Wait(
+                $"can't let {string.Join(", ", others)} go: of the others only {alive} of {rest.Length} answer"
+            )
+            : Of(
+                $"removes {string.Join(", ", others)}",
+                [.. others.Select(voter => new ConfChangeSingle(ConfChangeType.RemoveNode, voter))]
+            );
+    }
+
+    private static MembershipStep? AwaitPayloads(ImmutableArray<ReplicaId> partial, Func<ReplicaId, bool> counts) =>
+        partial.FirstOrDefault(counts) is { IsNone: false } lacking
+            ? MembershipStep.Wait($"waits for {lacking} to fetch what its snapshot did not bring")
+            : null;
+
+    // A replica that catches up counts as inactive for a moment after each check of the quorum; one out of reach is
+    // probed besides.
+    private static bool IsSilent(RaftStatus status, ReplicaId replica) =>
+        status.Peers.FirstOrDefault(peer => peer.Id == replica)
+            is { IsRecentlyActive: false, State: ProgressState.Probe };
+
+    private static bool HasCaughtUp(RaftStatus status, ReplicaId learner)
+    {
+        var peer = status.Peers.FirstOrDefault(peer => peer.Id == learner);
+        return peer.State == ProgressState.Replicate
+            && peer.IsRecentlyActive
+            && peer.Match + MaxLag >= status.HardState.Commit;
+    }
+
+    private static bool IsIn(ConfState conf, ReplicaId replica) =>
+        conf.Voters.Contains(replica) || conf.Learners.Contains(replica);
+
+    private static MembershipStep Of(string description, params ImmutableArray<ConfChangeSingle> changes) =>
+        new(new ConfChangeV2 { Changes = changes }, default, [], description);
+}
+
+/// <summary>A step of a change of membership.</summary>
+/// <param name="Change">What to propose, or null.</param>
+/// <param name="TransferTo">The replica that leadership goes to, or none.</param>
+/// <param name="Left">Leaving replicas that are out of the configuration.</param>
+/// <param name="Description">What it is, for logs and progress.</param>
+internal sealed record MembershipStep(
+    ConfChangeV2? Change,
+    ReplicaId TransferTo,
+    ImmutableArray<ReplicaId> Left,
+    string Description
+)
+{
+    /// <summary>True when nothing is left to do.</summary>
+    public bool IsDone { get; init; }
+
+    /// <summary>Nothing can be done now.</summary>
+    public static MembershipStep Wait(string reason) => new(null, default, [], reason);
+}

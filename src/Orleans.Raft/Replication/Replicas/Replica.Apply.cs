@@ -1,0 +1,251 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <content>Applying committed entries: verdicts are made here, once, from replicated state only.</content>
+internal sealed partial class Replica
+{
+    private void ApplyPending()
+    {
+        while (_applying is null && _applyBlockedReason is null && (_interrupted ?? NextToApply()) is { } message)
+        {
+            _interrupted = null;
+            _applyingSince = _context.Clock.Now;
+            var last = new EntryId(0, _applied);
+            foreach (var entry in message.Entries.AsSpan())
+            {
+                // What a snapshot has brought meanwhile is not applied a second time.
+                if (entry.Index <= _applied)
+                {
+                    continue;
+                }
+
+                var batch =
+                    entry.Type == EntryType.EntryNormal && entry.Data.Length > 0
+                        ? CommandCodec.Decode(entry.Data, Tasks.Commands)
+                        : default;
+                if (WhyApplyBlocked(entry, batch) is { } reason)
+                {
+                    _applyBlockedReason = reason;
+                    _tasks?.Reads.RefuseAll(RefusalKind.Gone);
+                    break;
+                }
+
+                Apply(entry, batch);
+                last = entry.Id;
+                if (_mark != default)
+                {
+                    // The state is looked at here: what follows is applied afterwards.
+                    break;
+                }
+            }
+
+            _applying = message;
+            _executed = Math.Max(_executed, last.Index);
+            var written = last.Index > _applied ? _state.CommitAsync(last, _confState) : ValueTask.CompletedTask;
+            if (written.IsCompletedSuccessfully)
+            {
+                OnApplied(message);
+            }
+            else
+            {
+                _committing = AwaitAppliedAsync(written, message);
+            }
+        }
+    }
+
+    private Message? NextToApply() => _tasks is not null && _tasks.ToApply.TryDequeue(out var message) ? message : null;
+
+    private async Task AwaitAppliedAsync(ValueTask written, Message message)
+    {
+        try
+        {
+            await written.ConfigureAwait(false);
+            Post(new ReplicaWork(ReplicaWorkKind.Applied, Payload: message));
+        }
+        catch (Exception exception)
+        {
+            // The state store has stopped: nothing that is applied would be seen. The replica faults on its own
+            // scheduler.
+            Post(new ReplicaWork(ReplicaWorkKind.WriteFailed, Payload: exception));
+        }
+    }
+
+    // Rows are visible from here on: reads that waited for them are answered, and the node is notified.
+    private void OnApplied(Message message)
+    {
+        _applying = null;
+        if (_mark != default)
+        {
+            _applied = Math.Max(_applied, _executed);
+            Marks.Take(_mark, _state, _applied);
+            _mark = default;
+            _interrupted = message;
+            return;
+        }
+
+        if (_applyBlockedReason is not null)
+        {
+            // What came before the entry that holds it back counts; the rest does not count as applied.
+            _applied = Math.Max(_applied, _executed);
+            return;
+        }
+
+        if (message.Entries.Count > 0)
+        {
+            _applied = Math.Max(_applied, message.Entries[^1].Index);
+            Silo.Metrics.Applied(Group.Name, _context.Clock.Now - _applyingSince);
+        }
+
+        foreach (var response in message.Responses.AsSpan())
+        {
+            Node.Step(response, _context.Now);
+            Node.Recycle(response);
+        }
+
+        Node.Recycle(message);
+
+        // Payloads that stay in memory outlive collections, whose pauses they make several times as long.
+        (_context.Settings.Log.Reader as ICachedLog)?.Forget(Node.Consumed);
+        _tasks?.Reads.OnApplied(_applied);
+    }
+
+    private void Apply(in Entry entry, in CommandBatch batch)
+    {
+        switch (entry.Type)
+        {
+            case EntryType.EntryNormal:
+                if (entry.Data.Length > 0)
+                {
+                    ApplyCommands(entry, batch);
+                }
+
+                break;
+            case EntryType.EntryConfChange:
+            case EntryType.EntryConfChangeV2:
+                // Bytes that are no change are none on every replica, and change nothing. Leaders refuse to append
+                // them.
+                if (ConfChangeCodec.TryDecode(entry, out var change))
+                {
+                    Configure(Node.ApplyConfChange(change));
+                    _state.OnConfigured(new CommandPosition(entry.Term, entry.Index, 0), change);
+                }
+
+                break;
+            default:
+                throw new InvalidOperationException(
+                    $"{Group} replica {Id}: entry {entry.Id} is of unknown type {entry.Type}."
+                );
+        }
+    }
+
+    // The group's other silos run newer binaries and have agreed on a format that this one does not know
+    // (docs/safety.md#feature-levels). Nothing is broken, so this is no fault: the replica votes and stores what is
+    // sent to it as before, so that the group keeps its majority, but it applies nothing more and answers no reads.
+    private string? WhyApplyBlocked(in Entry entry, in CommandBatch batch)
+    {
+        if (batch.Format > CommandCodec.Format)
+        {
+            ReplicaEvents.LogNeedsUpgrade(_context.Logger, Group, Id, Node.Term, entry.Id);
+            return $"must be upgraded: entry {entry.Id} has a newer format than this silo reads";
+        }
+
+        return _skipped.WhyUndecided(entry.Index);
+    }
+
+    private void ApplyCommands(in Entry entry, in CommandBatch batch)
+    {
+        _mark = batch.Mark;
+        if (batch.Registration is { } registration)
+        {
+            _state.Sessions.Register(entry.Index, registration.Nonce, registration.Silo);
+            _tasks?.Proposals.OnRegistered(registration.Nonce, entry.Index);
+            _context.Client.OnRegistered(registration.Nonce, entry.Index);
+            return;
+        }
+
+        var offset = 0;
+        foreach (var command in batch.Commands)
+        {
+            ApplyCommand(entry, offset++, command);
+        }
+    }
+
+    private void ApplyCommand(in Entry entry, int offset, in Command command)
+    {
+        var verdict = _state.Sessions.Judge(command.Session, command.Sequence, out var answer);
+        if (verdict == CommandVerdict.New)
+        {
+            if (_skipped.Contains(entry.Index, offset))
+            {
+                // No answer: what is certainly not done its client sends anew, under another session, and the group
+                // would stop on it once more. A client that still waits repeats it under the same number, which is
+                // over, and so are those below it, whose callers got an unknown outcome long ago.
+                _state.Sessions.Advance(command.Session, command.Sequence + 1, entry.Index);
+                ReplicaEvents.LogPassedOver(_context.Logger, Group, Id, Node.Term, offset, entry.Id);
+                return;
+            }
+
+            answer = _state.Sessions.Answer(
+                command.Session,
+                command.Sequence,
+                ApplyNew(entry, offset, command.Payload)
+            );
+        }
+
+        _state.Sessions.Advance(command.Session, command.LowWater, entry.Index);
+        var isExpired = verdict == CommandVerdict.Expired;
+        if (_tasks is null || !_tasks.Proposals.TryAnswer(command, isExpired, answer))
+        {
+            // The first replica on the client's own silo that applies it may answer: the verdict is the group's.
+            _context.Client.OnAnswer(command.Session, command.Sequence, isExpired, answer);
+        }
+    }
+
+    // Every replica will throw at the same place, again after every restart: the fault must say which entry it was.
+    private ReadOnlyMemory<byte> ApplyNew(in Entry entry, int offset, ReadOnlyMemory<byte> payload)
+    {
+        try
+        {
+            return _state.Apply(new CommandPosition(entry.Term, entry.Index, offset), payload);
+        }
+        catch (Exception exception)
+        {
+            _skipped.StoppedAt = new CommandPlace(entry.Index, offset);
+
+            // Restarted without the others, it stops here again and can report it: others that have stopped elect no
+            // leader with it.
+            _appends.StoreCommit();
+            SendCommit();
+            throw new InvalidOperationException(
+                $"{Group} replica {Id}: the state machine threw on command {offset} of entry {entry.Id}, and will on "
+                    + $"every replica.",
+                exception
+            );
+        }
+    }
+
+    // A leader that stops sends no more heartbeats. Replicas that have the entry must learn from it that it is
+    // committed: where no other leader can be elected they would wait for one, and not show that they stop there, too.
+    private void SendCommit()
+    {
+        if (Node.Role != RaftRole.Leader)
+        {
+            return;
+        }
+
+        foreach (var peer in Node.Status().Peers.Where(peer => peer.Id != Id))
+        {
+            var heartbeat = new Message
+            {
+                Type = MessageType.MsgHeartbeat,
+                From = Id,
+                To = peer.Id,
+                Term = Node.Term,
+                Commit = Math.Min(peer.Match, Node.Committed),
+            };
+            Send(heartbeat, default);
+        }
+    }
+}

@@ -1,0 +1,182 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <content>The end of a replica in this process: stopped or faulted, and the answers to open requests.</content>
+internal sealed partial class Replica
+{
+    /// <summary>Its end, once <see cref="EndAsync"/> was called; null before.</summary>
+    public Task? Ending { get; private set; }
+
+    /// <summary>Asks the replica to stop; <see cref="Stopped"/> completes when it has.</summary>
+    public void PostStop() => Post(new ReplicaWork(ReplicaWorkKind.Stop));
+
+    /// <summary>Faults the replica: something outside it makes its state unreliable.</summary>
+    public void PostFault(string reason) => PostAction(() => throw new InvalidOperationException(reason));
+
+    /// <summary>Stops, and waits until nothing of it is on its way to the state store any more.</summary>
+    public Task EndAsync() => Ending ??= StopAndCommitAsync();
+
+    /// <summary>
+    /// Ends the replica: deletes its rows, then its log, which leaves its number behind as a tombstone
+    /// (docs/safety.md#replica-numbers, #removed-rows).
+    /// </summary>
+    public async Task EraseAsync()
+    {
+        PostStop();
+        await Stopped.ConfigureAwait(false);
+        if (_state.IsProjected)
+        {
+            // Another store may take long, or be away; nothing waits for it, and the rows that list what is there go
+            // after it.
+            _ = DeleteAfterLastBatchAsync();
+        }
+        else
+        {
+            await Silo.StateStore.DeleteAsync(_state.Generation).ConfigureAwait(false);
+            await Silo.StateStore.FlushAsync(CancellationToken.None).ConfigureAwait(false);
+        }
+
+        var batch = new WriteBatch();
+        batch.RemoveGroup(_context.Settings.Log, Id);
+        await Silo.Store.WriteAsync(batch).ConfigureAwait(false);
+    }
+
+    private void PostAction(Action action) => Post(new ReplicaWork(ReplicaWorkKind.Action, Payload: action));
+
+    // Of what is sent to a replica that hangs all is repeated that matters; a question can go to another one.
+    private bool TryTurnAway(in ReplicaWork work)
+    {
+        switch (work.Kind)
+        {
+            case ReplicaWorkKind.Item or ReplicaWorkKind.Propose or ReplicaWorkKind.Read:
+                Silo.Metrics.Dropped(DropReason.Hanging);
+                return true;
+            case ReplicaWorkKind.Question:
+                ((ReplicaQuestion)work.Payload!).Refuse(
+                    Silo.Errors.Refused($"{Group}: replica {Id} on {Silo.Name} hangs")
+                );
+                return true;
+            default:
+                return false;
+        }
+    }
+
+    // What is sent to a replica that is no more is answered so, and can go to another.
+    private void RefuseInbox()
+    {
+        Interlocked.Exchange(ref _ticksDue, 0);
+        while (_inbox.TryDequeue(out var work))
+        {
+            switch (work.Kind)
+            {
+                case ReplicaWorkKind.Propose:
+                    Tasks.Proposals.RefuseUnread(null, work.Data);
+                    break;
+                case ReplicaWorkKind.Read:
+                    Tasks.Reads.Answer(new ReadId(null, work.Number), RefusalKind.Gone, default);
+                    break;
+                case ReplicaWorkKind.Item when work.Item.Kind is ChannelItemKind.Propose:
+                    Tasks.Proposals.RefuseUnread(work.Silo, work.Item.Body);
+                    break;
+                case ReplicaWorkKind.Item when work.Item.Kind is ChannelItemKind.Read:
+                    Tasks.Proposals.Refuse(work.Silo, RefusalKind.Gone, RefusedCommands.None);
+                    break;
+                case ReplicaWorkKind.Question:
+                    ((ReplicaQuestion)work.Payload!).Refuse(
+                        Silo.Errors.Refused(
+                            $"{Group}: replica {Id} on {Silo.Name} "
+                                + $"{(_fault is null ? "has stopped" : $"has faulted: {_fault}")}"
+                        )
+                    );
+                    break;
+                case ReplicaWorkKind.Stop:
+                    // A faulted replica is stopped like any other: the silo's stop waits for it.
+                    Stop();
+                    break;
+            }
+        }
+    }
+
+    private void Stop()
+    {
+        _isStopping = true;
+        try
+        {
+            _tasks?.Proposals.SendAnswers();
+            EndWork();
+        }
+        finally
+        {
+            // The silo's stop waits for it.
+            _stopped.TrySetResult();
+        }
+    }
+
+    private void Fail(string reason)
+    {
+        _fault = reason;
+        try
+        {
+            EndWork();
+        }
+        finally
+        {
+            Silo.Metrics.Faulted(Group.Name);
+            ReplicaEvents.LogFaulted(_context.Logger, Group, Id, Node.Term, reason);
+        }
+    }
+
+    private void EndWork()
+    {
+        if (_tasks is { } tasks)
+        {
+            tasks.Proposals.RefuseAll(RefusalKind.Gone);
+            tasks.Reads.End();
+            tasks.Sender.EndAll();
+            tasks.Receiver.End();
+        }
+
+        _state.Stop();
+    }
+
+    private async Task StopAndCommitAsync()
+    {
+        PostStop();
+        await Stopped.ConfigureAwait(false);
+        await _committing.ConfigureAwait(false);
+
+        // A state that its successor saves replaces the parts that are in the store then.
+        await _compaction.Saving.ConfigureAwait(false);
+    }
+
+    // What is still being written would come after its deletion, and stay for ever.
+    private async Task DeleteAfterLastBatchAsync()
+    {
+        await _committing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Delete(_state.Generation);
+    }
+
+    private void Delete(long generation) => _ = DeleteAsync(generation);
+
+    private async Task DeleteAsync(long generation)
+    {
+        try
+        {
+            await _state.ForgetAsync(generation, Silo.Stopping).ConfigureAwait(false);
+            await Silo.StateStore.DeleteAsync(generation).ConfigureAwait(false);
+        }
+        catch (Exception exception) when (exception is LogStoreException or ObjectDisposedException)
+        {
+            // Rows that no log names are deleted at the next start; that the store has stopped is reported elsewhere.
+            ReplicaEvents.LogDropped(
+                _context.Logger,
+                Group,
+                Id,
+                0,
+                Silo.Name,
+                $"rows of generation {generation} were not deleted: {exception.Message}"
+            );
+        }
+    }
+}

@@ -1,0 +1,170 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <content>Requests to a replica from outside: changes of members, hand-overs, compaction, promises.</content>
+internal sealed partial class Replica
+{
+    private StateMarks Marks => LazyInitializer.EnsureInitialized(ref _marks, static () => new StateMarks());
+
+    /// <summary>Adds the places of replicas that this one may not know yet.</summary>
+    public void PostMembers(IReadOnlyList<GroupMember> members) =>
+        PostAction(() =>
+        {
+            foreach (var member in members)
+            {
+                _context.Peers.Add(member.Replica, member.Silo);
+            }
+        });
+
+    /// <summary>
+    /// If this replica leads, takes the next step towards a placement and returns what is left to do.
+    /// </summary>
+    /// <param name="placement">Where the replicas are to be.</param>
+    /// <param name="partial">Replicas that lack a part of the state although their logs have caught up.</param>
+    public Task<MembershipStep> ApproachAsync(GroupPlacement placement, ImmutableArray<ReplicaId> partial) =>
+        AskAsync(() => Approach(placement, partial));
+
+    /// <summary>If this replica leads, hands leadership to the most caught-up voter whose silo is eligible.</summary>
+    public void PostHandOver(Func<string, bool> isEligible, string reason) =>
+        PostAction(() => _handOver.To(isEligible, reason));
+
+    /// <summary>If this replica leads, hands leadership to another one.</summary>
+    public Task<TransferResult> TransferAsync(ReplicaId to) => AskAsync(() => _handOver.To(to));
+
+    /// <summary>If this replica leads, proposes a mark for checksums.</summary>
+    public Task<ProposeResult> MarkAsync(Guid mark) =>
+        AskAsync(() => Node.Propose(CommandCodec.EncodeMark(mark), _context.Now));
+
+    /// <summary>The checksum at a mark, when this replica has passed it.</summary>
+    public Task<StateChecksum> ChecksumAsync(Guid mark) => Marks.GetAsync(mark);
+
+    /// <summary>
+    /// True when the log is to be cut: many of its entries are superfluous, or what it holds takes much room. Read from
+    /// any thread.
+    /// </summary>
+    /// <param name="entries">How many are many.</param>
+    public bool IsCutDue(long entries) => _compaction.IsDue(Volatile.Read(ref _applied), entries);
+
+    /// <summary>Entries in the log that a saved state makes superfluous, roughly; read from any thread.</summary>
+    public long CompactableEntries => _compaction.CountSuperfluous(Volatile.Read(ref _applied));
+
+    /// <summary>
+    /// Saves a state that is kept in memory; true when it is in the state store, to be flushed by the caller.
+    /// </summary>
+    public Task<bool> SaveAsync()
+    {
+        var saved = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        PostAction(() => _compaction.Save(_applied, _confState, isApplying: _applying is not null, saved));
+        return saved.Task;
+    }
+
+    /// <summary>Cuts the log below what the state store has on disk.</summary>
+    /// <param name="keepsTail">Whether slow followers are left some entries. False when there are some that can't be
+    /// read.</param>
+    public void PostCompact(bool keepsTail = true) =>
+        PostAction(() =>
+        {
+            if (_compaction.FindCut(_applied, _tasks?.Sender.FindCutLimit() ?? long.MaxValue, keepsTail) is { } cut)
+            {
+                var append = _appends.Next();
+                append.Batch.CompactTo(_context.Settings.Log, cut);
+                ReplicaEvents.LogCompacted(_context.Logger, Group, Id, Node.Term, cut.Index);
+                Write(append);
+            }
+        });
+
+    /// <summary>
+    /// Cuts the log of a replica that has faulted below what is applied: all that its next start does not need.
+    /// </summary>
+    public Task CutFaultedAsync(CancellationToken cancellationToken) => _compaction.CutFaultedAsync(cancellationToken);
+
+    /// <summary>
+    /// The last saved state, if a follower that needs what the log no longer has can start from it. Called by the node.
+    /// </summary>
+    public Snapshot? OfferSnapshot() => _compaction.Offer(_confState);
+
+    /// <summary>
+    /// Promises not to apply a command; false if the state machine has seen it without throwing. The promise holds for
+    /// this object: the caller writes it down.
+    /// </summary>
+    public Task<bool> PromiseAsync(SkippedCommand command) =>
+        StoppedAt is { } place && place == new CommandPlace(command.Index, command.Offset)
+            ? Task.FromResult(true)
+            : AskAsync(() => Promise(command));
+
+    /// <summary>
+    /// True while it keeps a promise whose request was withdrawn. Its silo has no note of the promise where the question
+    /// came to its turn when no caller waited for the answer any more.
+    /// </summary>
+    public bool HasWithdrawnPromise(Catalog catalog) => _skipped.HasWithdrawnPromise(catalog);
+
+    private bool Promise(SkippedCommand command)
+    {
+        if (Math.Max(_executed, _applied) >= command.Index)
+        {
+            return false;
+        }
+
+        var mayBeApplied = Math.Max(Node.Committed, _lastAtStart);
+        if (mayBeApplied >= command.Index)
+        {
+            // After a crash it applies entries again whose callers have got their answers. Neither the state
+            // nor the commit index on disk shows that: the answer waits for neither.
+            throw Silo.Errors.Refused(
+                $"{Group}: replica {Id} has yet to apply entries up to {mayBeApplied}, and may have applied "
+                    + $"{command.Index} before it restarted. The request is repeated, and can be decided when the group has a leader: "
+                    + $"where the other replicas have stopped at that entry, restart their silos."
+            );
+        }
+
+        _skipped.Promise(command);
+        return true;
+    }
+
+    private void Configure(ConfState state)
+    {
+        _confState = state;
+        _lastBeforeConfiguration = Node.LastIndex;
+    }
+
+    private MembershipStep Approach(GroupPlacement placement, ImmutableArray<ReplicaId> partial)
+    {
+        var step = MembershipPlanner.Next(Node.Status(), placement, partial);
+
+        // A replica that is held back may go on only when those that have left are dropped.
+        var reached = _applyBlockedReason is null ? _applied : Node.Committed;
+        if ((step.IsDone || !step.Left.IsEmpty) && reached <= _lastBeforeConfiguration)
+        {
+            // A replica that has left may hold what a majority of the rest lacks: its vote committed the change. Its copy
+            // goes when theirs is complete. And a new leader's log may hold changes that are still to come into force.
+            if (Node.LastIndex <= _lastBeforeConfiguration)
+            {
+                Node.Propose(ReadOnlyMemory<byte>.Empty, _context.Now);
+            }
+
+            step = MembershipStep.Wait("waits until a majority of the members has all that is committed");
+        }
+
+        if (!step.IsDone && Node.Role == RaftRole.Leader)
+        {
+            // Hibernating it would get no messages, and wait for ever for the replica that is to catch up or to answer.
+            WakeUp(isLeaderLost: false);
+        }
+
+        if (step.Change is { } change)
+        {
+            var result = Node.ProposeConfChange(change, _context.Now);
+            ReplicaEvents.LogMembership(_context.Logger, Group, Id, Node.Term, step.Description, result);
+        }
+        else if (!step.TransferTo.IsNone)
+        {
+            var result = Node.TransferLeadership(step.TransferTo, _context.Now);
+            ReplicaEvents.LogHandOver(_context.Logger, Group, Id, Node.Term, step.TransferTo, step.Description, result);
+        }
+
+        return step;
+    }
+}

@@ -1,0 +1,346 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <content>The Ready loop with asynchronous storage writes: what may leave before the disk leaves at once, the rest
+/// follows the write.</content>
+internal sealed partial class Replica
+{
+    /// <inheritdoc/>
+    public void ProcessReady()
+    {
+        // What waited for the last apply goes on even when the node itself has nothing new: on a group of one it may
+        // say nothing until the next tick.
+        ApplyPending();
+        while (Node.HasReady)
+        {
+            var ready = Node.Ready();
+            _context.Readies++;
+            if (ready.SoftState is { } soft)
+            {
+                OnSoftState(soft);
+            }
+
+            foreach (var state in ready.ReadStates.AsSpan())
+            {
+                _tasks?.Reads.OnReadState(state, _applied);
+            }
+
+            PendingAppend? append = null;
+            foreach (var message in ready.Messages.AsSpan())
+            {
+                if (message.To == ReplicaId.AppendThread)
+                {
+                    append = Prepare(message, append);
+                }
+                else if (message.To == ReplicaId.ApplyThread)
+                {
+                    if (message.Entries.Count > 0)
+                    {
+                        _tasks?.Proposals.OnCommitted(message.Entries[^1].Index);
+                    }
+
+                    Tasks.ToApply.Enqueue(message);
+                }
+                else
+                {
+                    Send(message, IncarnationFor(message));
+                }
+            }
+
+            // From here on the node may be driven again: the view is used up.
+            var isDriven = _isAsleep && ready.Messages.Count > 0;
+            if (append is not null)
+            {
+                Write(append);
+            }
+
+            ApplyPending();
+            if (isDriven)
+            {
+                // Whatever it was that made it work (a transfer of leadership, a change of members), the rest needs
+                // ticks.
+                WakeUp(isLeaderLost: false);
+            }
+        }
+    }
+
+    private void OnItem(string silo, in ChannelItem item)
+    {
+        if (item.To != Id)
+        {
+            _context.Drop(DropReason.NoReplica, silo, $"addressed to replica {item.To}");
+            return;
+        }
+
+        if (!_context.IsAddressee(item.ToIncarnation))
+        {
+            _context.Drop(DropReason.OtherLife, silo, $"addressed to incarnation {item.ToIncarnation}");
+            return;
+        }
+
+        try
+        {
+            Take(silo, item);
+        }
+        catch (WireFormatException exception)
+        {
+            _context.Drop(DropReason.Malformed, silo, exception.Message);
+        }
+    }
+
+    private void Take(string silo, in ChannelItem item)
+    {
+        switch (item.Kind)
+        {
+            case ChannelItemKind.Sleep:
+                OnSleepItem(silo, item);
+                return;
+            case ChannelItemKind.Message:
+                OnMessage(silo, item, item.ReadMessage());
+                break;
+            case ChannelItemKind.Propose:
+                WakeUp(isLeaderLost: false);
+                Tasks.Proposals.Take(silo, item.Body);
+                break;
+            case ChannelItemKind.Read:
+                WakeUp(isLeaderLost: false);
+                var query = ClientCodec.ReadQuery(item.Body);
+                Tasks.Reads.Take(
+                    new PendingRead(new ReadId(silo, query.Request, item.FromIncarnation), query.Data),
+                    _applyBlockedReason is not null
+                );
+                break;
+            case ChannelItemKind.SnapshotPart:
+                WakeUp(isLeaderLost: false, wokenBy: silo);
+                Tasks.Receiver.Take(silo, item);
+                break;
+            case ChannelItemKind.SnapshotPartAnswer:
+                _tasks?.Sender.OnAnswer(item);
+                break;
+            case ChannelItemKind.Wake:
+                WakeUp(isLeaderLost: false, wokenBy: silo);
+                break;
+            default:
+                _context.Drop(DropReason.Malformed, silo, $"item of kind {item.Kind}");
+                break;
+        }
+    }
+
+    private void OnMessage(string silo, in ChannelItem item, Message message)
+    {
+        // A leader or candidate of a newer configuration than this replica knows is listened to all the same
+        // (docs/safety.md#replica-numbers).
+        if (!_context.Peers.TryFind(item.From, out var peer))
+        {
+            peer = _context.Peers.Add(item.From, silo);
+        }
+
+        if (peer.Incarnation != item.FromIncarnation)
+        {
+            if (
+                peer.Incarnation.Store == item.FromIncarnation.Store
+                && (peer.Incarnation.OpenCounter, peer.Incarnation.Activation).CompareTo(
+                    (item.FromIncarnation.OpenCounter, item.FromIncarnation.Activation)
+                ) > 0
+            )
+            {
+                _context.Drop(
+                    DropReason.EarlierLife,
+                    silo,
+                    $"from incarnation {item.FromIncarnation}, {peer.Incarnation} has sent since"
+                );
+                return;
+            }
+
+            // Answers to the former incarnation's requests leave under its name, before the new one is listened to
+            // (docs/safety.md#incarnations).
+            ProcessReady();
+            peer.Incarnation = item.FromIncarnation;
+        }
+
+        if (
+            _isAsleep
+            && !(message.Type is MessageType.MsgHeartbeatResp or MessageType.MsgAppResp && message.Term == Node.Term)
+        )
+        {
+            // Late answers to what was sent before the group fell asleep wake nothing.
+            WakeUp(isLeaderLost: false, wokenBy: silo);
+        }
+
+        if (item.From == Node.Leader)
+        {
+            _leaderContactTick = _context.Ticks;
+        }
+
+        if (message.Type == MessageType.MsgApp && message.Term >= _context.SoftTerm)
+        {
+            // Heartbeats carry the commit index only up to what this replica is known to hold; appends carry all of it.
+            Volatile.Write(ref _leaderCommit, Math.Max(_leaderCommit, message.Commit));
+        }
+
+        if (message.Type == MessageType.MsgApp && message.Entries.Count > 0 && Silo.Store.IsFull)
+        {
+            // Back-pressure stops admission, never the loop (docs/safety.md#back-pressure); the leader repeats.
+            return;
+        }
+
+        Node.Step(message, _context.Now);
+        Node.Recycle(message);
+    }
+
+    private PendingAppend Prepare(Message message, PendingAppend? append)
+    {
+        append ??= _appends.Next();
+        var log = _context.Settings.Log;
+        if (message.Snapshot is { } snapshot)
+        {
+            append.Install = Tasks.Receiver.Complete(snapshot);
+            append.Batch.ResetTo(log, snapshot.Id, snapshot.ConfState, append.Install.Generation);
+        }
+
+        append.Batch.Append(log, message.Entries);
+        if (message.Entries.Count > 0)
+        {
+            // What they replace was never committed.
+            _lastAtStart = Math.Min(_lastAtStart, message.Entries[0].Index - 1);
+        }
+
+        _appends.Add(append, new HardState(message.Term, message.Vote, message.Commit));
+        foreach (var response in message.Responses.AsSpan())
+        {
+            append.Responses.Add(new HeldMessage(response, IncarnationFor(response)));
+        }
+
+        append.Requests.Add(message);
+        return append;
+    }
+
+    private void Write(PendingAppend append)
+    {
+        if (_appends.Write(append))
+        {
+            OnWritten(append);
+        }
+    }
+
+    private void OnWritten(PendingAppend written)
+    {
+        _appends.Complete(written);
+        while (_appends.TryTakeDurable(out var append))
+        {
+            if (append.Install is { } install)
+            {
+                SwitchTo(install);
+            }
+
+            foreach (var response in append.Responses)
+            {
+                if (response.Message.To == Id)
+                {
+                    Node.Step(response.Message, _context.Now);
+                    Node.Recycle(response.Message);
+                }
+                else
+                {
+                    Send(response.Message, response.ToIncarnation);
+                }
+            }
+
+            foreach (var request in append.Requests)
+            {
+                Node.Recycle(request);
+            }
+
+            _appends.Recycle(append);
+        }
+    }
+
+    // The log's record is durable: from here on the new generation is the state.
+    private void SwitchTo(SnapshotInstall install)
+    {
+        var former = _state.Generation;
+        var stored = _state.Load(install.Generation);
+        _applied = stored.Position.Index;
+        Configure(stored.ConfState);
+        install.Dispose();
+        ReplicaEvents.LogInstalled(_context.Logger, Group, Id, Node.Term, stored.Position);
+        Delete(former);
+        _tasks?.Reads.OnApplied(_applied);
+    }
+
+    private void Send(Message message, in ReplicaIncarnation toIncarnation)
+    {
+        if (message.Snapshot is not null)
+        {
+            Tasks.Sender.Start(message, _state.Generation);
+            return;
+        }
+
+        if (!_context.Peers.TryFind(message.To, out var peer))
+        {
+            _context.Drop(DropReason.NoRoute, "?", $"{message.Type} to replica {message.To}, whose silo is not known");
+            return;
+        }
+
+        if (peer.RefusedIn == _context.Readies && message.Type == MessageType.MsgApp)
+        {
+            // It follows on what was refused just now, and goes with that when there is room.
+            return;
+        }
+
+        var frame = ChannelFrame.Of(_context.Addresses(message.To, toIncarnation), message);
+        if (!_context.Outlet.TrySend(peer.Silo, frame) && message.Entries.Count > 0)
+        {
+            // The node must not count on it, and not send again what waits in the channel: a silo that comes back would
+            // get all that it missed many times over.
+            peer.RefusedIn = _context.Readies;
+            Node.ReportUnsent(message.To, message.Entries[0].Index);
+        }
+    }
+
+    // Only an answer is bound to the incarnation that sent the request: a request is for the one that runs there now.
+    private ReplicaIncarnation IncarnationFor(Message message) =>
+        message.Type switch
+        {
+            MessageType.MsgAppResp
+            or MessageType.MsgVoteResp
+            or MessageType.MsgPreVoteResp
+            or MessageType.MsgHeartbeatResp
+            or MessageType.MsgReadIndexResp => _context.Peers.TryFind(message.To, out var peer)
+                ? peer.Incarnation
+                : default,
+            _ => default,
+        };
+
+    private void OnSoftState(SoftState soft)
+    {
+        var wasLeader = _context.Soft.Role == RaftRole.Leader;
+        var isLeader = soft.Role == RaftRole.Leader;
+        _context.Soft = soft;
+        _context.SoftTerm = Node.Term;
+        _handOver.OnRoleChanged(_applyBlockedReason is not null);
+        ReplicaEvents.LogSoftState(_context.Logger, Group, Id, Node.Term, soft.Role, soft.Leader);
+        if (wasLeader != isLeader)
+        {
+            Silo.Metrics.LeaderChanged(Group.Name, leads: isLeader);
+            _tasks?.Proposals.OnLeadershipChanged();
+        }
+
+        if (!wasLeader && isLeader)
+        {
+            // All but its own first entry comes from others. What it had beyond that once was replaced.
+            _lastBeforeConfiguration = Math.Clamp(_lastBeforeConfiguration, Node.LastIndex - 1, Node.LastIndex);
+        }
+
+        if (wasLeader && !isLeader && _tasks is { } tasks)
+        {
+            tasks.Sender.EndAll();
+            tasks.Proposals.RefuseAll(RefusalKind.NotLeader);
+            tasks.Reads.RefuseAll(RefusalKind.NotLeader);
+        }
+
+        _context.Client.OnLeader(soft.Leader, Node.Term);
+    }
+}

@@ -1,0 +1,167 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <content>A replica's status.</content>
+internal sealed partial class Replica
+{
+    /// <summary>Entries known to be committed and not applied here, roughly; read from any thread.</summary>
+    public long Lag =>
+        Math.Max(0, Math.Max(Volatile.Read(ref _leaderCommit), Node.Committed) - Volatile.Read(ref _applied));
+
+    /// <summary>Where its rows are, for a state of which another store has a part; else null.</summary>
+    public ReplicaPlace? Place => _state.Place;
+
+    /// <summary>True while it leads, roughly; read from any thread.</summary>
+    public bool IsLeader => _context.Soft.Role == RaftRole.Leader && _fault is null && !_stopped.Task.IsCompleted;
+
+    /// <summary>The leader it follows, or itself; none while it knows none; roughly, from any thread.</summary>
+    public ReplicaId Leader => _context.Soft.Leader;
+
+    /// <summary>
+    /// The last term in which it led and handed leadership over by itself; 0 if it never did; read from any thread.
+    /// </summary>
+    public long GivenAwayTerm => _handOver.GivenAwayTerm;
+
+    /// <summary>The command on which the state machine threw; null if it did not.</summary>
+    public CommandPlace? StoppedAt => _skipped.StoppedAt;
+
+    /// <summary>
+    /// True when it has faulted because its saved state can't be read, or its state machine does not take it.
+    /// </summary>
+    public bool HasUnreadableState { get; }
+
+    /// <summary>
+    /// True when it has not come to its turn for ten election timeouts: its state machine hangs, or a read under it.
+    /// What it is sent would gather for as long, and each item keeps the whole batch that it came in. Read from any
+    /// thread.
+    /// </summary>
+    public bool IsHanging => Volatile.Read(ref _ticksDue) > 10 * _context.Settings.Node.ElectionTicks;
+
+    /// <summary>Things posted and not yet worked off, roughly; read from any thread.</summary>
+    public int InboxCount => _inbox.Count;
+
+    /// <summary>
+    /// True while it votes in a group that, as far as it knows, never had a leader, although elections don't take so
+    /// long: the others are not there yet, and nothing was written to it. Read from any thread.
+    /// </summary>
+    public bool IsUntouched =>
+        _context.Soft.Leader.IsNone
+        && Node.LastIndex == 0
+        && _context.Ticks > 4 * _context.Settings.Node.ElectionTicks
+        && _confState.Voters.Contains(Id);
+
+    /// <summary>
+    /// Whether the voters on some silos are a majority, as far as this replica knows; from any thread.
+    /// </summary>
+    public bool MayDecide(Func<string, bool> isThere)
+    {
+        var (state, peers) = (_confState, _context.Peers.All);
+        return IsMajority(state.Voters) && (state.VotersOutgoing.IsEmpty || IsMajority(state.VotersOutgoing));
+
+        bool IsMajority(ImmutableArray<ReplicaId> voters) =>
+            voters.Count(voter => peers.Any(peer => peer.Id == voter && isThere(peer.Silo))) > voters.Length / 2;
+    }
+
+    /// <summary>
+    /// Why the replica is no caught-up voter with a leader, or null if it is one; roughly, from any thread.
+    /// </summary>
+    public string? WhyNotReady(long maxLag)
+    {
+        if (_fault is { } fault)
+        {
+            return $"has faulted: {fault}";
+        }
+
+        if (IsHanging)
+        {
+            return "hangs: its state machine does not return, or a read from the disk";
+        }
+
+        if (WhyStalled is { } held)
+        {
+            return held;
+        }
+
+        if (!_confState.Voters.Contains(Id))
+        {
+            return "is no voter (yet)";
+        }
+
+        return _context.Soft.Leader.IsNone ? "knows no leader"
+            : Lag > maxLag ? $"is {Lag} entries behind"
+            : null;
+    }
+
+    /// <summary>The replica's report.</summary>
+    /// <exception cref="RaftException">It has faulted or stopped.</exception>
+    public Task<ReplicaReport> ReportAsync() => AskAsync(Report);
+
+    // True while it can't apply what is committed: it must be upgraded, or another store holds it up, by more than the
+    // bound or for longer than is good.
+    private bool IsApplyStalled => _applyBlockedReason is not null || StalledFor is not null;
+
+    // How long another store has held the application up; a backlog does not get better by waiting. Null while it does
+    // not.
+    private TimeSpan? StalledFor =>
+        !_state.IsProjected ? null
+        : IsBackingStuck ? _context.Clock.Now - _applyingSince
+        : Node.Committed - _applied > Silo.MaxBacklog ? TimeSpan.MaxValue
+        : null;
+
+    private bool IsBackingStuck =>
+        _state.IsProjected && _applying is not null && _context.Clock.Now - _applyingSince > Silo.StallLimit;
+
+    // A leader that is held up takes no more commands, so its lag does not show it. Read from any thread.
+    private string? WhyStalled =>
+        _applyBlockedReason
+        ?? (
+            IsBackingStuck ? $"is held up by its backing storage: {_state.Refusal ?? "it does not answer"}"
+            : _state.IsFetching ? "is no full copy: it fetches the payloads that it lacks from the other replicas"
+            : null
+        );
+
+    private ReplicaReport Report()
+    {
+        var status = Node.Status();
+        return new ReplicaReport
+        {
+            Group = Group.ToString(),
+            Replica = Id.Value,
+            Role = (int)status.SoftState.Role,
+            Term = status.HardState.Term,
+            Committed = status.HardState.Commit,
+            Applied = _applied,
+            Voters =
+            {
+                status.ConfState.Voters.Union(status.ConfState.VotersOutgoing).Select(replica => replica.Value),
+            },
+            Learners =
+            {
+                status.ConfState.Learners.Union(status.ConfState.LearnersNext).Select(replica => replica.Value),
+            },
+            Peers =
+            {
+                status.Peers.Select(peer => new PeerReport
+                {
+                    Replica = peer.Id.Value,
+                    State = Describe(peer.State),
+                    Match = peer.Match,
+                    IsActive = peer.IsRecentlyActive,
+                }),
+            },
+            HeldUp = WhyStalled ?? "",
+            IsPartial = _state.IsFetching,
+        };
+    }
+
+    private static string Describe(ProgressState state) =>
+        state switch
+        {
+            ProgressState.Probe => "probe",
+            ProgressState.Replicate => "replicate",
+            ProgressState.Snapshot => "snapshot",
+        };
+}

@@ -1,0 +1,116 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>What the parts of a replica drive it by.</summary>
+internal interface IReplicaLoop
+{
+    /// <summary>Posts to the replica; from any thread.</summary>
+    void Post(in ReplicaWork work);
+
+    /// <summary>Takes what the node has ready. Only within a burst.</summary>
+    void ProcessReady();
+
+    /// <summary>True when the replica has stopped or faulted.</summary>
+    bool HasEnded { get; }
+}
+
+/// <summary>
+/// What the parts of a replica have in common: which replica it is, its node and its peers, the time of the burst, and
+/// the ways to other silos. Changed within bursts only; members that other threads may read are marked.
+/// </summary>
+internal sealed class ReplicaContext(
+    ReplicaSettings settings,
+    IReplicaLoop loop,
+    IReplicaOutlet outlet,
+    IReplicaClock clock,
+    IGroupClientPort client,
+    ILogger logger
+)
+{
+    // Names this incarnation of the replica in everything that it sends.
+    private readonly ReplicaIncarnation _incarnation = new(
+        settings.Silo.Incarnation.StoreId,
+        settings.Silo.Incarnation.OpenCounter,
+        settings.Log.Owner
+    );
+
+    /// <summary>What made the replica.</summary>
+    public ReplicaSettings Settings { get; } = settings;
+
+    /// <summary>The replica's loop.</summary>
+    public IReplicaLoop Loop { get; } = loop;
+
+    /// <summary>The ways to other silos.</summary>
+    public IReplicaOutlet Outlet { get; } = outlet;
+
+    /// <summary>Time of the process.</summary>
+    public IReplicaClock Clock { get; } = clock;
+
+    /// <summary>This silo's client of the group.</summary>
+    public IGroupClientPort Client { get; } = client;
+
+    /// <summary>Where events go.</summary>
+    public ILogger Logger { get; } = logger;
+
+    /// <summary>The node; set once, before the first burst.</summary>
+    public RaftNode Node { get; set; } = null!;
+
+    /// <summary>The group's replicas as known here.</summary>
+    public ReplicaPeers Peers { get; } = new(settings.Group.Members);
+
+    /// <summary>Time of the work that is being done.</summary>
+    public TimeSpan Now { get; set; }
+
+    /// <summary>Ticks so far. Read from any thread.</summary>
+    public long Ticks { get; set; }
+
+    /// <summary>
+    /// Number of the next question for a read index. No other incarnation of the replica has used it
+    /// (docs/safety.md#incarnations).
+    /// </summary>
+    public long NextReadContext { get; set; } = settings.FirstReadContext;
+
+    /// <summary>Readys taken so far.</summary>
+    public long Readies { get; set; }
+
+    /// <summary>Role and leader as of the last change. Read from any thread, roughly.</summary>
+    public SoftState Soft { get; set; }
+
+    /// <summary>The term of <see cref="Soft"/>.</summary>
+    public long SoftTerm { get; set; }
+
+    /// <summary>Which group.</summary>
+    public RaftGroupId Group => Settings.Group.Id;
+
+    /// <summary>Which replica of it.</summary>
+    public ReplicaId Id => Settings.Node.Id;
+
+    /// <summary>What all replicas of the silo have in common.</summary>
+    public SiloSettings Silo => Settings.Silo;
+
+    /// <summary>Whether something is meant for this incarnation of the replica, or for any.</summary>
+    public bool IsAddressee(in ReplicaIncarnation incarnation) => incarnation == default || incarnation == _incarnation;
+
+    /// <summary>The two ends of something that goes to another replica, or to a client where none is named.</summary>
+    public ChannelItem Addresses(ReplicaId to, in ReplicaIncarnation toIncarnation) =>
+        new(Group.Name, Group.Index, Settings.Group.Incarnation, Id, to, _incarnation, toIncarnation);
+
+    /// <summary>Sends something that is no message of the protocol. False when the channel refuses it.</summary>
+    public bool TrySend(
+        string silo,
+        ReplicaId to,
+        ChannelItemKind kind,
+        ReadOnlyMemory<byte> body,
+        in ReplicaIncarnation toIncarnation = default
+    ) => Outlet.TrySend(silo, ChannelFrame.Of(Addresses(to, toIncarnation), kind, body));
+
+    /// <summary>Counts and logs something that is not taken.</summary>
+    public void Drop(DropReason reason, string silo, string detail)
+    {
+        Silo.Metrics.Dropped(reason);
+        ReplicaEvents.LogDropped(Logger, Group, Id, SoftTerm, silo, detail);
+    }
+}

@@ -1,0 +1,60 @@
+using System.Diagnostics.CodeAnalysis;
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>A replica of the group as another one knows it.</summary>
+internal sealed class ReplicaPeer(ReplicaId id, string silo)
+{
+    public ReplicaId Id { get; } = id;
+
+    public string Silo { get; } = silo;
+
+    /// <summary>The incarnation that sent last.</summary>
+    public ReplicaIncarnation Incarnation { get; set; }
+
+    /// <summary>The last Ready of which the channel refused entries for it.</summary>
+    public long RefusedIn { get; set; }
+}
+
+/// <summary>
+/// The replicas of a group, the own one included. A handful, so they are looked through: a dictionary for each of
+/// thousands of groups would take more room. The list is replaced and never changed, so any thread may read it.
+/// </summary>
+internal sealed class ReplicaPeers(IEnumerable<GroupMember> members)
+{
+    private ReplicaPeer[] _all = [.. members.Select(static member => new ReplicaPeer(member.Replica, member.Silo))];
+
+    /// <summary>All that are known.</summary>
+    public IReadOnlyList<ReplicaPeer> All => _all;
+
+    /// <summary>Finds a replica by its number.</summary>
+    public bool TryFind(ReplicaId id, [NotNullWhen(true)] out ReplicaPeer? peer)
+    {
+        foreach (var known in _all)
+        {
+            if (known.Id == id)
+            {
+                peer = known;
+                return true;
+            }
+        }
+
+        peer = null;
+        return false;
+    }
+
+    /// <summary>Notes where a replica is, if that is news.</summary>
+    public ReplicaPeer Add(ReplicaId id, string silo)
+    {
+        if (TryFind(id, out var known) && string.Equals(known.Silo, silo, StringComparison.Ordinal))
+        {
+            return known;
+        }
+
+        var peer = new ReplicaPeer(id, silo);
+        _all = [.. _all.Where(other => other.Id != id), peer];
+        return peer;
+    }
+}

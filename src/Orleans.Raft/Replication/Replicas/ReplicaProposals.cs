@@ -1,0 +1,413 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// Commands on their way through a leader: gathered from this and other silos into entries, proposed, and answered when
+/// they are applied.
+/// </summary>
+/// <param name="context">The replica.</param>
+/// <param name="sessions">The answers to earlier commands; read anew each time, since a snapshot replaces them.</param>
+/// <param name="isApplyStalled">True while the replica can't apply what is committed, and takes no more.</param>
+internal sealed class ReplicaProposals(ReplicaContext context, Func<SessionTable> sessions, Func<bool> isApplyStalled)
+{
+    // Tags and numbers of an answer among others.
+    private const int AnswerOverhead = 40;
+
+    // One entry is on its way to a majority and one may follow it; what comes meanwhile shares the next. So a busy group
+    // writes and sends few large entries, and a single command does not wait.
+    private const int MaxOpenEntries = 2;
+
+    // Commands that are held and not yet applied, with the silo that gets the answer; null is this silo.
+    private readonly Dictionary<(long Session, long Sequence), string?> _held = [];
+
+    // Likewise sessions that are to be registered.
+    private readonly Dictionary<Guid, string?> _registrations = [];
+
+    // Commands that wait for the next entry, and the bytes that they will take.
+    private readonly List<GatheredCommands> _gathered = [];
+    private long _gatheredBytes;
+
+    // Indexes of this leader's entries with commands that are not known to be committed.
+    private readonly Queue<long> _openEntries = new();
+
+    // Answers of this burst, by silo.
+    private readonly Dictionary<string, AnswerBatch> _answers = new(StringComparer.Ordinal);
+
+    // Last index and time of what is proposed and not committed; kept only while commit latencies are observed.
+    private readonly Queue<(long Index, TimeSpan At)> _proposedAt = new();
+
+    /// <summary>True when nothing is held and nothing is left to answer.</summary>
+    public bool IsEmpty =>
+        _held.Count == 0 && _registrations.Count == 0 && _answers.Values.All(static batch => batch.Answers.Count == 0);
+
+    /// <summary>True when commands wait for an entry and one may be proposed.</summary>
+    public bool MayPropose
+    {
+        get
+        {
+            if (_gathered.Count == 0)
+            {
+                return false;
+            }
+
+            while (_openEntries.TryPeek(out var index) && index <= context.Node.Committed)
+            {
+                _openEntries.Dequeue();
+            }
+
+            return _openEntries.Count < MaxOpenEntries;
+        }
+    }
+
+    /// <summary>Takes a batch of commands, or the registration of a session, that a client sent here.</summary>
+    /// <param name="silo">The silo that gets the answers; null is this silo.</param>
+    /// <param name="data">The data of an entry.</param>
+    public void Take(string? silo, ReadOnlyMemory<byte> data)
+    {
+        if (!TryDecode(silo, data, out var batch))
+        {
+            return;
+        }
+
+        if (context.Soft.Role != RaftRole.Leader)
+        {
+            Refuse(silo, RefusalKind.NotLeader, RefusedBy(batch.Commands));
+            return;
+        }
+
+        if (context.Silo.Store.IsFull || isApplyStalled() || _gatheredBytes > context.Settings.Node.MaxUncommittedSize)
+        {
+            Refuse(silo, RefusalKind.Busy, RefusedBy(batch.Commands));
+            return;
+        }
+
+        if (batch.Registration is { } registration)
+        {
+            Register(silo, registration, data);
+            return;
+        }
+
+        var (fresh, count) = (batch.Commands, batch.Commands.Count);
+        RemoveRepeats(silo, fresh);
+        if (fresh.Count == 0)
+        {
+            return;
+        }
+
+        foreach (var command in fresh)
+        {
+            _held[(command.Session, command.Sequence)] = silo;
+        }
+
+        var bytes = fresh.Sum(static command => (long)CommandCodec.Size(command));
+        _gathered.Add(new GatheredCommands(silo, fresh, bytes, fresh.Count == count ? data : default));
+        _gatheredBytes += bytes;
+    }
+
+    /// <summary>Proposes what has gathered. At the end of a burst, when all that has come is here.</summary>
+    public void Propose()
+    {
+        while (MayPropose)
+        {
+            var (taken, bytes) = (0, 0L);
+            while (
+                taken < _gathered.Count
+                && (taken == 0 || bytes + _gathered[taken].Bytes <= context.Settings.Node.MaxSizePerMessage)
+            )
+            {
+                bytes += _gathered[taken++].Bytes;
+            }
+
+            var gathered = _gathered.GetRange(0, taken);
+            _gathered.RemoveRange(0, taken);
+            _gatheredBytes -= bytes;
+            ProposeEntry(gathered);
+        }
+    }
+
+    /// <summary>Entries up to an index are committed.</summary>
+    public void OnCommitted(long index)
+    {
+        while (_proposedAt.TryPeek(out var proposal) && proposal.Index <= index)
+        {
+            _proposedAt.Dequeue();
+            context.Silo.Metrics.Committed(context.Group.Name, context.Clock.Now - proposal.At);
+        }
+    }
+
+    /// <summary>A session was registered by an entry.</summary>
+    public void OnRegistered(Guid nonce, long session)
+    {
+        if (_registrations.Remove(nonce, out var silo) && silo is not null)
+        {
+            AnswerRegistration(silo, nonce, session);
+        }
+    }
+
+    /// <summary>
+    /// A command was applied. Answers the silo that sent it here; false where that is this silo, or another replica was
+    /// sent it.
+    /// </summary>
+    public bool TryAnswer(in Command command, bool isExpired, ReadOnlyMemory<byte> answer)
+    {
+        if (_held.Remove((command.Session, command.Sequence), out var silo) && silo is not null)
+        {
+            Answer(silo, command.Session, command.Sequence, isExpired, answer);
+            return true;
+        }
+
+        return false;
+    }
+
+    /// <summary>Sends the answers of this burst.</summary>
+    public void SendAnswers()
+    {
+        foreach (var (silo, batch) in _answers)
+        {
+            if (batch.Answers.Count > 0)
+            {
+                SendAnswers(silo, batch);
+            }
+        }
+    }
+
+    /// <summary>Leadership has begun or ended: latencies of the former one say nothing.</summary>
+    public void OnLeadershipChanged() => _proposedAt.Clear();
+
+    /// <summary>Gives everything back that is held here.</summary>
+    public void RefuseAll(RefusalKind kind)
+    {
+        // These were certainly not proposed.
+        _gathered.ForEach(part => RefuseGathered(part, kind));
+        _gathered.Clear();
+        _openEntries.Clear();
+        _gatheredBytes = 0;
+
+        var silos = _held.Values.Concat(_registrations.Values).ToHashSet(StringComparer.Ordinal);
+        _held.Clear();
+        _registrations.Clear();
+        foreach (var silo in silos)
+        {
+            Refuse(silo, kind, RefusedCommands.None);
+        }
+    }
+
+    /// <summary>Refuses a batch without looking at what is held: the replica has ended.</summary>
+    public void RefuseUnread(string? silo, ReadOnlyMemory<byte> data)
+    {
+        // Its outcome must not count as unknown because of this attempt (docs/safety.md#refusals).
+        if (TryDecode(silo, data, out var batch))
+        {
+            Refuse(silo, RefusalKind.Gone, RefusedCommands.Of(batch.Commands));
+        }
+    }
+
+    /// <summary>Answers a client that commands were not taken, and which replica leads.</summary>
+    public void Refuse(string? silo, RefusalKind kind, RefusedCommands refused)
+    {
+        var leader =
+            context.Soft.Leader == context.Id && kind != RefusalKind.Busy ? ReplicaId.None : context.Soft.Leader;
+        if (silo is null)
+        {
+            context.Client.OnRefused(context.Id, kind, leader, context.SoftTerm, refused);
+            return;
+        }
+
+        var body = new RefusalBody((int)kind, leader, context.SoftTerm, refused.Session, refused.Sequences);
+        context.TrySend(silo, ReplicaId.None, ChannelItemKind.Refusal, ClientCodec.Encode(body));
+    }
+
+    // Decoded before it is proposed: what cannot be read must not get into the log (docs/safety.md#feature-levels).
+    private bool TryDecode(string? silo, ReadOnlyMemory<byte> data, out CommandBatch batch)
+    {
+        batch = default;
+        try
+        {
+            batch = CommandCodec.Decode(data);
+        }
+        catch (WireFormatException exception)
+        {
+            context.Drop(DropReason.Malformed, silo ?? context.Silo.Name, exception.Message);
+            return false;
+        }
+
+        if (batch.Format > CommandCodec.Format)
+        {
+            context.Drop(
+                DropReason.NewerFormat,
+                silo ?? context.Silo.Name,
+                "a proposal in a newer format; upgrade this silo"
+            );
+            return false;
+        }
+
+        return true;
+    }
+
+    private void ProposeEntry(List<GatheredCommands> gathered)
+    {
+        var data = gathered is [{ Encoded.IsEmpty: false } alone]
+            ? alone.Encoded
+            : CommandCodec.Encode(gathered.SelectMany(static part => part.Commands).ToArray());
+        var result = Append(data);
+        if (result.IsAccepted)
+        {
+            _openEntries.Enqueue(context.Node.LastIndex);
+            context.Silo.Metrics.EntryProposed(context.Group.Name, gathered.Sum(static part => part.Commands.Count));
+            return;
+        }
+
+        foreach (var part in gathered)
+        {
+            RefuseGathered(part, KindOf(result));
+        }
+    }
+
+    private ProposeResult Append(ReadOnlyMemory<byte> data)
+    {
+        var result = context.Node.Propose(data, context.Now);
+        if (result.IsAccepted && context.Silo.Metrics.IsCommitObserved)
+        {
+            _proposedAt.Enqueue((context.Node.LastIndex, context.Clock.Now));
+        }
+
+        return result;
+    }
+
+    private static RefusalKind KindOf(in ProposeResult result) =>
+        result.Reason is RefusalReason.UncommittedLimit or RefusalReason.TransferInProgress
+            ? RefusalKind.Busy
+            : RefusalKind.NotLeader;
+
+    private void RefuseGathered(GatheredCommands part, RefusalKind kind)
+    {
+        foreach (var command in part.Commands)
+        {
+            _held.Remove((command.Session, command.Sequence));
+        }
+
+        Refuse(part.Silo, kind, RefusedCommands.Of(part.Commands));
+    }
+
+    private void Register(string? silo, SessionRegistration registration, ReadOnlyMemory<byte> data)
+    {
+        if (sessions().TryFind(registration.Nonce, out var session))
+        {
+            AnswerRegistration(silo, registration.Nonce, session);
+        }
+        else if (!_registrations.ContainsKey(registration.Nonce))
+        {
+            var result = Append(data);
+            if (result.IsAccepted)
+            {
+                _registrations.Add(registration.Nonce, silo);
+            }
+            else
+            {
+                Refuse(silo, KindOf(result), RefusedCommands.None);
+            }
+        }
+    }
+
+    // A command that is held already gets no second entry: its answer goes to the same silo, the only one with the
+    // session (docs/safety.md#resending).
+    private void RemoveRepeats(string? silo, List<Command> commands)
+    {
+        var kept = 0;
+        for (var i = 0; i < commands.Count; i++)
+        {
+            var command = commands[i];
+            if (_held.ContainsKey((command.Session, command.Sequence)))
+            {
+                continue;
+            }
+
+            if (sessions().Judge(command.Session, command.Sequence, out var answer) == CommandVerdict.Repeat)
+            {
+                Answer(silo, command.Session, command.Sequence, isExpired: false, answer);
+                continue;
+            }
+
+            commands[kept++] = command;
+        }
+
+        commands.RemoveRange(kept, commands.Count - kept);
+    }
+
+    // What this very attempt brought is not proposed by it. What an earlier attempt brought may be held here all the
+    // same, and is not among them.
+    private RefusedCommands RefusedBy(List<Command> commands) =>
+        RefusedCommands.Of(commands.FindAll(command => !_held.ContainsKey((command.Session, command.Sequence))));
+
+    private void AnswerRegistration(string? silo, Guid nonce, long session)
+    {
+        if (silo is null)
+        {
+            context.Client.OnRegistered(nonce, session);
+            return;
+        }
+
+        var body = ClientCodec.Encode(new AnswersBody(session, nonce, []));
+        context.TrySend(silo, ReplicaId.None, ChannelItemKind.Answers, body);
+    }
+
+    private void Answer(string? silo, long session, long sequence, bool isExpired, ReadOnlyMemory<byte> data)
+    {
+        if (silo is null)
+        {
+            context.Client.OnAnswer(session, sequence, isExpired, data);
+            return;
+        }
+
+        if (!_answers.TryGetValue(silo, out var batch))
+        {
+            batch = new AnswerBatch();
+            _answers.Add(silo, batch);
+        }
+
+        // Load may be refused, and a client without an answer waits long; so as many go together as are still control.
+        var size = data.Length + AnswerOverhead;
+        if (batch.Answers.Count > 0 && (batch.Session != session || batch.Bytes + size > ChannelFrame.ControlBytes))
+        {
+            SendAnswers(silo, batch);
+        }
+
+        batch.Session = session;
+        batch.Bytes += size;
+        batch.Answers.Add(new CommandAnswer(sequence, isExpired, data));
+    }
+
+    private void SendAnswers(string silo, AnswerBatch batch)
+    {
+        var body = ClientCodec.Encode(new AnswersBody(batch.Session, default, batch.Answers.ToArray()));
+        context.TrySend(silo, ReplicaId.None, ChannelItemKind.Answers, body);
+        batch.Answers.Clear();
+        batch.Bytes = 0;
+    }
+
+    /// <summary>Commands of one batch that go into the next entry.</summary>
+    /// <param name="Silo">The silo that gets the answers; null is this silo.</param>
+    /// <param name="Commands">The commands.</param>
+    /// <param name="Bytes">Bytes that they take in an entry.</param>
+    /// <param name="Encoded">Their bytes as received, if these can be the data of an entry; else empty.</param>
+    private readonly record struct GatheredCommands(
+        string? Silo,
+        List<Command> Commands,
+        long Bytes,
+        ReadOnlyMemory<byte> Encoded
+    );
+
+    /// <summary>Answers for one silo that leave together.</summary>
+    private sealed class AnswerBatch
+    {
+        /// <summary>The session that they answer.</summary>
+        public long Session { get; set; }
+
+        /// <summary>Bytes that they take at most.</summary>
+        public int Bytes { get; set; }
+
+        public List<CommandAnswer> Answers { get; } = [];
+    }
+}

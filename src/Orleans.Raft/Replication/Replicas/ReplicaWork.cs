@@ -1,0 +1,106 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>What can be posted to a replica.</summary>
+internal enum ReplicaWorkKind : byte
+{
+    /// <summary>An item from a channel.</summary>
+    Item,
+
+    /// <summary>An entry's data proposed by this silo.</summary>
+    Propose,
+
+    /// <summary>A read of this silo.</summary>
+    Read,
+
+    /// <summary>A write to the log is durable.</summary>
+    Written,
+
+    /// <summary>A batch of applied entries is in the state store.</summary>
+    Applied,
+
+    /// <summary>A write failed.</summary>
+    WriteFailed,
+
+    /// <summary>A silo does not answer.</summary>
+    Unreachable,
+
+    /// <summary>A silo counts as lost, or is back.</summary>
+    SiloChanged,
+
+    /// <summary>A request whose caller waits; a replica that has ended refuses it.</summary>
+    Question,
+
+    /// <summary>The replica is to stop, faulted or not.</summary>
+    Stop,
+
+    /// <summary>Anything else, as a closure.</summary>
+    Action,
+}
+
+/// <summary>One thing posted to a replica.</summary>
+/// <param name="Kind">Which of the others count.</param>
+/// <param name="Silo">The silo it comes from or is about; null for this one.</param>
+/// <param name="Payload">An object of the kind.</param>
+/// <param name="Item">The item of a channel.</param>
+/// <param name="Number">Request number of a read.</param>
+/// <param name="Data">A proposal's or query's bytes.</param>
+internal readonly record struct ReplicaWork(
+    ReplicaWorkKind Kind,
+    string? Silo = null,
+    object? Payload = null,
+    ChannelItem Item = default,
+    long Number = 0,
+    ReadOnlyMemory<byte> Data = default
+);
+
+/// <summary>A question to a replica. One of its two ends is run, once.</summary>
+/// <param name="Run">Runs the request and answers it.</param>
+/// <param name="Refuse">Fails the request because the replica has faulted or stopped.</param>
+internal sealed record ReplicaQuestion(Action Run, Action<Exception> Refuse);
+
+/// <summary>Names a read: its repeats have the same name, and no other read has.</summary>
+/// <param name="Silo">The requesting silo; null for this one.</param>
+/// <param name="Request">The requester's number of it.</param>
+/// <param name="ReaderIncarnation">The asker's incarnation: a late answer must not complete a read of its next one
+/// (docs/safety.md#incarnations).</param>
+internal readonly record struct ReadId(string? Silo, long Request, ReplicaIncarnation ReaderIncarnation = default);
+
+/// <summary>A read that a replica holds.</summary>
+/// <param name="Id">Whose it is.</param>
+/// <param name="Query">The state machine's query.</param>
+internal readonly record struct PendingRead(ReadId Id, ReadOnlyMemory<byte> Query);
+
+/// <summary>
+/// A message that waits for the disk, with the incarnation it is meant for as of when its cause was processed.
+/// </summary>
+/// <param name="Message">The message.</param>
+/// <param name="ToIncarnation">Addressee's incarnation if the message is an answer, else default.</param>
+internal readonly record struct HeldMessage(Message Message, ReplicaIncarnation ToIncarnation);
+
+/// <summary>A write that is on its way to the disk.</summary>
+internal sealed class PendingAppend
+{
+    /// <summary>What is written.</summary>
+    public WriteBatch Batch { get; } = new() { IsHandedOn = true };
+
+    /// <summary>Where its entries are from; the node gets them back after the write.</summary>
+    public List<Message> Requests { get; } = [];
+
+    /// <summary>What follows.</summary>
+    public List<HeldMessage> Responses { get; } = [];
+
+    /// <summary>The write that was begun after it; the next spare one when it is done.</summary>
+    public PendingAppend? Next { get; set; }
+
+    /// <summary>The snapshot that becomes current with the write; null mostly.</summary>
+    public SnapshotInstall? Install { get; set; }
+
+    /// <summary>When it was given to the log store.</summary>
+    public TimeSpan StartedAt { get; set; }
+
+    /// <summary>True once durable; responses still wait for those of earlier writes.</summary>
+    public bool IsDurable { get; set; }
+}

@@ -1,0 +1,80 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>What all replicas of a silo have in common. One for all of them: a silo has thousands.</summary>
+internal sealed record SiloSettings
+{
+    /// <summary>This silo's name.</summary>
+    public required string Name { get; init; }
+
+    /// <summary>Makes the errors that callers get.</summary>
+    public required IGroupErrors Errors { get; init; }
+
+    /// <summary>This incarnation of the silo's store.</summary>
+    public required StoreIdentity Incarnation { get; init; }
+
+    /// <summary>Where the log is written.</summary>
+    public required ILogStore Store { get; init; }
+
+    /// <summary>The silo's state store.</summary>
+    public required IStateStore StateStore { get; init; }
+
+    /// <summary>Entries below the last saved state that are kept for followers that are a little behind.</summary>
+    public long TailEntries { get; init; } = 1_000;
+
+    /// <summary>
+    /// Bytes of entries from which on a log is cut, however few they are: states may have some MiB each, and all silos'
+    /// disks would fill at the same time. A quarter of it is kept at most. All replicas share the room, so each has
+    /// less when more are made.
+    /// </summary>
+    public long MaxLogBytes { get; set; } = 256 << 20;
+
+    /// <summary>Whether leadership may be handed to the replica on a silo now.</summary>
+    public Func<string, bool> MayLead { get; init; } = static _ => true;
+
+    /// <summary>
+    /// Committed entries that may wait to be applied while another store is slow; beyond it the leader hands over and
+    /// refuses (docs/safety.md#lagging-reads).
+    /// </summary>
+    public long MaxBacklog { get; init; } = 64;
+
+    /// <summary>How long another store may hold up a batch before the leader hands over.</summary>
+    public TimeSpan StallLimit { get; init; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>Ticks after which an unanswered read round is refused.</summary>
+    public int ReadTimeoutTicks { get; init; } = 10;
+
+    /// <summary>Ticks after which every reader has timed out.</summary>
+    public long LostReadTicks { get; init; } = 200;
+
+    /// <summary>Reads held at most.</summary>
+    public int MaxReads { get; init; } = 10_000;
+
+    /// <summary>Largest answer to a read of another silo.</summary>
+    public int MaxAnswerBytes { get; init; } = int.MaxValue;
+
+    /// <summary>Largest frame that a message between silos holds.</summary>
+    public int MaxFrameBytes { get; init; } = int.MaxValue;
+
+    /// <summary>The feature level of a silo's binaries: what it reads.</summary>
+    public Func<string, int> FeatureLevelOf { get; init; } = static _ => FeatureLevels.First;
+
+    /// <summary>
+    /// After a start any replica of a group may campaign first, in turn; else the one that was created first, and the
+    /// others only when it does not.
+    /// </summary>
+    public bool AnyLeadsFirst { get; init; }
+
+    /// <summary>Ticks without work after which a group sleeps; 0 for never.</summary>
+    public int SleepAfterTicks { get; init; }
+
+    /// <summary>Whether a silo answers on its channel.</summary>
+    public Func<string, bool> IsAlive { get; init; } = static _ => true;
+
+    /// <summary>Ends what goes on in the background, also for replicas that are no more.</summary>
+    public CancellationToken Stopping { get; init; }
+
+    /// <summary>Where latencies, changes and drops are counted.</summary>
+    public RaftMetrics Metrics { get; init; } = RaftMetrics.Unobserved;
+}

@@ -1,0 +1,78 @@
+using System.Collections.Concurrent;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// Runs flushes behind the work that the thread pool already has. That work mostly adds to what is to be sent, and a pool
+/// runs the latest item first: without this each command and each acknowledgement would leave by itself just when the
+/// processors are short. Nothing waits for a timer, and nothing waits at all while the pool is idle.
+/// </summary>
+/// <param name="countPending">Work items that wait for a thread.</param>
+/// <param name="enqueue">Puts an item behind them.</param>
+/// <param name="time">Measures how long flushes have waited.</param>
+internal sealed class FlushQueue(Func<long> countPending, Action<IThreadPoolWorkItem> enqueue, TimeProvider time)
+    : IThreadPoolWorkItem
+{
+    /// <summary>How often flushes go back to the end of the pool's queue.</summary>
+    public const int MaxTurns = 12;
+
+    /// <summary>Flushes that have waited so long don't go back: a pool may be busy for good.</summary>
+    public static readonly TimeSpan Limit = TimeSpan.FromMilliseconds(1);
+
+    /// <summary>One for the process, as the pool is: several would each take the others for work.</summary>
+    public static readonly FlushQueue Shared = new(
+        static () => ThreadPool.PendingWorkItemCount,
+        static item => ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false),
+        TimeProvider.System
+    );
+
+    private readonly ConcurrentQueue<(IReplicaScheduler? On, Action<object?> Flush, object? State)> _flushes = new();
+    private int _isQueued;
+    private int _turns;
+    private long _since;
+
+    /// <summary>Queues a flush.</summary>
+    /// <param name="on">The scheduler that it needs; null for any thread.</param>
+    /// <param name="flush">The flush; it must not block.</param>
+    /// <param name="state">Its argument.</param>
+    public void Post(IReplicaScheduler? on, Action<object?> flush, object? state)
+    {
+        // A single item is mostly that scheduler itself, with the flush for another silo.
+        if (on is not null && countPending() <= 1)
+        {
+            on.Post(flush, state);
+            return;
+        }
+
+        _flushes.Enqueue((on, flush, state));
+        if (Interlocked.Exchange(ref _isQueued, 1) == 0)
+        {
+            (_turns, _since) = (0, time.GetTimestamp());
+            enqueue(this);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Execute()
+    {
+        if (countPending() > 0 && _turns++ < MaxTurns && time.GetElapsedTime(_since) < Limit)
+        {
+            enqueue(this);
+            return;
+        }
+
+        // Before they are counted: a flush that comes later queues this item again.
+        Interlocked.Exchange(ref _isQueued, 0);
+        for (var count = _flushes.Count; count > 0 && _flushes.TryDequeue(out var next); count--)
+        {
+            if (next.On is null)
+            {
+                next.Flush(next.State);
+            }
+            else
+            {
+                next.On.Post(next.Flush, next.State);
+            }
+        }
+    }
+}

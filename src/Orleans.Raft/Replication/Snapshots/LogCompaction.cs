@@ -1,0 +1,169 @@
+using Orleans.Raft.Core;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>Saving a replica's state, and cutting its log below what is saved.</summary>
+internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
+{
+    private bool _isSaveWanted;
+
+    /// <summary>Completes when no state is being saved.</summary>
+    public Task Saving { get; private set; } = Task.CompletedTask;
+
+    private ILogReader Log => context.Settings.Log.Reader;
+
+    /// <summary>Entries that a saved state makes superfluous, roughly. Read from any thread.</summary>
+    public long CountSuperfluous(long applied) => applied - Log.FirstIndex + 1 - context.Silo.TailEntries;
+
+    /// <summary>
+    /// True when the log is to be cut: many of its entries are superfluous, or what it holds takes much room. Read from
+    /// any thread.
+    /// </summary>
+    /// <param name="applied">The applied index.</param>
+    /// <param name="entries">How many are many.</param>
+    public bool IsDue(long applied, long entries) =>
+        CountSuperfluous(applied) >= entries
+        // A state that is saved as a whole costs as much as it is large. What is not applied can't be cut, whatever it
+        // takes.
+        || (
+            Log is ISizedLog log
+            && log.Bytes > Math.Max(context.Silo.MaxLogBytes, state.SavedBytes)
+            && WithoutTail(applied) >= Log.FirstIndex
+        );
+
+    /// <summary>
+    /// Saves a state that is kept in memory; completes the source with true when it is in the state store, to be flushed
+    /// by the caller.
+    /// </summary>
+    /// <param name="applied">The applied index.</param>
+    /// <param name="confState">The configuration there.</param>
+    /// <param name="isApplying">True while a batch is on its way to the store: it has changed the state already and is
+    /// not yet counted as applied.</param>
+    /// <param name="saved">Completes with the outcome.</param>
+    public void Save(long applied, ConfState confState, bool isApplying, TaskCompletionSource<bool> saved)
+    {
+        if (
+            !state.IsSavedAsWhole
+            || !Saving.IsCompleted
+            || isApplying
+            || applied == 0
+            || !Log.TryGetTerm(applied, out var term)
+        )
+        {
+            saved.TrySetResult(!state.IsSavedAsWhole);
+            return;
+        }
+
+        Saving = SaveAsync(new EntryId(term, applied), confState, saved);
+    }
+
+    /// <summary>Saves the state if a follower needs it and the last one saved would not do.</summary>
+    public void SaveIfWanted(long applied, ConfState confState, bool isApplying)
+    {
+        if (_isSaveWanted && !isApplying)
+        {
+            _isSaveWanted = false;
+            Save(applied, confState, isApplying, new TaskCompletionSource<bool>());
+        }
+    }
+
+    /// <summary>Up to where the log can be cut; null where there is nothing to cut.</summary>
+    /// <param name="applied">The applied index.</param>
+    /// <param name="limit">Up to where at most.</param>
+    /// <param name="keepsTail">Whether slow followers are left some entries. False when there are some that can't be
+    /// read.</param>
+    public EntryId? FindCut(long applied, long limit, bool keepsTail)
+    {
+        var target = Math.Min(context.Silo.StateStore.GetDurableApplied(state.Generation).Position.Index, applied);
+        target = Math.Min(keepsTail ? WithoutTail(target) : target, limit);
+        return target >= Log.FirstIndex && Log.TryGetTerm(target, out var term) ? new EntryId(term, target) : null;
+    }
+
+    /// <summary>
+    /// Cuts the log of a replica that has faulted below what is applied: all that its next start does not need.
+    /// </summary>
+    public async Task CutFaultedAsync(CancellationToken cancellationToken)
+    {
+        if (state.Stored.Position.Index < Log.FirstIndex)
+        {
+            return;
+        }
+
+        await context.Silo.StateStore.FlushAsync(cancellationToken).ConfigureAwait(false);
+        var durable = context.Silo.StateStore.GetDurableApplied(state.Generation).Position;
+        if (durable.Index >= Log.FirstIndex && durable.Index <= Log.LastIndex)
+        {
+            var batch = new WriteBatch();
+            batch.CompactTo(context.Settings.Log, durable);
+            await context.Silo.Store.WriteAsync(batch).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// The last saved state, if a follower that needs what the log no longer has can start from it; else one is saved
+    /// soon.
+    /// </summary>
+    public Snapshot? Offer(ConfState present)
+    {
+        var stored = state.Stored;
+        if (
+            stored.Position.Index < Log.FirstIndex - 1
+            || stored.Position.Index == 0
+            || !IsFor(stored.ConfState, present)
+        )
+        {
+            _isSaveWanted = true;
+            return null;
+        }
+
+        return new Snapshot(stored.Position, stored.ConfState, default);
+    }
+
+    /// <summary>Gives memory back.</summary>
+    public void Shrink()
+    {
+        if (Saving.IsCompletedSuccessfully)
+        {
+            Saving = Task.CompletedTask;
+        }
+    }
+
+    // A new member does not take a snapshot from before it was added.
+    private static bool IsFor(ConfState saved, ConfState present) =>
+        present
+            .Voters.Concat(present.VotersOutgoing)
+            .Concat(present.Learners)
+            .All(replica =>
+                saved.Voters.Contains(replica)
+                || saved.VotersOutgoing.Contains(replica)
+                || saved.Learners.Contains(replica)
+            );
+
+    private long WithoutTail(long saved)
+    {
+        var rest = saved - context.Silo.TailEntries;
+        return Log is ISizedLog log
+            ? Math.Max(rest, Math.Min(saved, log.FindTail(context.Silo.MaxLogBytes / 4) - 1))
+            : rest;
+    }
+
+    private async Task SaveAsync(EntryId position, ConfState confState, TaskCompletionSource<bool> saved)
+    {
+        try
+        {
+            saved.TrySetResult(await state.SaveAsync(position, confState).ConfigureAwait(false));
+        }
+        catch (Exception exception) when (exception is not IOException)
+        {
+            // The state machine's, on every replica at about the same index. Nothing is wrong with what is applied: the
+            // log is kept instead.
+            saved.TrySetResult(false);
+            ReplicaEvents.LogNotSaved(context.Logger, context.Group, context.Id, position.Index, exception);
+        }
+        catch (Exception exception)
+        {
+            saved.TrySetResult(false);
+            context.Loop.Post(new ReplicaWork(ReplicaWorkKind.WriteFailed, Payload: exception));
+        }
+    }
+}

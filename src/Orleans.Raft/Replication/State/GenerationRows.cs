@@ -1,0 +1,102 @@
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// A generation's user rows, for queries and for work beside the replica: as a view shows them, or
+/// without one each as it is when it is read.
+/// </summary>
+internal sealed class GenerationRows(
+    IStateStore store,
+    long generation,
+    StoredReplicaState state,
+    IStateView? view = null
+) : IStateReader, IRowsOfGeneration
+{
+    /// <inheritdoc/>
+    public long Generation => generation;
+
+    /// <summary>Views that stay open between queries.</summary>
+    public OpenViews Views => state.Views;
+
+    /// <summary>Opens a view that stays open between queries.</summary>
+    /// <exception cref="StateElsewhereException">There are too many, or the replica stops.</exception>
+    public QueryView HoldView() => state.Views.Open(generation);
+
+    /// <inheritdoc/>
+    public byte[]? Get(ReadOnlySpan<byte> key) =>
+        view is null ? store.Get(generation, StateKeys.OfUser(key)) : view.Get(StateKeys.OfUser(key));
+
+    /// <inheritdoc/>
+    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from) => view is null ? ScanNow(from) : Scan(view, from);
+
+    /// <summary>A view of all rows at one moment.</summary>
+    public IStateView OpenView() => store.OpenView(generation);
+
+    /// <summary>User rows of a view.</summary>
+    public static IEnumerable<StateRow> Scan(IStateView view, ReadOnlyMemory<byte> from)
+    {
+        foreach (var row in view.Scan(StateKeys.OfUser(from.Span), new[] { (byte)(StateKeys.User + 1) }))
+        {
+            yield return new StateRow(row.Key[1..], row.Value);
+        }
+    }
+
+    private IEnumerable<StateRow> ScanNow(ReadOnlyMemory<byte> from)
+    {
+        using var now = store.OpenView(generation);
+        foreach (var row in Scan(now, from))
+        {
+            yield return row;
+        }
+    }
+
+    /// <summary>A note of this replica only, or null.</summary>
+    public byte[]? GetNote(ReadOnlySpan<byte> key) => store.Get(generation, StateKeys.OfLocal(key));
+
+    /// <summary>Deletes the notes whose keys begin alike. Those are deleted that are there at the call.</summary>
+    public async ValueTask DeleteNotesAsync(byte[] prefix)
+    {
+        var first = StateKeys.OfLocal(prefix);
+        var batch = new StateBatch(store, generation);
+        using (var view = store.OpenView(generation))
+        {
+            foreach (
+                var row in view.Scan(first, ReadOnlyMemory<byte>.Empty)
+                    .TakeWhile(row => row.Key.AsSpan().StartsWith(first))
+            )
+            {
+                batch.Delete(row.Key);
+            }
+        }
+
+        if (!batch.IsEmpty)
+        {
+            await store.WriteAsync(batch).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Stores a note of this replica only; it is no part of the replicated state.</summary>
+    public ValueTask NoteAsync(byte[] key, byte[]? value)
+    {
+        var batch = new StateBatch(store, generation);
+        if (value is null)
+        {
+            batch.Delete(StateKeys.OfLocal(key));
+        }
+        else
+        {
+            batch.Put(StateKeys.OfLocal(key), value);
+        }
+
+        return store.WriteAsync(batch);
+    }
+}
+
+/// <summary>
+/// Rows that say which generation they are of: what a state machine has learned from some rows holds for all rows of the
+/// same generation, and after a snapshot was installed for none.
+/// </summary>
+internal interface IRowsOfGeneration
+{
+    /// <summary>The generation.</summary>
+    long Generation { get; }
+}

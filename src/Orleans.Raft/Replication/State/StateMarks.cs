@@ -1,0 +1,55 @@
+using System.Collections.Concurrent;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// Checksums of all replicas at one index: an entry carries a mark, and each replica looks at its state when it has
+/// applied that far and no further.
+/// </summary>
+internal sealed class StateMarks
+{
+    // Marks whose checksum was not requested yet.
+    private const int MaxChecksums = 64;
+
+    private readonly ConcurrentDictionary<Guid, TaskCompletionSource<StateChecksum>> _checksums = new();
+
+    /// <summary>The checksum at a mark, when the replica has passed it. May be called from any thread.</summary>
+    public Task<StateChecksum> GetAsync(Guid mark) => Of(mark).Task;
+
+    /// <summary>Takes the checksum of a state that stands at a mark.</summary>
+    public void Take(Guid mark, ReplicaState state, long index) => _ = FinishAsync(Of(mark), state, index);
+
+    private TaskCompletionSource<StateChecksum> Of(Guid mark)
+    {
+        if (_checksums.Count > MaxChecksums)
+        {
+            _checksums.Clear();
+        }
+
+        return _checksums.GetOrAdd(mark, static _ => new TaskCompletionSource<StateChecksum>(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        ));
+    }
+
+    private static async Task FinishAsync(TaskCompletionSource<StateChecksum> checksum, ReplicaState state, long index)
+    {
+        try
+        {
+            // The state is looked at before the first await, and a state machine may throw already then: on every
+            // replica, and again after each restart.
+            var hash = await state.HashAsync().ConfigureAwait(false);
+            checksum.TrySetResult(new StateChecksum(index, hash is null ? null : Convert.ToHexStringLower(hash)));
+        }
+        catch (Exception exception)
+        {
+            // The caller's: reading for a checksum changes nothing.
+            checksum.TrySetException(exception);
+        }
+    }
+}
+
+/// <summary>Checksum of a replica's state.</summary>
+/// <param name="Applied">Last index that is in the state.</param>
+/// <param name="Sha256">Hexadecimal; null where the state machine can't write its state out.</param>
+internal sealed record StateChecksum(long Applied, string? Sha256);

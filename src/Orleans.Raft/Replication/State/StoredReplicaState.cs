@@ -1,0 +1,210 @@
+using System.Security.Cryptography;
+using Orleans.Raft.Core;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// State as rows: rows, sessions, configuration and position change in one batch (docs/safety.md#verdicts,
+/// #applied-index, #overlay).
+/// </summary>
+internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGeneration
+{
+    // Longer keys are put together on the heap.
+    private const int ShortKey = 256;
+
+    // A batch that has grown beyond it is not used again: emptying it would cost more than a new one.
+    private const int MaxKeptRows = 256;
+
+    private readonly IStoredStateMachine _machine;
+    private readonly IProjectedStateMachine? _projected;
+    private readonly ReplicaHome _home;
+    private ReplicaPlace _place;
+    private OpenViews? _views;
+
+    // Made by the first change; it belongs to the store while a commit is under way.
+    private StateBatch? _batch;
+    private Task _committing = Task.CompletedTask;
+
+    public StoredReplicaState(IStoredStateMachine machine, IStateStore store, long generation, ReplicaHome home)
+        : base(store, generation)
+    {
+        _machine = machine;
+        _projected = machine as IProjectedStateMachine;
+        _home = home;
+        _place = PlaceOf(generation);
+    }
+
+    /// <summary>
+    /// Views that stay open between queries. Made with the first request, from any thread: most replicas never get one.
+    /// </summary>
+    public OpenViews Views
+    {
+        get
+        {
+            if (_views is null)
+            {
+                Interlocked.CompareExchange(ref _views, new OpenViews(Store, TimeProvider.System), null);
+            }
+
+            return _views;
+        }
+    }
+
+    private StateBatch Batch => _batch ??= new StateBatch(Store, Generation) { WrittenOnce = StateKeys.Answer };
+
+    /// <inheritdoc/>
+    public override bool IsSavedAsWhole => false;
+
+    /// <inheritdoc/>
+    public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command) =>
+        _machine.Apply(this, position, command);
+
+    /// <inheritdoc/>
+    public override ReadOnlyMemory<byte> Query(ReadOnlyMemory<byte> query)
+    {
+        // Between two reads of one query a batch may land, and the query must see all of it or nothing.
+        using var view = _committing.IsCompleted ? null : Store.OpenView(Generation);
+        var rows = view is null ? _place.Rows : new GenerationRows(Store, Generation, this, view);
+
+        // A copy: the state machine may answer the next query from the same buffer.
+        var answer = _machine.Query(rows, query);
+        return _machine is ISharingStateMachine ? answer : answer.ToArray();
+    }
+
+    /// <inheritdoc/>
+    public override ReplicaPlace? Place => _projected is null ? null : _place;
+
+    /// <inheritdoc/>
+    public override bool IsProjected => _projected is not null;
+
+    /// <inheritdoc/>
+    public override string? Refusal => _projected?.Refusal;
+
+    /// <inheritdoc/>
+    public override bool IsFetching => _projected is { IsFetching: true };
+
+    /// <inheritdoc/>
+    public override ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReadOnlyMemory<byte> query) =>
+        _projected is null ? base.QueryAsync(query) : _projected.QueryAsync(_place, query);
+
+    /// <inheritdoc/>
+    public override Task ForgetAsync(long generation, CancellationToken cancellationToken) =>
+        _projected is null ? Task.CompletedTask : _projected.ForgetAsync(PlaceOf(generation), cancellationToken);
+
+    /// <inheritdoc/>
+    public override void Stop()
+    {
+        Views.Stop();
+        _projected?.Stop();
+    }
+
+    /// <inheritdoc/>
+    public override ValueTask CommitAsync(EntryId position, ConfState confState)
+    {
+        var batch = Batch;
+        Sessions.WriteChanges(batch);
+        batch.Applied = new AppliedState(position, confState);
+        _batch = null;
+        _committing = _projected is null ? Store.WriteAsync(batch).AsTask() : ProjectAsync(_projected, batch);
+        if (_committing.IsCompletedSuccessfully && batch.Changes.Count <= MaxKeptRows)
+        {
+            batch.Clear();
+            _batch = batch;
+        }
+
+        return new ValueTask(_committing);
+    }
+
+    /// <inheritdoc/>
+    public override void Shrink()
+    {
+        base.Shrink();
+        _batch = _batch is { IsEmpty: true } ? null : _batch;
+    }
+
+    // The external store first: the applied position, stored with the rows, then covers only what is there for certain.
+    private async Task ProjectAsync(IProjectedStateMachine projected, StateBatch batch)
+    {
+        var decided = batch
+            .Rows.Where(row => row.Key[0] == StateKeys.User)
+            .Select(row => new DecidedRow(row.Key[1..], row.Value))
+            .ToArray();
+        foreach (var row in decided)
+        {
+            if (row.Value is not null)
+            {
+                batch.Put(StateKeys.OfUser(row.Key), projected.Reduce(row.Key, row.Value));
+            }
+        }
+
+        await projected.ProjectAsync(_place, decided).ConfigureAwait(false);
+        await Store.WriteAsync(batch).ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public override Task<byte[]?> HashAsync()
+    {
+        var view = Store.OpenView(Generation);
+        return Task.Run<byte[]?>(() =>
+        {
+            using (view)
+            {
+                using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+                foreach (var row in view.Scan(ReadOnlyMemory<byte>.Empty, new[] { StateKeys.Local }))
+                {
+                    SnapshotInstall.Hash(
+                        hash,
+                        row.Key,
+                        _projected is not null && row.Key[0] == StateKeys.User
+                            ? _projected.FactsOf(row.Key[1..], row.Value)
+                            : row.Value
+                    );
+                }
+
+                return hash.GetHashAndReset();
+            }
+        });
+    }
+
+    /// <inheritdoc/>
+    byte[]? IStateRows.Get(ReadOnlySpan<byte> key)
+    {
+        Span<byte> full = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
+        StateKeys.WriteUser(full, key);
+        return _machine is ISharingStateMachine ? Batch.Peek(full) : Batch.Get(full);
+    }
+
+    /// <inheritdoc/>
+    void IStateRows.Put(ReadOnlySpan<byte> key, byte[] value)
+    {
+        Span<byte> full = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
+        StateKeys.WriteUser(full, key);
+        Batch.Put(full, value);
+    }
+
+    /// <inheritdoc/>
+    void IStateRows.Delete(ReadOnlySpan<byte> key) => Batch.Delete(StateKeys.OfUser(key));
+
+    /// <inheritdoc/>
+    protected override void OnGeneration()
+    {
+        _batch = null;
+        _place = PlaceOf(Generation);
+        _projected?.Attach(_place);
+    }
+
+    /// <inheritdoc/>
+    protected override void Load(IStateView view)
+    {
+        Sessions.Read(view);
+    }
+
+    private ReplicaPlace PlaceOf(long generation) =>
+        new(_home, generation, new GenerationRows(Store, generation, this));
+}
+
+/// <summary>
+/// A state machine that changes neither the rows that it gets nor the answers that it has given, so that they need no
+/// copies.
+/// </summary>
+internal interface ISharingStateMachine : IStoredStateMachine;

@@ -1,0 +1,31 @@
+using System.Buffers.Binary;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// A replica's note on a state of which an external store has a part: whether that part is complete. Snapshots carry it
+/// to other replicas, for which it is void; so it names its replica. A state that is whole in the state store has no
+/// such note.
+/// </summary>
+internal static class WholeNote
+{
+    /// <summary>Its key among the replica's own notes.</summary>
+    public static readonly byte[] Key = [1];
+
+    /// <summary>A part may be missing. Stored, since a missing note would not show it to recovery tools.</summary>
+    public static readonly byte[] Partial = [0];
+
+    /// <summary>All of this generation's rows are there.</summary>
+    public static byte[] Of(ReplicaHome home, long generation)
+    {
+        var note = new byte[16 + (2 * sizeof(long))];
+        home.Store.TryWriteBytes(note);
+        BinaryPrimitives.WriteInt64LittleEndian(note.AsSpan(16), home.Replica);
+        BinaryPrimitives.WriteInt64LittleEndian(note.AsSpan(24), generation);
+        return note;
+    }
+
+    /// <summary>Whether a note confirms that all rows of this generation are there.</summary>
+    public static bool IsWhole(byte[] note, ReplicaHome home, long generation) =>
+        note.AsSpan().SequenceEqual(Of(home, generation));
+}

@@ -1,0 +1,147 @@
+using Orleans.Raft.Core;
+
+namespace Orleans.Raft.Wire;
+
+/// <summary>Head of a batch: sender, receiver, and its place in the order of the channel.</summary>
+/// <param name="ProtocolVersion">Version of everything in the batch; a receiver reads none but
+/// <see cref="ChannelCodec.ProtocolVersion"/>.</param>
+/// <param name="ClusterIncarnation">The cluster's incarnation; batches of another one are refused
+/// (docs/safety.md#one-cluster).</param>
+/// <param name="FromSilo">Stable name of the sending silo.</param>
+/// <param name="FromStore">Id of the sender's data directory.</param>
+/// <param name="FromOpenCounter">Which opening of it.</param>
+/// <param name="ToStore">The addressee's data directory as the sender knows it; empty before its first answer.</param>
+/// <param name="ToOpenCounter">Which opening of it; 0 before the first answer.</param>
+/// <param name="Session">Grows when a batch of the channel was lost; older sessions are dropped.</param>
+/// <param name="Sequence">Number of the batch within its session; 0 for a part of a snapshot and for a batch that
+/// is only a receipt.</param>
+internal readonly record struct ChannelHeader(
+    int ProtocolVersion,
+    Guid ClusterIncarnation,
+    string FromSilo,
+    Guid FromStore,
+    long FromOpenCounter,
+    Guid ToStore,
+    long ToOpenCounter,
+    long Session,
+    long Sequence
+)
+{
+    /// <summary>
+    /// Network address of the sending silo as text: answers can be sent to it before membership shows the silo
+    /// (docs/safety.md#channels).
+    /// </summary>
+    public string? FromAddress { get; init; }
+
+    /// <summary>
+    /// The sending process. A directory that was copied, or put back from an earlier copy, may have two processes of
+    /// one opening (docs/safety.md#openings).
+    /// </summary>
+    public Guid FromProcess { get; init; }
+
+    /// <summary>
+    /// The last opening in which the sender's directory introduced itself to the cluster before this one; null where it
+    /// does not know.
+    /// </summary>
+    public long? FromIntroduced { get; init; }
+
+    /// <summary>How far the sending silo is on its way out: a number that only grows.</summary>
+    public int FromPhase { get; init; }
+
+    /// <summary>
+    /// The sender waits for the receipt. Else it may ride on the next batch that goes back, or come with a tick.
+    /// </summary>
+    public bool WantsReceipt { get; init; }
+
+    /// <summary>Number of the part of a snapshot in the batch, in this opening of the sender; 0 without one.</summary>
+    public long Part { get; init; }
+
+    /// <summary>What has arrived of the addressee's own batches.</summary>
+    public ChannelReceipt Receipt { get; init; }
+}
+
+/// <summary>What an item is. Numbers are on the wire.</summary>
+internal enum ChannelItemKind
+{
+    /// <summary>A protocol message between two replicas.</summary>
+    Message = 0,
+
+    /// <summary>An entry's data, from a group client to the replica it takes for the leader.</summary>
+    Propose = 1,
+
+    /// <summary>Answers of applied commands, for a group client.</summary>
+    Answers = 2,
+
+    /// <summary>The replica does not lead, or not any more; names the leader.</summary>
+    Refusal = 3,
+
+    /// <summary>A linearizable query.</summary>
+    Read = 4,
+
+    /// <summary>Answer to a query.</summary>
+    ReadAnswer = 5,
+
+    /// <summary>A part of a snapshot.</summary>
+    SnapshotPart = 6,
+
+    /// <summary>Answer to a part of a snapshot.</summary>
+    SnapshotPartAnswer = 7,
+
+    /// <summary>A leader lets its idle group hibernate.</summary>
+    Sleep = 8,
+
+    /// <summary>A replica has left hibernation.</summary>
+    Wake = 9,
+}
+
+/// <summary>One message in a batch, with what names its two ends.</summary>
+/// <param name="GroupName">Family name of the group.</param>
+/// <param name="GroupIndex">Number of the group within its family.</param>
+/// <param name="GroupIncarnation">The group's incarnation.</param>
+/// <param name="From">Sending replica.</param>
+/// <param name="To">Replica addressed.</param>
+/// <param name="FromIncarnation">Incarnation of the sender.</param>
+/// <param name="ToIncarnation">Incarnation of the addressee as the sender knows it; default when it doesn't.</param>
+internal readonly record struct ChannelItem(
+    string GroupName,
+    int GroupIndex,
+    long GroupIncarnation,
+    ReplicaId From,
+    ReplicaId To,
+    ReplicaIncarnation FromIncarnation,
+    ReplicaIncarnation ToIncarnation
+)
+{
+    /// <summary>Message, or something between a group client and a replica; a client has no replica number.</summary>
+    public ChannelItemKind Kind { get; init; }
+
+    /// <summary>
+    /// Its content (<see cref="ClientCodec"/>), or a message that was read and is decoded where the replica runs.
+    /// </summary>
+    public ReadOnlyMemory<byte> Body { get; init; }
+
+    /// <summary>The message, when the item is written.</summary>
+    public Message? Message { get; init; }
+
+    /// <summary>Decodes the message of an item that was read.</summary>
+    /// <exception cref="WireFormatException">The bytes are no message, one that no peer may send, or one between other
+    /// replicas.</exception>
+    public Message ReadMessage()
+    {
+        var message = RaftCodec.ReadPeerMessage(Body);
+        // A forwarded request keeps its first sender, so only the addressee must agree.
+        if (message.To != To)
+        {
+            throw new WireFormatException(
+                $"ChannelItem: {GroupName}/{GroupIndex}: the item is for replica {To}, its message for {message.To}."
+            );
+        }
+
+        return message;
+    }
+}
+
+/// <summary>A batch that was read.</summary>
+/// <param name="Header">Sender, receiver and order.</param>
+/// <param name="Items">Messages, in the sender's order.</param>
+internal readonly record struct ChannelBatch(ChannelHeader Header, ChannelItem[] Items);

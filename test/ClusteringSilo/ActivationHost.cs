@@ -1,0 +1,130 @@
+using System.Globalization;
+using System.Net;
+using System.Text;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Runtime;
+
+namespace ClusteringSilo;
+
+/// <summary>
+/// A silo that calls grains all the time and notes their calls: <c>activation knownPort voterPort lease notes name
+/// siloPort gatewayPort data name=host:port,…</c>, where a lease of 0 is a silo without single activation. Others
+/// dial it at the known port, where a cable is that leads to the silo's own; it says its name to each cable that it
+/// dials. Twice a second it prints <c>> called N members N failed N last REASON</c>. Ends with its input.
+/// </summary>
+internal static class ActivationHost
+{
+    public const int Grains = 200;
+    private const int Callers = 48;
+
+    private static long _called;
+    private static long _failed;
+    private static string _last = "none";
+
+    public static async Task RunAsync(string[] arguments)
+    {
+        var known = int.Parse(arguments[1], CultureInfo.InvariantCulture);
+        var lease = double.Parse(arguments[3], CultureInfo.InvariantCulture);
+        var silo = SiloArguments.Parse(arguments[5..]);
+        using var notes = new CallNotes(arguments[4]);
+        using var host = SiloHost.Build(
+            silo,
+            static logging =>
+                logging
+                    .SetMinimumLevel(LogLevel.Warning)
+                    .AddFilter("Orleans.Raft.Storage.SingleActivation", LogLevel.Information)
+                    .AddFilter("Orleans.Runtime.MembershipService.MembershipTableManager", LogLevel.Information)
+                    .AddSimpleConsole(static console =>
+                        (console.SingleLine, console.TimestampFormat) = (true, "HH:mm:ss.fff ")
+                    ),
+            clustering => clustering.BindAddress = $"127.0.0.1:{arguments[2]}",
+            orleans =>
+            {
+                ListenBehindCable(orleans, silo.Name, known);
+                orleans.Configure<SiloMessagingOptions>(static messaging =>
+                    messaging.ResponseTimeout = TimeSpan.FromSeconds(2)
+                );
+                orleans.Services.AddSingleton(notes);
+                orleans.AddIncomingGrainCallFilter(NotedGrain.BeginAsync);
+                if (lease > 0)
+                {
+                    orleans.UseRaftSingleActivation(options => options.Lease = TimeSpan.FromSeconds(lease));
+                }
+            }
+        );
+        await host.StartAsync();
+        Print("active");
+        using var stop = new CancellationTokenSource();
+        var grains = host.Services.GetRequiredService<IGrainFactory>();
+        var calling = Enumerable
+            .Range(0, Callers)
+            .Select(caller => Task.Run(() => CallAsync(grains, caller, stop.Token)))
+            .ToArray();
+        var members = host.Services.GetRequiredService<IClusterMembershipService>();
+        using var pace = new Timer(
+            _ =>
+                Print(
+                    $"called {Interlocked.Read(ref _called)} members {members.CurrentSnapshot.Members.Values.Count(static member => member.Status is SiloStatus.Active)} "
+                        + $"failed {Interlocked.Read(ref _failed)} last {Volatile.Read(ref _last)}"
+                ),
+            null,
+            TimeSpan.Zero,
+            TimeSpan.FromSeconds(0.5)
+        );
+        while (await Console.In.ReadLineAsync() is not null) { }
+
+        await stop.CancelAsync();
+        await Task.WhenAll(calling);
+        await host.StopAsync();
+    }
+
+    private static void ListenBehindCable(ISiloBuilder silo, string name, int known) =>
+        silo.Configure<EndpointOptions>(endpoints =>
+            {
+                endpoints.SiloListeningEndpoint = new IPEndPoint(IPAddress.Loopback, endpoints.SiloPort);
+                endpoints.SiloPort = known;
+            })
+            .Configure<SiloConnectionOptions>(connections =>
+                connections.ConfigureSiloOutboundConnection(connection =>
+                    connection.Use(next =>
+                        async context =>
+                        {
+                            await context.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes($"{name}\n"));
+                            await next(context);
+                        }
+                    )
+                )
+            );
+
+    private static async Task CallAsync(IGrainFactory grains, int caller, CancellationToken stopping)
+    {
+        // A call now and then: the silos of a test share few processors, and must have time to notice each other.
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
+        var random = new Random(caller);
+        while (!stopping.IsCancellationRequested)
+        {
+            await pace.WaitForNextTickAsync(CancellationToken.None);
+            try
+            {
+                await grains.GetGrain<INotedGrain>(random.Next(Grains)).Call();
+                Interlocked.Increment(ref _called);
+            }
+            catch (Exception failure) when (failure is OrleansException or TimeoutException or IOException)
+            {
+                Interlocked.Increment(ref _failed);
+                Volatile.Write(ref _last, failure.Message.ReplaceLineEndings(" "));
+            }
+        }
+    }
+
+    private static void Print(string line)
+    {
+        Console.Out.WriteLine($"> {line}");
+        Console.Out.Flush();
+    }
+}

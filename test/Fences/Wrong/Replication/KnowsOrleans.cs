@@ -1,0 +1,6 @@
+namespace Orleans.Raft.Replication;
+
+internal static class KnowsOrleans
+{
+    public static Orleans.Runtime.SiloAddress? Silo { get; }
+}

@@ -1,0 +1,27 @@
+using Orleans.Placement;
+
+namespace Orleans.Raft.Benchmarks.SingleActivation;
+
+/// <summary>Answers, and does nothing else.</summary>
+public interface IEmptyGrain : IGrainWithIntegerKey
+{
+    Task Call();
+}
+
+/// <summary>On the silo of its caller.</summary>
+public interface INearGrain : IEmptyGrain;
+
+/// <summary>On any silo, whatever the load is while the benchmark runs.</summary>
+public interface IAnyGrain : IEmptyGrain;
+
+[PreferLocalPlacement]
+public sealed class NearGrain : Grain, INearGrain
+{
+    public Task Call() => Task.CompletedTask;
+}
+
+[RandomPlacement]
+public sealed class AnyGrain : Grain, IAnyGrain
+{
+    public Task Call() => Task.CompletedTask;
+}

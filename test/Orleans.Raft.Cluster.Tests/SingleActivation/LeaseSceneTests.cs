@@ -1,0 +1,232 @@
+using System.Diagnostics.Metrics;
+using ClusteringSilo;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Storage.SingleActivation;
+using Orleans.Runtime;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.SingleActivation;
+
+/// <summary>One silo whose questions to the voters can be held back.</summary>
+public sealed class LeaseSceneTests : IDisposable
+{
+    private readonly TemporaryDirectory _data = new();
+    private readonly int[] _ports = SiloSet.FreePorts(3);
+
+    public void Dispose() => _data.Dispose();
+
+    [Fact]
+    public async Task Without_an_answer_a_silo_refuses_calls_and_ticks_says_why_and_goes_on_when_one_comes()
+    {
+        var gate = new GatedReads();
+        using var host = Build(gate.AddTo);
+        await host.StartAsync();
+        var grains = host.Services.GetRequiredService<IGrainFactory>();
+        var health = host.Services.GetRequiredService<HealthCheckService>();
+        var ticking = grains.GetGrain<ITickingGrain>("once and again");
+        await ticking.Start();
+        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync()).Status);
+        Assert.Equal(5, SecondsLeft(host));
+
+        gate.EndLease();
+        var refused = (await Assert.ThrowsAsync<SiloUnavailableException>(ticking.Ticks)).Message;
+        Assert.Equal(0, SecondsLeft(host));
+        Assert.Contains("The call was refused before it began. No majority of the clustering voters", refused);
+        Assert.Contains("its lease is 5 s", refused);
+        Assert.Contains(
+            "Grain calls are refused",
+            (await health.CheckHealthAsync()).Entries["raft-single-activation"].Description
+        );
+        Assert.Equal(TickingGrain.Counted, await AfterTicksWereDueAsync());
+
+        gate.IsShut = false;
+        var before = await Until.AsyncTrue(ticking.Ticks, static _ => true);
+        await Until.AsyncTrue(ticking.Ticks, now => now.Often > before.Often && now.Once == 1);
+        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync()).Status);
+        await host.StopAsync();
+    }
+
+    [Fact]
+    public async Task Calls_and_activations_that_waited_while_the_lease_ended_do_not_begin()
+    {
+        var (gate, hold) = (new GatedReads(), new HeldGrain.Hold());
+        using var host = Build(silo => gate.AddTo(silo.ConfigureServices(services => services.AddSingleton(hold))));
+        await host.StartAsync();
+        var grains = host.Services.GetRequiredService<IGrainFactory>();
+        var running = Call("busy");
+        await Until.AsyncTrue(() => Task.FromResult(hold.Waits), static waits => waits == 1);
+        Task[] waiting = [Call("busy"), Call("state")];
+        await Until.AsyncTrue(() => Task.FromResult(hold.Waits), static waits => waits == 2);
+
+        gate.EndLease();
+        hold.Release();
+        await running;
+        foreach (var call in waiting.Append(Call("new")))
+        {
+            await Assert.ThrowsAsync<SiloUnavailableException>(() => call);
+        }
+
+        Assert.Equal(["busy"], hold.Activated);
+        await host.StopAsync();
+
+        Task Call(string key) => grains.GetGrain<IHeldGrain>(key).Call();
+    }
+
+    [Fact]
+    public async Task A_grain_that_is_being_deactivated_gets_no_ticks()
+    {
+        using var host = Build(static silo =>
+            new GatedReads().AddTo(silo.AddIncomingGrainCallFilter(LeavingGrain.WatchAsync))
+        );
+        await host.StartAsync();
+        var grains = host.Services.GetRequiredService<IGrainFactory>();
+        Assert.True(await grains.GetGrain<ILeavingGrain>("stays").Ticks(leaves: false));
+        Assert.False(await grains.GetGrain<ILeavingGrain>("leaves").Ticks(leaves: true));
+        await host.StopAsync();
+    }
+
+    [Fact]
+    public async Task Configuration_alone_turns_it_on()
+    {
+        using var host = Build(
+            static _ => { },
+            new Dictionary<string, string?>
+            {
+                ["Orleans:GrainDirectory:Default:ProviderType"] = "RaftSingleActivation",
+                ["Orleans:GrainDirectory:Default:Lease"] = "00:00:57",
+            }
+        );
+        await host.StartAsync();
+        Assert.Equal(TimeSpan.FromSeconds(57), host.Services.GetRequiredService<SiloLease>().Length);
+        Assert.True(host.Services.GetRequiredService<SiloLease>().IsValid);
+        await host.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>("k").Where();
+        await host.StopAsync();
+    }
+
+    [Theory]
+    [InlineData(
+        2,
+        "RaftSingleActivationOptions.Lease: found 00:00:02; expected 00:00:02.5000000 to 00:01:00. An election of the "
+            + "clustering voters may take 2 × ElectionTimeout (00:00:01) + 00:00:00.5000000 = 00:00:02.5000000"
+    )]
+    [InlineData(61, "RaftSingleActivationOptions.Lease: found 00:01:01")]
+    public async Task A_lease_that_promises_nothing_fails_at_the_start_with_the_sum(double lease, string message)
+    {
+        var failure = await Assert.ThrowsAsync<OrleansConfigurationException>(async () =>
+        {
+            using var host = Build(silo =>
+                silo.UseRaftSingleActivation(options => options.Lease = TimeSpan.FromSeconds(lease))
+            );
+            await host.StartAsync();
+        });
+        Assert.Contains(message, failure.Message);
+    }
+
+    [Fact]
+    public void It_says_that_it_needs_voters()
+    {
+        var failure = Assert.Throws<InvalidOperationException>(() =>
+            new HostApplicationBuilder().UseOrleans(static silo =>
+            {
+                silo.UseLocalhostClustering();
+                silo.UseRaftSingleActivation();
+            })
+        );
+        Assert.Contains("Call UseRaftClustering before it", failure.Message);
+    }
+
+    private static async Task<(int, int)> AfterTicksWereDueAsync()
+    {
+        using var pace = new PeriodicTimer(TimeSpan.FromSeconds(0.6));
+        await pace.WaitForNextTickAsync();
+        return TickingGrain.Counted;
+    }
+
+    private static double SecondsLeft(IHost host)
+    {
+        var (meters, left) = (host.Services.GetRequiredService<IMeterFactory>(), double.NaN);
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (instrument.Meter.Scope == meters && instrument.Name == "orleans-raft-lease-left")
+            {
+                listener.EnableMeasurementEvents(instrument);
+            }
+        };
+        listener.SetMeasurementEventCallback<double>((_, value, _, _) => left = value);
+        listener.Start();
+        listener.RecordObservableInstruments();
+        return left;
+    }
+
+    private IHost Build(Action<ISiloBuilder> configure, Dictionary<string, string?>? more = null)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Logging.AddProvider(new FileLoggerProvider("lease"));
+        builder.Configuration.AddInMemoryCollection(
+            new Dictionary<string, string?>(more ?? [])
+            {
+                ["Orleans:Name"] = "s1",
+                ["Orleans:ClusterId"] = "lease",
+                ["Orleans:ServiceId"] = "lease",
+                ["Orleans:Clustering:ProviderType"] = "Raft",
+                ["Orleans:Clustering:DataDirectory"] = _data.Path,
+                ["Orleans:Clustering:Voters:s1"] = $"127.0.0.1:{_ports[0]}",
+                ["Orleans:Endpoints:AdvertisedIPAddress"] = "127.0.0.1",
+                ["Orleans:Endpoints:SiloPort"] = $"{_ports[1]}",
+                ["Orleans:Endpoints:GatewayPort"] = $"{_ports[2]}",
+            }
+        );
+        builder.UseOrleans(configure);
+        return builder.Build();
+    }
+
+    /// <summary>The voters' answers, and the clock of the lease, which stands until the test moves it.</summary>
+    private sealed class GatedReads : TimeProvider, IMembershipReads
+    {
+        private volatile bool _isShut;
+        private long _skipped;
+
+        public IMembershipReads? Reads { get; set; }
+
+        public bool IsShut
+        {
+            get => _isShut;
+            set => _isShut = value;
+        }
+
+        public void AddTo(ISiloBuilder silo)
+        {
+            silo.Services.AddKeyedSingleton<TimeProvider>(typeof(SiloLease), this);
+            silo.UseRaftSingleActivation();
+            silo.Services.AddHealthChecks().AddRaftSingleActivation();
+            silo.Services.AddSingleton<IMembershipReads>(services =>
+            {
+                Reads = new ClusteringReads(services.GetRequiredService<ClusteringNode>());
+                return this;
+            });
+        }
+
+        /// <summary>As if the silo had been frozen for a minute, and got no answer since.</summary>
+        public void EndLease()
+        {
+            IsShut = true;
+            Interlocked.Add(ref _skipped, 60 * TimestampFrequency);
+        }
+
+        public override long GetTimestamp() => Interlocked.Read(ref _skipped);
+
+        public Task<IReadOnlyList<SiloStanding>> ReadAsync(CancellationToken cancellationToken) =>
+            IsShut
+                ? Task.FromException<IReadOnlyList<SiloStanding>>(new TimeoutException("the gate is shut"))
+                : Reads!.ReadAsync(cancellationToken);
+    }
+}

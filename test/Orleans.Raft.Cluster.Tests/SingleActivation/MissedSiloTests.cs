@@ -1,0 +1,124 @@
+using System.Reflection;
+using ClusteringSilo;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Runtime;
+using Orleans.Runtime.Placement;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.SingleActivation;
+
+/// <summary>The owner of the whole directory reads no membership while a visitor takes its range and leaves.</summary>
+public sealed class MissedSiloTests : IDisposable
+{
+    private static readonly string[] Names = ["home", "owner", "visitor"];
+
+    private readonly TemporaryDirectory _data = new();
+    private readonly int[] _ports = SiloSet.FreePorts((2 * Names.Length) + 1);
+    private readonly Dictionary<string, SkippingTable> _tables = Names.ToDictionary(
+        static name => name,
+        static _ => (SkippingTable)DispatchProxy.Create<IMembershipTable, SkippingTable>()
+    );
+
+    private volatile Task? _answer;
+
+    public void Dispose() => _data.Dispose();
+
+    [Fact]
+    public async Task A_grain_that_was_registered_with_a_silo_that_came_and_went_is_not_activated_again()
+    {
+        using IHost home = Build(0),
+            owner = Build(1),
+            visitor = Build(2);
+        await home.StartAsync();
+        await owner.StartAsync();
+        await WhereAsync(owner, "the range is taken");
+        _tables["owner"].Hide(static _ => true);
+        _tables["visitor"].SkipsOwnStart = true;
+        var starting = visitor.StartAsync();
+        await Until.AsyncTrue(() => Task.FromResult(_answer is not null), static isAsked => isAsked);
+
+        // The owner stays blind unless the visitor has to wait for it.
+        var hasAnswered = _answer!.IsCompleted;
+        _tables["owner"].Hide(_ => hasAnswered);
+        await starting;
+        await SeesAsync(home, active: 3);
+        Assert.Equal("home", await WhereAsync(home, "grain"));
+
+        var stopping = visitor.StopAsync();
+        await SeesAsync(home, active: 2);
+        _tables["owner"].Hide(static _ => false);
+        await SeesAsync(owner, active: 2);
+        Assert.Equal("home", await WhereAsync(owner, "grain"));
+
+        await stopping;
+        await Task.WhenAll(owner.StopAsync(), SeesAsync(home, active: 1));
+        await home.StopAsync();
+    }
+
+    /// <summary>Calls a grain, which is placed on the calling silo if the directory does not know it.</summary>
+    private static async Task<string> WhereAsync(IHost silo, string key)
+    {
+        RequestContext.Set(
+            IPlacementDirector.PlacementHintKey,
+            silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress
+        );
+        return await silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>(key).Where();
+    }
+
+    private static Task<int> SeesAsync(IHost silo, int active) =>
+        Until.AsyncTrue(
+            async () =>
+            {
+                var membership = silo.Services.GetRequiredService<IClusterMembershipService>();
+                await membership.Refresh();
+                return membership.CurrentSnapshot.Members.Values.Count(static member =>
+                    member.Status is SiloStatus.Active
+                );
+            },
+            seen => seen == active
+        );
+
+    private IHost Build(int index) =>
+        SiloHost.Build(
+            new SiloArguments(
+                Names[index],
+                _ports[index],
+                _ports[Names.Length + index],
+                Path.Combine(_data.Path, Names[index]),
+                new Dictionary<string, string> { ["home"] = $"127.0.0.1:{_ports[^1]}" }
+            ),
+            logging => logging.AddProvider(new FileLoggerProvider(Names[index])),
+            also: silo => Configure(silo, Names[index])
+        );
+
+    private void Configure(ISiloBuilder silo, string name)
+    {
+        var table = silo.Services.Last(static service => service.ServiceType == typeof(IMembershipTable));
+        silo.Services.AddSingleton(services =>
+        {
+            _tables[name].Table = (IMembershipTable)table.ImplementationFactory!(services);
+            return (IMembershipTable)_tables[name];
+        });
+        silo.Configure<ClusterMembershipOptions>(static membership =>
+            (membership.UseLivenessGossip, membership.NumMissedProbesLimit) = (false, 1_000)
+        );
+
+        // A range reaches up to the next silo's boundary, so the last active one of the three has nearly all.
+        silo.Configure<GrainDirectoryOptions>(directory =>
+            directory.GetPartitionBoundaries = (address, _) => [(uint)Array.IndexOf(_ports, address.Endpoint.Port)]
+        );
+        silo.AddIncomingGrainCallFilter(context =>
+            name == "owner"
+            && context.MethodName == "RecoverRegisteredActivations"
+            && context.Request.GetArgument(2) is SiloAddress asker
+            && asker.Endpoint.Port == _ports[2]
+                ? _answer = context.Invoke()
+                : context.Invoke()
+        );
+        silo.UseRaftSingleActivation(static options => options.Lease = TimeSpan.FromMinutes(1));
+    }
+}

@@ -1,0 +1,200 @@
+using Xunit;
+
+namespace Orleans.Raft.Package.Tests;
+
+/// <summary>Clients outside the checkout: one with the client's package alone, one with the silo's beside it.</summary>
+public sealed class ClientPackageTests
+{
+    /// <summary>All projects take the packages from <c>~/made</c>.</summary>
+    private const string Settings = """
+        <Project>
+          <PropertyGroup>
+            <TargetFramework>net10.0</TargetFramework>
+            <ImplicitUsings>enable</ImplicitUsings>
+            <Nullable>enable</Nullable>
+            <RestoreAdditionalProjectSources>$(MSBuildThisFileDirectory)made</RestoreAdditionalProjectSources>
+          </PropertyGroup>
+        </Project>
+        """;
+
+    private const string Contract = """
+        namespace Contract;
+
+        public interface IEcho : Orleans.IGrainWithStringKey
+        {
+            Task<string> Say(string text);
+        }
+        """;
+
+    /// <summary>Takes the voter's address from its second argument, else all of clustering from configuration.</summary>
+    private const string Front = """
+        using Microsoft.Extensions.DependencyInjection;
+        using Microsoft.Extensions.Hosting;
+        using Microsoft.Extensions.Logging;
+        using Orleans;
+        using Orleans.Hosting;
+
+        internal static class Front
+        {
+            public static async Task RunAsync(string[] args)
+            {
+                var builder = Host.CreateApplicationBuilder();
+                builder.Logging.ClearProviders();
+                builder.UseOrleansClient(client =>
+                {
+                    if (args.Length > 1)
+                    {
+                        client.UseRaftClustering(clustering => clustering.Voters["s1"] = args[1]);
+                    }
+                });
+                using var host = builder.Build();
+                await host.StartAsync();
+                var grains = host.Services.GetRequiredService<IGrainFactory>();
+                Console.WriteLine(await grains.GetGrain<Contract.IEcho>("e").Say(args[0]));
+                await host.StopAsync();
+            }
+        }
+        """;
+
+    /// <summary>A silo if its argument is a port, else a client.</summary>
+    private const string Silo = """
+        using Microsoft.Extensions.Hosting;
+        using Microsoft.Extensions.Logging;
+        using Orleans.Configuration;
+        using Orleans.Hosting;
+
+        if (!int.TryParse(args[0], out var port))
+        {
+            await Front.RunAsync(args);
+            return;
+        }
+
+        var builder = Host.CreateApplicationBuilder();
+        builder.Logging.ClearProviders();
+        builder.UseOrleans(silo =>
+            silo.Configure<SiloOptions>(options => options.SiloName = "s1")
+                .ConfigureEndpoints(System.Net.IPAddress.Loopback, port, port + 100)
+                .UseRaftClustering(clustering => clustering.Voters["s1"] = $"127.0.0.1:{port + 200}")
+        );
+        using var host = builder.Build();
+        await host.StartAsync();
+        Console.WriteLine("started");
+        Console.ReadLine();
+        await host.StopAsync();
+
+        public sealed class Echo : Orleans.Grain, Contract.IEcho
+        {
+            public Task<string> Say(string text) => Task.FromResult($"The grain says {text}.");
+        }
+
+        // All calls that compiled when silos and clients had one package.
+        internal static class Earlier
+        {
+            public static void Configure(ISiloBuilder silo, IClientBuilder client)
+            {
+                silo.UseRaftClustering(Set).UseRaftClustering();
+                client.UseRaftClustering(Set).UseRaftClustering();
+                RaftClusteringHostingExtensions.UseRaftClustering(client, Set);
+                RaftClusteringHostingExtensions.UseRaftClustering(client);
+            }
+
+            private static void Set(RaftClusteringOptions options) => options.Secret = "secret";
+        }
+        """;
+
+    [Fact]
+    public async Task A_client_calls_grains_without_the_storage_engine_and_may_have_the_silos_package_as_well()
+    {
+        using var workshop = new Workshop();
+        await workshop.RunAsync(
+            PackageTests.BuiltAlready + "dotnet pack src/Orleans.Raft.Storage -o ~/made",
+            Workshop.Repository
+        );
+        workshop.Write("Directory.Build.props", Settings);
+        workshop.Write("contract/IEcho.cs", Contract);
+        workshop.Write(
+            "contract/contract.csproj",
+            Project("Library", Package("Microsoft.Orleans.Sdk", Workshop.OrleansVersion))
+        );
+        workshop.Write("front/Front.cs", Front);
+        workshop.Write("front/Program.cs", "await Front.RunAsync(args);");
+        workshop.Write("front/front.csproj", Project("Exe", Package("Orleans.Raft.Client") + Shared));
+        workshop.Write("both/Front.cs", Front);
+        workshop.Write("both/Program.cs", Silo);
+        workshop.Write(
+            "both/both.csproj",
+            Project("Exe", Package("Orleans.Raft.Client") + Package("Orleans.Raft.Storage") + Shared)
+        );
+
+        var port = PackageTests.FreePort();
+        var printed = await workshop.RunAsync(
+            $$"""
+            dotnet build front -o front/out -v q
+            dotnet build both -o both/out -v q
+            coproc SILO { dotnet both/out/both.dll {{port}}; }
+            silo=$SILO_PID
+            exec {ending}>&${SILO[1]}
+            read -r started <&${SILO[0]}
+            dotnet front/out/front.dll front 127.0.0.1:{{port + 200}}
+            dotnet both/out/both.dll both 127.0.0.1:{{port + 200}}
+            export Orleans__Clustering__ProviderType=Raft Orleans__Clustering__Voters__s1=127.0.0.1:{{port + 200}}
+            export Orleans__GrainStorage__raft__ProviderType=Raft Orleans__Reminders__ProviderType=Raft
+            export Orleans__GrainDirectory__Default__ProviderType=RaftSingleActivation
+            dotnet front/out/front.dll front-configured
+            dotnet both/out/both.dll both-configured
+            echo >&$ending
+            wait $silo
+            """,
+            workshop.Home
+        );
+
+        Assert.All(["front", "both", "front-configured", "both-configured"], text =>
+            Assert.Contains($"The grain says {text}.", printed, StringComparison.Ordinal)
+        );
+        Assert.Empty(FilesOfTheEngine("front"));
+        Assert.NotEmpty(FilesOfTheEngine("both"));
+
+        IEnumerable<string> FilesOfTheEngine(string project) =>
+            Directory
+                .EnumerateFiles(Path.Combine(workshop.Home, project, "out"), "*", Everywhere)
+                .Where(file => Path.GetFileName(file).Contains("rocksdb", StringComparison.OrdinalIgnoreCase));
+    }
+
+    /// <summary>
+    /// The analyzer of the public API is content with "*REMOVED*". Here that stands only for a type in another package, or
+    /// for an extension method that is a plain static one now: compiled programs find both.
+    /// </summary>
+    [Fact]
+    public void What_the_first_release_has_shipped_is_forwarded_or_callable_where_it_was()
+    {
+        const string Removed = "*REMOVED*";
+        var files = Directory.GetFiles(Path.Combine(Workshop.Repository, "src"), "PublicAPI.Unshipped.txt", Everywhere);
+        Assert.All(files, file =>
+        {
+            var present = File.ReadAllLines(file);
+            Assert.All(present.Where(line => line.StartsWith(Removed, StringComparison.Ordinal)), line =>
+            {
+                var member = line[Removed.Length..];
+                Assert.Contains(present, other =>
+                    other.StartsWith($"{member} (forwarded, ", StringComparison.Ordinal)
+                    || (member.Contains("(this ", StringComparison.Ordinal) && other == member.Replace("(this ", "("))
+                );
+            });
+        });
+    }
+
+    private const string Shared = """<ProjectReference Include="../contract/contract.csproj" />""";
+
+    private static EnumerationOptions Everywhere => new() { RecurseSubdirectories = true };
+
+    private static string Package(string name, string version = "0.1.0") =>
+        $"""<PackageReference Include="{name}" Version="{version}" />""";
+
+    private static string Project(string output, string references) =>
+        $"""
+            <Project Sdk="Microsoft.NET.Sdk">
+              <PropertyGroup><OutputType>{output}</OutputType></PropertyGroup>
+              <ItemGroup>{references}</ItemGroup>
+            </Project>
+            """;
+}

@@ -1,0 +1,221 @@
+using System.Net;
+using System.Net.Sockets;
+using Google.Protobuf;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Wire;
+using Orleans.Runtime;
+using Xunit;
+using Schema = Orleans.Raft.Wire.TableSchema;
+
+namespace Orleans.Raft.Storage.Tests.Clustering;
+
+/// <summary>Directories of voters as release 0397ad7 has left them; a real one is opened by EarlierReleaseTests.</summary>
+public sealed class EarlierTableTests
+{
+    private static readonly LogStoreSettings Directory = new("", "", "s1");
+    private static readonly Guid Group = Guid.NewGuid();
+
+    [Fact]
+    public async Task A_conversion_that_a_crash_cuts_off_leaves_the_directory_as_it_was_and_the_next_start_does_it()
+    {
+        await using var cluster = new VoterCluster(1);
+        await WriteAsync(cluster);
+
+        cluster.Stores.Hang("s1");
+        var store = await cluster.Stores.OpenAsync(Directory, default);
+        var states = await cluster.Stores.OpenAsync(Directory, store, default);
+        var converting = EarlierTable.ConvertAsync(store, states, "test", default);
+        await Until.TrueAsync(() => cluster.Stores.IsWaiting("s1"), "the conversion writes");
+        await store.DisposeAsync();
+        await Assert.ThrowsAsync<LogStoreException>(() => converting);
+        cluster.Stores.Mend("s1");
+        Assert.Contains(EarlierTable.LogGroup, store.Groups);
+
+        var node = await cluster.StartAsync("s1");
+        var table = await node.Client.ReadAsync(true, default);
+        Assert.Equal(["127.0.0.1:1@1", "127.0.0.1:2@1"], table.Rows.Keys);
+        Assert.Equal((2, 3L), (table.Version, table.VersionETag));
+        await cluster.StopAsync("s1");
+
+        node = await cluster.StartAsync("s1");
+        Assert.Equal(2, (await node.Client.ReadAsync(true, default)).Rows.Count);
+    }
+
+    [Theory]
+    [InlineData("s3")]
+    [InlineData("s4")]
+    public async Task Voters_agree_on_a_replacement_at_whichever_of_its_steps_they_have_saved_their_states(string name)
+    {
+        await using var cluster = new VoterCluster(3);
+        VoterBinding[] first = [.. cluster.Names.Select((voter, i) => Binding(cluster, i + 1, voter, Guid.NewGuid()))];
+        var added = Binding(cluster, 4, name, Guid.NewGuid());
+        var (before, after) = (ConfState.Of([new(1), new(2), new(3)]), ConfState.Of([new(1), new(2), new(4)]));
+        ConfChangeV2[] log =
+        [
+            new() { Changes = [new(ConfChangeType.AddLearnerNode, new(4))], Context = added.Encode() },
+            new() { Changes = [new(ConfChangeType.AddNode, new(4)), new(ConfChangeType.RemoveNode, new(3))] },
+            new(),
+        ];
+        (VoterBinding[] Voters, ConfState Members)[] states =
+        [
+            (first, before),
+            ([.. first, added], before with { Learners = [new(4)] }),
+            ([.. first, added], after with { VotersOutgoing = before.Voters, AutoLeave = true }),
+            ([first[0], first[1], added], after),
+        ];
+
+        for (var applied = 1; applied < states.Length; applied++)
+        {
+            var replayed = await DescribeConvertedAsync(first, before, log[..applied]);
+            for (var saved = 1; saved <= applied; saved++)
+            {
+                var (voters, members) = states[saved];
+                Assert.Equal(replayed, await DescribeConvertedAsync(voters, members, log[saved..applied]));
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_newcomer_that_never_got_its_vote_is_removed()
+    {
+        await using var cluster = new VoterCluster(1);
+        cluster.Add("s2");
+        await using (var store = await cluster.Stores.OpenAsync(Directory, default))
+        {
+            await WriteAsync(
+                store,
+                [Binding(cluster, 1, "s1", store.Identity.StoreId), Binding(cluster, 2, "s2", Guid.NewGuid())],
+                ConfState.Of([new(1)]) with
+                {
+                    Learners = [new(2)],
+                }
+            );
+        }
+
+        await cluster.StartAsync("s1");
+        await cluster.SeesAsync("s1", static table => table.Voters.Count == 1, "s2 has no replica any more");
+    }
+
+    [Fact]
+    public async Task A_directory_is_not_converted_while_a_voter_of_the_first_release_runs()
+    {
+        await using var cluster = new VoterCluster(3);
+        await WriteAsync(cluster);
+        using var old = new TcpListener(IPAddress.Loopback, cluster.PortOf("s2"));
+        old.Start();
+
+        var starting = cluster.StartAsync("s1");
+        using var connection = await old.AcceptTcpClientAsync();
+        var challenge = new Schema.Challenge { Protocol = 1, Nonce = ByteString.CopyFrom(new byte[32]) };
+        await new FrameStream(connection.GetStream()).WriteAsync(challenge.ToByteArray(), default);
+
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => starting);
+        Assert.Contains("stop all silos", refusal.Message, StringComparison.Ordinal);
+        await using var store = await cluster.Stores.OpenAsync(Directory, default);
+        Assert.Equal([EarlierTable.LogGroup, EarlierTable.StateGroup], store.Groups);
+    }
+
+    [Fact]
+    public async Task A_voter_dials_those_that_only_its_saved_state_names()
+    {
+        await using var cluster = new VoterCluster(2);
+        await using (var store = await cluster.Stores.OpenAsync(Directory, default))
+        {
+            await WriteAsync(
+                store,
+                [Binding(cluster, 1, "s1", store.Identity.StoreId), Binding(cluster, 2, "s2", Guid.NewGuid())],
+                ConfState.Of([new(1), new(2)]),
+                commit: 2
+            );
+        }
+
+        var node = await cluster.StartAsync("s1", new Dictionary<string, string> { ["s1"] = cluster.AddressOf("s1") });
+        Assert.NotNull(node.Links.LinkTo("s2"));
+    }
+
+    private static VoterBinding Binding(VoterCluster cluster, long replica, string name, Guid store) =>
+        new()
+        {
+            Replica = new ReplicaId(replica),
+            Name = name,
+            Store = store,
+            Address = cluster.AddressOrNowhere(name),
+        };
+
+    // The only voter's directory.
+    private static async Task WriteAsync(VoterCluster cluster)
+    {
+        await using var store = await cluster.Stores.OpenAsync(Directory, default);
+        await WriteAsync(store, [Binding(cluster, 1, "s1", store.Identity.StoreId)], ConfState.Of([new(1)]));
+    }
+
+    // One row in the saved state, one in the log behind it.
+    private static async Task WriteAsync(ILogStore store, VoterBinding[] voters, ConfState members, long commit = 3)
+    {
+        var state = new Schema.State
+        {
+            Format = 1,
+            Incarnation = Group.ToBytes(),
+            Cluster = "test",
+            Applied = 2,
+            Version = 1,
+            VersionEtag = 2,
+            NextReplica = (ulong)voters[^1].Replica.Value + 1,
+            Removed =
+            {
+                Enumerable
+                    .Range(1, (int)voters[^1].Replica.Value)
+                    .Where(replica => voters.All(voter => voter.Replica.Value != replica))
+                    .Select(static replica => (ulong)replica),
+            },
+            Rows = { new SiloRow { Silo = "127.0.0.1:1@1", ETag = 2 }.ToSchema() },
+            Voters = { voters.Select(static voter => voter.ToSchema()) },
+        };
+        var note = new Schema.VoterMetadata { Incarnation = Group.ToBytes(), Replica = 1 };
+        var insert = new TableCommand
+        {
+            Kind = TableCommandKind.Insert,
+            Row = new SiloRow { Silo = "127.0.0.1:2@1" },
+            Version = 2,
+            VersionETag = 2,
+            Nonce = Guid.NewGuid(),
+        };
+        var (log, saved) = (
+            await store.OpenAsync(EarlierTable.LogGroup, default),
+            await store.OpenAsync(EarlierTable.StateGroup, default)
+        );
+        var batch = new WriteBatch();
+        batch.SetMetadata(log, note.ToByteArray());
+        batch.Append(saved, [new Entry(1, 1, EntryType.EntryNormal, state.ToByteArray())]);
+        batch.ResetTo(log, new EntryId(1, 2), members);
+        batch.Append(log, [new Entry(1, 3, EntryType.EntryNormal, insert.Encode())]);
+        batch.SetHardState(log, new HardState(1, new ReplicaId(1), commit));
+        await store.WriteAsync(batch);
+    }
+
+    // Catalog and voters of a converted directory after it has applied changes from its log.
+    private static async Task<string> DescribeConvertedAsync(
+        VoterBinding[] voters,
+        ConfState members,
+        ConfChangeV2[] log
+    )
+    {
+        var (store, states) = (new MemoryLogStore(), new MemoryStateStore());
+        await WriteAsync(store, voters, members);
+        await EarlierTable.ConvertAsync(store, states, "test", default);
+        var control = await store.OpenAsync(CatalogGroups.MetaId, default);
+        var catalog = new MetaMachine(MetaCodec.ReadRecord(control.Metadata).Genesis);
+        var machine = new TableMachine(catalog, "test");
+        ReplicaState.Of(machine, states, control.Generation).Load(control.Generation);
+        Array.ForEach(log, change => machine.OnConfigured(new CommandPosition(1, 4, 0), change));
+
+        var placement = catalog.Catalog.Placements[CatalogGroups.MetaId];
+        return string.Join<object>(
+            '\n',
+            [.. catalog.Catalog.Silos, .. placement.Replicas, .. placement.Removed, .. machine.View.Voters.Values]
+        );
+    }
+}

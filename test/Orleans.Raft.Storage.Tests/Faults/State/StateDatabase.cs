@@ -1,0 +1,12 @@
+using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.Engine;
+using RocksDbSharp;
+
+namespace Orleans.Raft.Storage.Tests.Faults;
+
+/// <summary>The database inside a state store, for tests that make it flush or stall.</summary>
+internal static class StateDatabase
+{
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_database")]
+    public static extern ref RocksDb Database(this RocksStateStore store);
+}

@@ -1,0 +1,192 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Tests.Shared;
+using Orleans.Raft.Wire;
+using Xunit;
+
+namespace Orleans.Raft.Tests.Hosting;
+
+/// <summary>
+/// Silos without Orleans and without families of groups: a control group, and whatever state machine is put around the
+/// catalog.
+/// </summary>
+public sealed class RaftSiloTests : IAsyncLifetime
+{
+    // The first one's name contains the name of a refusal.
+    private static readonly string[] Names = ["Learner1", "s2", "s3"];
+    private readonly Dictionary<string, Node> _nodes = new(StringComparer.Ordinal);
+
+    public async Task InitializeAsync()
+    {
+        foreach (var name in Names)
+        {
+            _nodes.Add(name, new Node(this, name));
+        }
+
+        await Task.WhenAll(_nodes.Values.Select(node => node.StartAsync()));
+        await UntilAsync(() => _nodes.Values.All(node => node.Silo.Progress.IsSettled));
+    }
+
+    public Task DisposeAsync() => Task.WhenAll(_nodes.Values.Select(node => node.Silo.CloseAsync()));
+
+    [Fact]
+    public async Task Silos_that_only_have_each_other_begin_a_cluster_and_decide()
+    {
+        var catalog = await _nodes["s2"].Silo.Control.ReadAsync(CancellationToken.None);
+        Assert.Equal(Names, catalog.Silos.Select(binding => binding.Silo));
+        Assert.All(catalog.Silos, binding => Assert.True(binding.OpenCounter > 0));
+        Assert.Null(await _nodes["s2"].Silo.Join.FindOtherClusterAsync());
+    }
+
+    [Fact]
+    public async Task A_silo_that_stops_hands_over_and_the_others_go_on_without_it()
+    {
+        var leader = await LeaderAsync();
+        await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
+        Assert.False(leader.Replica.IsLeader);
+        await leader.Silo.CloseAsync();
+        var other = _nodes.Values.First(node => node != leader);
+        await other.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+    }
+
+    [Fact]
+    public async Task Why_leadership_does_not_go_to_a_silo_is_not_read_off_its_name()
+    {
+        var leader = await LeaderAsync();
+        if (leader == _nodes["Learner1"])
+        {
+            await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
+            leader = await LeaderAsync();
+        }
+
+        _nodes["Learner1"].Silo.Router.Phase = SiloPhase.Stopping;
+        await UntilAsync(() => leader.Silo.Router.To("Learner1")!.PeerPhase == SiloPhase.Stopping);
+        var refused = await TransferAsync(leader, 1);
+        Assert.Equal(GroupOutcome.Types.Verdict.Refused, refused.Verdict);
+        Assert.Contains("Learner1 stops", refused.Reason, StringComparison.Ordinal);
+        Assert.Equal(GroupOutcome.Types.Verdict.NoVoter, (await TransferAsync(leader, 99)).Verdict);
+    }
+
+    [Theory]
+    [InlineData(null)]
+    [InlineData("1 MiB is left of 100")]
+    public async Task A_leader_whose_disk_hangs_or_is_full_hands_over_before_its_followers_miss_it(string? shortage)
+    {
+        var leader = await LeaderAsync();
+        if (shortage is null)
+        {
+            leader.Disk.Hang(TimeSpan.FromSeconds(10));
+        }
+
+        leader.Disk.Shortage = shortage;
+        await UntilAsync(() => _nodes.Values.Any(node => node != leader && node.Replica.IsLeader));
+        Assert.Equal(shortage is null, leader.Silo.Disk.IsStalled);
+        leader.Disk.LetGo();
+        leader.Disk.Shortage = null;
+        await leader.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+    }
+
+    private Task<GroupOutcome> TransferAsync(Node leader, long replica) =>
+        _nodes["s2"]
+            .Silo.Peers.ActAsync(
+                leader.Name,
+                new PeerRequest
+                {
+                    Transfer = new LeaderTransfer { Group = CatalogGroups.MetaId.ToString(), Replica = replica },
+                }
+            );
+
+    private async Task<Node> LeaderAsync()
+    {
+        Node? leader = null;
+        await UntilAsync(() => (leader = _nodes.Values.FirstOrDefault(node => node.Replica.IsLeader)) is not null);
+        return leader!;
+    }
+
+    private static async Task UntilAsync(Func<bool> isSo)
+    {
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
+        while (!isSo())
+        {
+            await timer.WaitForNextTickAsync(limit.Token);
+        }
+    }
+
+    private sealed class Node : IClusterMembers, IPeers, IChannelTransport
+    {
+        private readonly RaftSiloTests _test;
+        private readonly ExclusiveScheduler _scheduler = new();
+
+        public Node(RaftSiloTests test, string name)
+        {
+            (_test, Name) = (test, name);
+            var settings = Fakes.Silo(name) with
+            {
+                InitialSilos = Names,
+                Node = static _ => new RaftConfig
+                {
+                    Id = ReplicaId.None,
+                    ElectionTicks = 20,
+                    PreVote = true,
+                    CheckQuorum = true,
+                },
+            };
+            var progress = new SiloProgress();
+            var groups = new GroupRegistry(settings.Time, settings.Errors);
+            Silo = new RaftSilo(
+                settings,
+                Disk,
+                new MemoryStateStore(),
+                this,
+                this,
+                this,
+                groups,
+                new GroupFinder(settings, groups, progress),
+                progress
+            );
+        }
+
+        public string Name { get; }
+
+        public RaftSilo Silo { get; }
+
+        public GatedLogStore Disk { get; } = new(new MemoryLogStore());
+
+        public Replica Replica => Silo.Groups.ReplicaOf(CatalogGroups.MetaId)!;
+
+        public IReadOnlyCollection<string>? Others => [.. Names.Where(name => name != Name)];
+
+        public string? Duplicate => null;
+
+        public string? EarlierDuplicate => null;
+
+        public async Task StartAsync()
+        {
+            Assert.Null(await Silo.OpenAsync(CancellationToken.None));
+            Silo.StartReplicas(_scheduler);
+            Silo.Start();
+            Silo.IsInService = true;
+        }
+
+        public string? Find(string silo) => silo;
+
+        public bool IsActive(string silo) => true;
+
+        public Task<bool> IsInServiceAsync(string address) => Task.FromResult(true);
+
+        public bool IsGone(string silo) => false;
+
+        public void Heard(string silo, string? address) => Assert.Equal(silo, address);
+
+        public async Task<PeerAnswer?> AskAsync(string address, PeerRequest request) =>
+            await _test._nodes[address].Silo.AnswerAsync(request.Clone());
+
+        public void Send(string peer, byte[] batch)
+        {
+            var node = _test._nodes[peer];
+            node._scheduler.Post(_ => node.Silo.Router.Channels?.Receive(batch), null);
+        }
+    }
+}

@@ -1,0 +1,95 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+using Xunit;
+
+namespace Orleans.Raft.Tests.Hosting;
+
+/// <summary>What followers learn of a commit whose news waits for the next append or heartbeat.</summary>
+public sealed class CommitNewsTests
+{
+    private const int HeartbeatTicks = 3;
+
+    private static readonly TimeSpan Promise = TimeSpan.FromMilliseconds(400);
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_follower_reads_a_write_at_once_that_was_answered_just_before(bool byLease)
+    {
+        var cluster = NewCluster(byLease ? Promise : default);
+        Assert.Equal(1, cluster.Finish(cluster.AddAsync(1, 1)));
+        for (var sum = 2; sum <= 10; sum++)
+        {
+            Assert.Equal(sum, AtOnce(cluster, cluster.AddAsync(1 + (sum % 3), 1)));
+            var follower = Enumerable.Range(1, 3).First(silo => cluster.Machines[silo].Sum < sum);
+            Assert.Equal(sum, AtOnce(cluster, cluster.ReadAsync(follower)));
+            Assert.Equal(sum, cluster.Machines[follower].Sum);
+        }
+    }
+
+    [Fact]
+    public void The_last_write_before_silence_reaches_all_replicas_with_the_next_heartbeat()
+    {
+        var cluster = NewCluster();
+        Assert.Equal(1, cluster.Finish(cluster.AddAsync(1, 1)));
+        for (var sum = 2; sum <= 10; sum++)
+        {
+            Assert.Equal(sum, AtOnce(cluster, cluster.AddAsync(1, 1)));
+            Assert.Contains(Enumerable.Range(1, 3), silo => cluster.Machines[silo].Sum < sum);
+            for (var tick = 0; tick < HeartbeatTicks; tick++)
+            {
+                cluster.Tick();
+            }
+
+            Assert.All(Enumerable.Range(1, 3), silo => Assert.Equal(sum, cluster.Machines[silo].Sum));
+        }
+    }
+
+    [Fact]
+    public void A_group_whose_followers_lack_news_of_the_last_commit_falls_asleep_with_all_of_it_applied()
+    {
+        var cluster = NewCluster(sleepAfterTicks: 20);
+        Assert.Equal(1, cluster.Finish(cluster.AddAsync(1, 1)));
+        var leader = cluster.Leader!.Value;
+
+        // Heartbeats are lost for as long as followers stay with their leader.
+        Assert.Equal(3, AtOnce(cluster, cluster.AddAsync(1, 2)));
+        cluster.Passes = (from, _, item) =>
+            from != leader
+            || item.Kind != ChannelItemKind.Message
+            || item.ReadMessage().Type != MessageType.MsgHeartbeat;
+        for (var tick = 0; tick < 8; tick++)
+        {
+            cluster.Tick();
+        }
+
+        cluster.Passes = (_, _, _) => true;
+        cluster.TickUntil(() => cluster.IsAsleep);
+        Assert.All(Enumerable.Range(1, 3), silo => Assert.Equal(3, cluster.Machines[silo].Sum));
+    }
+
+    private static MiniCluster NewCluster(TimeSpan votePromise = default, int sleepAfterTicks = 0) =>
+        new(votePromise: votePromise, sleepAfterTicks: sleepAfterTicks, node: static config =>
+            config with
+            {
+                HeartbeatTicks = HeartbeatTicks,
+                CoalesceAppends = true,
+                DeferCommitNews = true,
+            }
+        );
+
+    // Without time that passes: messages alone bring the answer.
+    private static long AtOnce(MiniCluster cluster, Task<long> answer)
+    {
+        SpinWait.SpinUntil(
+            () =>
+            {
+                cluster.Settle();
+                return answer.IsCompleted;
+            },
+            TimeSpan.FromSeconds(10)
+        );
+        Assert.True(answer.IsCompletedSuccessfully, "there is no answer before the next tick");
+        return answer.Result;
+    }
+}
