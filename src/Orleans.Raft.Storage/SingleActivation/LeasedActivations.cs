@@ -6,6 +6,9 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// <summary>Lets a grain be activated only while the silo has a lease, before <c>OnActivateAsync</c> runs.</summary>
 internal sealed class LeasedActivations(SiloLease lease) : IConfigureGrainContextProvider, IConfigureGrainContext
 {
+    // The name of Orleans' internal strategy.
+    private const string StatelessWorkerPlacement = nameof(StatelessWorkerPlacement);
+
     /// <inheritdoc/>
     public bool TryGetConfigurator(
         GrainType grainType,
@@ -13,8 +16,11 @@ internal sealed class LeasedActivations(SiloLease lease) : IConfigureGrainContex
         [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out IConfigureGrainContext? configurator
     )
     {
-        configurator = this;
-        return true;
+        // The context of a stateless worker has no lifecycle, and its workers are not configured. Their calls need the
+        // lease as all others do.
+        var placement = properties.Properties.GetValueOrDefault(WellKnownGrainTypeProperties.PlacementStrategy);
+        configurator = placement == StatelessWorkerPlacement ? null : this;
+        return configurator is not null;
     }
 
     /// <inheritdoc/>

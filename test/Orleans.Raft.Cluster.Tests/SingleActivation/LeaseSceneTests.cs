@@ -94,6 +94,20 @@ public sealed class LeaseSceneTests : IDisposable
     }
 
     [Fact]
+    public async Task Stateless_workers_are_served_while_the_silo_has_its_lease()
+    {
+        var gate = new GatedReads();
+        using var host = Build(gate.AddTo);
+        await host.StartAsync();
+        var worker = host.Services.GetRequiredService<IGrainFactory>().GetGrain<IWorkerGrain>(0);
+        Assert.Equal(42, await worker.Double(21));
+
+        gate.EndLease();
+        await Assert.ThrowsAsync<SiloUnavailableException>(() => worker.Double(21));
+        await host.StopAsync();
+    }
+
+    [Fact]
     public async Task Configuration_alone_turns_it_on()
     {
         using var host = Build(
