@@ -79,14 +79,7 @@ public sealed class ProvidersFixture : IAsyncLifetime
                 .AddMemoryGrainStorage("memory")
                 .AddMemoryStreams("streams")
                 .AddStateStorageBasedLogConsistencyProvider("StateStorage")
-                .UseTransactions()
-                // Transfers in a circle wait for each other's locks until one is broken: with the default, 8 s each time.
-                .Configure<TransactionalStateOptions>(static options =>
-                    (options.LockTimeout, options.LockAcquireTimeout) = (
-                        TimeSpan.FromSeconds(1),
-                        TimeSpan.FromSeconds(2)
-                    )
-                ));
+                .UseTransactions());
         await _silos.StartAsync(0, 1, 2);
         await _silos.BecomeWholeAsync("Default");
     }

@@ -104,8 +104,13 @@ public sealed class TransferGrain : Grain, ITransferGrain
 {
     public async Task Transfer(string from, string to, int amount)
     {
-        await GrainFactory.GetGrain<IAccountGrain>(from).Add(-amount);
-        await GrainFactory.GetGrain<IAccountGrain>(to).Add(amount);
+        // Locks are taken in one order. Transfers in a circle would wait for each other, and Orleans breaks a lock no
+        // sooner than after the 10 s that a transaction may take.
+        (string Name, int Amount)[] changes = [(from, -amount), (to, amount)];
+        foreach (var change in changes.OrderBy(static change => change.Name, StringComparer.Ordinal))
+        {
+            await GrainFactory.GetGrain<IAccountGrain>(change.Name).Add(change.Amount);
+        }
     }
 }
 
