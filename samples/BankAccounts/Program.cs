@@ -6,13 +6,16 @@ using Orleans.Hosting;
 using Orleans.Runtime;
 using Samples;
 
-// Transfers between accounts on three silos, one of which stops and starts all the while. Whatever happens, no money
-// appears or disappears.
+// Transfers between accounts on three silos, one of which stops and starts all the while. No money appears or
+// disappears.
 //   dotnet run --project samples/BankAccounts [-- DATA [FIRST-PORT [SECONDS [SEED]]]]
 // Kill it at any moment and start it again: the sum is counted first.
 const int Accounts = 10;
 const int OpeningBalance = 1000;
-const int Clerks = 8;
+
+// Each clerk has two accounts of its own. Orleans' transactions can lose half of a transfer in a crash where several
+// wait for their commit at one grain (docs/guarantees.md#transactions).
+const int Clerks = Accounts / 2;
 var data = args.Length > 0 ? args[0] : "bank-data";
 var port = args.Length > 1 ? int.Parse(args[1]) : 13111;
 var seconds = args.Length > 2 ? int.Parse(args[2]) : 20;
@@ -21,6 +24,9 @@ var seed = args.Length > 3 ? int.Parse(args[3]) : Environment.TickCount;
 await using var silos = new ThreeSilos(data, port, silo =>
 {
     silo.UseTransactions();
+
+    // Two activations of an account may come to different decisions about one transaction.
+    silo.UseRaftSingleActivation();
 
     // A silo that stops takes the locks of its accounts with it; the others need not wait long for them.
     silo.Configure<TransactionalStateOptions>(options =>
@@ -86,12 +92,12 @@ async Task WorkAsync(int clerk)
     var choice = new Random(seed + clerk);
     while (clock.Elapsed.TotalSeconds < seconds)
     {
-        var from = choice.Next(Accounts);
+        var from = (2 * clerk) + choice.Next(2);
         try
         {
             await Grains(clerk % 2)
                 .GetGrain<ITeller>(clerk)
-                .Transfer(from, (from + 1 + choice.Next(Accounts - 1)) % Accounts, choice.Next(1, 500));
+                .Transfer(from, from ^ 1, choice.Next(1, 500));
             Interlocked.Increment(ref done);
         }
         catch (Orleans.Transactions.OrleansTransactionInDoubtException)
@@ -100,7 +106,7 @@ async Task WorkAsync(int clerk)
         }
         catch (OrleansException)
         {
-            // Too little money, a conflict with another transfer, or a silo that went away.
+            // Too little money, or a silo that went away.
             Interlocked.Increment(ref refused);
         }
         catch (TimeoutException)
