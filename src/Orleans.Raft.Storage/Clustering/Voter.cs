@@ -272,6 +272,12 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             throw new TransportException($"{peer} has no store, and sends a message of the group.");
         }
 
+        // A second process under the name of a voter that runs. Its handshakes would break the channel to the first.
+        if (_voters.LinkTo(peer.Silo)?.Peer is { } live && live.Store != peer.Store)
+        {
+            return;
+        }
+
         if (Interlocked.Increment(ref _queued) > MaxQueued)
         {
             Interlocked.Decrement(ref _queued);
@@ -457,7 +463,14 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
         var command = isSameName
             ? new MetaCommand { Announce = new SiloBinding(default, newcomer, store, 0, default), Former = old.Store }
-            : new MetaCommand { Changes = [new PlacementChange(CatalogGroups.MetaId, [newcomer], [old.Silo])] };
+            : new MetaCommand
+            {
+                Changes = [new PlacementChange(CatalogGroups.MetaId, [newcomer], [old.Silo])],
+
+                // The group's feature level follows the voters that are in service.
+                Retire = old.Silo,
+                Admit = newcomer,
+            };
         var (isDecided, refusal) = await _silo
             .Control.TryProposeAsync(command, cancellationToken)
             .ConfigureAwait(false);

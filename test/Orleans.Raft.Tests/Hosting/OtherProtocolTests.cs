@@ -91,6 +91,7 @@ public sealed class OtherProtocolTests : IDisposable
         var bootstrapper = new Bootstrapper(settings, Channels.There, members, peers);
 
         AssertRemedy(await bootstrapper.FindOtherProtocolAsync(["old-1"]));
+        AssertRemedy(await bootstrapper.FindOtherProtocolAsync());
         var outcome = await bootstrapper.AskRoundAsync();
         Assert.Null(outcome.Genesis);
         AssertRemedy(outcome.WaitsFor);

@@ -29,9 +29,8 @@ internal static class EarlierVoters
             ? placement.Replicas
             : placement.Replicas.Add(Place(VoterBinding.Decode(change.Context)));
         var learners = placement
-            .Replicas.GroupBy(static replica => replica.Silo)
-            .Where(static same => same.First().IsLeaving)
-            .Select(static same => same.Last().Replica)
+            .Replicas.Where(static replica => replica.IsLeaving)
+            .Select(static replica => replica.Replica)
             .Union(Named(ConfChangeType.AddLearnerNode))
             .Except(Named(ConfChangeType.AddNode));
         return Of(
@@ -61,18 +60,21 @@ internal static class EarlierVoters
     )
     {
         var present = replicas.ExceptBy(removed, static replica => replica.Replica).ToArray();
-        var bySilo = present.ToLookup(static replica => replica.Silo);
+
+        // A newcomer without a vote leaves: which voter it was to replace is not stored, and that one may be back on its
+        // own directory.
         var placement = new GroupPlacement(
             CatalogGroups.MetaId,
             removed.Append(present[^1].Replica).Max(static replica => replica.Value) + 1,
-            [.. present.Select(replica => replica with { IsLeaving = IsLeaving(replica) })],
+            [.. present.Select(replica => replica with { IsLeaving = learners.Contains(replica.Replica) })],
             [.. removed.Order()]
         );
 
         // Without openings: starts in the log don't change the catalog. The table has them, and voters admit by it.
-        var silos = bySilo
-            .Select(static same => same.Last())
-            .Select(static latest => new SiloBinding(latest.Replica, latest.Silo, latest.Store, 0, default));
+        var silos = placement
+            .Replicas.GroupBy(static replica => replica.Silo)
+            .Select(static same => same.FirstOrDefault(static replica => !replica.IsLeaving) ?? same.Last())
+            .Select(static bound => new SiloBinding(bound.Replica, bound.Silo, bound.Store, 0, default));
         return new Catalog(
             cluster,
             index,
@@ -80,12 +82,5 @@ internal static class EarlierVoters
             [],
             ImmutableDictionary<RaftGroupId, GroupPlacement>.Empty.Add(CatalogGroups.MetaId, placement)
         );
-
-        // A replacement under the same name goes on. Which voter a learner of another name was to replace is not
-        // stored: it leaves, since it would be one voter more.
-        bool IsLeaving(PlacedReplica replica) =>
-            bySilo[replica.Silo].Count() > 1
-                ? replica != bySilo[replica.Silo].Last()
-                : learners.Contains(replica.Replica);
     }
 }

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Collections.Immutable;
 using Google.Protobuf;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
@@ -22,11 +21,8 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     private readonly string _cluster;
     private TableState _table = new();
 
-    // What each voter's last start said of it, by the silo's name.
-    private ImmutableSortedDictionary<string, VoterBinding> _starts = ImmutableSortedDictionary.Create<
-        string,
-        VoterBinding
-    >(StringComparer.Ordinal);
+    // What the last start on each store said of its voter. A name has two stores while one replaces the other.
+    private readonly SortedDictionary<Guid, VoterBinding> _starts = [];
 
     /// <summary>Creates an empty table.</summary>
     /// <param name="catalog">The catalog.</param>
@@ -60,17 +56,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
             return answer;
         }
 
-        TableCommand value;
-        try
-        {
-            value = TableCommand.Decode(command[1..]);
-        }
-        catch (WireFormatException)
-        {
-            // Nothing can pass over a command of this group, and all replicas find the same bytes.
-            return new TableOutcome(TableResult.Conflict).Encode();
-        }
-
+        var value = Decode(position, command[1..]);
         var outcome =
             value.Group != Guid.Empty && value.Group != _catalog.Catalog.Cluster
                 ? new TableOutcome(TableResult.OtherGroup)
@@ -119,27 +105,41 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     /// Changes of voters that release 0397ad7 has put into the log: they brought the new voter's binding with them, and
     /// nothing else says that a voter has gone. Today the catalog says both before.
     /// </summary>
-    public void OnConfigured(CommandPosition position, ConfChangeV2 change)
+    public void OnConfigured(CommandPosition position, ConfChangeV2 change, ConfState members)
     {
         if (EarlierVoters.FollowsConfiguration(_catalog.Catalog))
         {
             _catalog.Set(EarlierVoters.Change(_catalog.Catalog, position.Index, change));
-            KeepStarts(
-                change.Context.IsEmpty ? _starts.Values : [.. _starts.Values, VoterBinding.Decode(change.Context)]
-            );
+            VoterBinding[] added = change.Context.IsEmpty ? [] : [VoterBinding.Decode(change.Context)];
+            ReplicaId[] present = [.. members.Voters, .. members.VotersOutgoing, .. members.Learners];
+            KeepStarts(_starts.Values.Concat(added).Where(voter => present.Contains(voter.Replica)));
             Publish();
         }
     }
 
-    // Release 0397ad7 has two voters of one name while one replaces the other: the later one counts.
-    private void KeepStarts(IEnumerable<VoterBinding> voters) =>
-        _starts = _starts
-            .Clear()
-            .SetItems(
-                voters
-                    .Where(voter => _catalog.Catalog.BindingOf(voter.Key) is not null)
-                    .Select(static voter => KeyValuePair.Create(voter.Key, voter))
+    // Commands are decoded before they are proposed, so this one is of a later release. Passing over it would leave
+    // this voter with another table than those that understand it (docs/safety.md#feature-levels).
+    private static TableCommand Decode(CommandPosition position, ReadOnlyMemory<byte> command)
+    {
+        try
+        {
+            return TableCommand.Decode(command);
+        }
+        catch (WireFormatException exception)
+        {
+            throw new NotSupportedException(
+                $"The membership table's command at {position} can't be read: {exception.Message} Upgrade this silo.",
+                exception
             );
+        }
+    }
+
+    private void KeepStarts(IEnumerable<VoterBinding> voters)
+    {
+        var kept = voters.ToList();
+        _starts.Clear();
+        kept.ForEach(voter => _starts[voter.Store] = voter);
+    }
 
     private void RequireCluster(string stored)
     {
@@ -160,31 +160,31 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
             RequireCluster(command.Cluster);
         }
 
-        var (silo, start) = (command.Voter!.Key, command.Voter);
-        var former = _starts.GetValueOrDefault(silo);
-        if (
-            _catalog.Catalog.BindingOf(silo) is not { } binding
-            || binding.Store != start.Store
-            || (former is not null && former.Store == start.Store && former.IsAheadOf(start.OpenCounter, start.Process))
-        )
+        // Release 0397ad7, whose commands have no nonce here, judged a start by its replica and not by its name. Voters
+        // that apply its log again must agree with those that have saved the result.
+        var (start, isEarlier) = (command.Voter!, command.Nonce == Guid.Empty);
+        var former = _starts.GetValueOrDefault(start.Store);
+        var isBound = isEarlier
+            ? former?.Replica == start.Replica
+            : _catalog.Catalog.BindingOf(start.Key)?.Store == start.Store;
+        if (!isBound || former?.IsAheadOf(start.OpenCounter, start.Process) is true)
         {
             return new TableOutcome(TableResult.Conflict);
         }
 
-        if (
-            command.OwnSilo.Length > 0
-            && (former is null || former.Store != start.Store || former.OpenCounter < start.OpenCounter)
-        )
+        start = start with { Name = isEarlier ? former!.Name : start.Name, OwnSilo = command.OwnSilo };
+        if (command.OwnSilo.Length > 0 && start.OpenCounter > (former?.OpenCounter ?? 0))
         {
-            // Release 0397ad7, whose commands have no nonce here, ended the silo of the last start by a command of its
-            // own.
-            var lastSilo = command.Nonce == Guid.Empty ? "" : former?.OwnSilo ?? "";
+            // That release ended the silo of the last start by a command of its own.
+            var lastSilo = isEarlier ? "" : (former ?? StartOf(start.Key))?.OwnSilo ?? "";
             _table.EndEarlierSilos(position.Index, start.Name, command.OwnSilo, lastSilo);
         }
 
-        _starts = _starts.SetItem(silo, start with { OwnSilo = command.OwnSilo });
+        KeepStarts(_starts.Values.Where(other => isEarlier || other.Key != start.Key).Append(start));
         return new TableOutcome(TableResult.Done);
     }
+
+    private VoterBinding? StartOf(string silo) => _starts.Values.FirstOrDefault(start => start.Key == silo);
 
     private void Publish()
     {
@@ -198,7 +198,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     // Of a start with another store only name and address apply.
     private VoterBinding VoterOf(PlacedReplica placed)
     {
-        var start = _starts.GetValueOrDefault(placed.Silo) ?? new VoterBinding { Name = placed.Silo };
+        var start = _starts.GetValueOrDefault(placed.Store) ?? StartOf(placed.Silo) ?? new() { Name = placed.Silo };
         var voter = start.Store == placed.Store ? start : new() { Name = start.Name, Address = start.Address };
         return voter with { Replica = placed.Replica, Store = placed.Store };
     }

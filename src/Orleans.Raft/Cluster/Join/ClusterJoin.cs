@@ -102,16 +102,20 @@ internal sealed partial class ClusterJoin(
     public Task<string?> FindOtherProtocolAsync() => _bootstrapper.FindOtherProtocolAsync(members.ActiveOthers);
 
     /// <summary>
-    /// Why this silo has to go because the others belong to another cluster; null if they don't. Two silos of one
-    /// Orleans cluster must never serve different data under one name (docs/safety.md#one-cluster).
+    /// Why this silo has to go because the others belong to another cluster or release; null if they don't. Two silos
+    /// of one Orleans cluster must never serve different data under one name (docs/safety.md#one-cluster).
     /// </summary>
-    public async Task<string?> FindOtherClusterAsync() =>
-        record.Genesis is { } mine && await _bootstrapper.FindOtherClusterAsync(mine) is { } theirs
+    public async Task<string?> FindOtherClusterAsync()
+    {
+        // Side by side: each waits for the silos that do not answer.
+        var release = _bootstrapper.FindOtherProtocolAsync();
+        return record.Genesis is { } mine && await _bootstrapper.FindOtherClusterAsync(mine) is { } theirs
             ? $"The silo {settings.Silo} belongs to the Raft cluster {mine.Incarnation}, and silos of this "
                 + $"Orleans cluster to {theirs.Incarnation}. They hold different data under "
                 + "the same names. Was RaftOptions.InitialSilos empty on one of them, or another one? Keep the "
                 + "directories of the one whose data counts, empty the others'."
-            : null;
+            : await release;
+    }
 
     /// <summary>Warns where the cluster began with other silos than this one is configured with.</summary>
     public void CompareInitialSilos()

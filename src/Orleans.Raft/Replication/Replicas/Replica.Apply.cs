@@ -129,7 +129,7 @@ internal sealed partial class Replica
                 if (ConfChangeCodec.TryDecode(entry, out var change))
                 {
                     Configure(Node.ApplyConfChange(change));
-                    _state.OnConfigured(new CommandPosition(entry.Term, entry.Index, 0), change);
+                    _state.OnConfigured(new CommandPosition(entry.Term, entry.Index, 0), change, _confState);
                 }
 
                 break;

@@ -6,5 +6,5 @@ namespace Orleans.Raft.Replication;
 internal interface IConfiguredStateMachine : IStateMachine
 {
     /// <summary>A change of members is in force. Part of applying its entry, on every replica.</summary>
-    void OnConfigured(CommandPosition position, ConfChangeV2 change);
+    void OnConfigured(CommandPosition position, ConfChangeV2 change, ConfState members);
 }

@@ -27,8 +27,8 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
         _machine.Apply(position, command);
 
     /// <inheritdoc/>
-    public override void OnConfigured(CommandPosition position, ConfChangeV2 change) =>
-        (_machine as IConfiguredStateMachine)?.OnConfigured(position, change);
+    public override void OnConfigured(CommandPosition position, ConfChangeV2 change, ConfState members) =>
+        (_machine as IConfiguredStateMachine)?.OnConfigured(position, change, members);
 
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> Query(ReadOnlyMemory<byte> query) =>

@@ -74,7 +74,7 @@ internal abstract class ReplicaState
     public abstract ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command);
 
     /// <summary>A change of the group's members is in force.</summary>
-    public virtual void OnConfigured(CommandPosition position, ConfChangeV2 change)
+    public virtual void OnConfigured(CommandPosition position, ConfChangeV2 change, ConfState members)
     {
         // Most states have nothing to do with it.
     }

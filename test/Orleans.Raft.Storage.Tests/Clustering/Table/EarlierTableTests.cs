@@ -69,13 +69,56 @@ public sealed class EarlierTableTests
 
         for (var applied = 1; applied < states.Length; applied++)
         {
-            var replayed = await DescribeConvertedAsync(first, before, log[..applied]);
-            for (var saved = 1; saved <= applied; saved++)
+            var replayed = "";
+            for (var saved = 0; saved <= applied; saved++)
             {
-                var (voters, members) = states[saved];
-                Assert.Equal(replayed, await DescribeConvertedAsync(voters, members, log[saved..applied]));
+                var (catalog, machine) = await ConvertAsync(states[saved].Voters, states[saved].Members);
+                for (var step = saved; step < applied; step++)
+                {
+                    machine.OnConfigured(new CommandPosition(1, 4, 0), log[step], states[step + 1].Members);
+                }
+
+                // That release took the start of each replica that was in the configuration, in either half.
+                foreach (var voter in (VoterBinding[])[first[2], added])
+                {
+                    var expected = states[applied].Voters.Contains(voter) ? TableResult.Done : TableResult.Conflict;
+                    Assert.Equal(expected, Start(machine, voter with { OpenCounter = 1 }));
+                }
+
+                replayed = saved == 0 ? Describe(catalog, machine) : replayed;
+                Assert.Equal(replayed, Describe(catalog, machine));
             }
         }
+    }
+
+    [Fact]
+    public async Task A_voter_that_came_back_before_a_newcomer_of_its_name_got_the_vote_keeps_it()
+    {
+        await using var cluster = new VoterCluster(1);
+        await using (var store = await cluster.Stores.OpenAsync(Directory, default))
+        {
+            await WriteAsync(
+                store,
+                [Binding(cluster, 1, "s1", store.Identity.StoreId), Binding(cluster, 2, "s1", Guid.NewGuid())],
+                ConfState.Of([new(1)]) with
+                {
+                    Learners = [new(2)],
+                }
+            );
+        }
+
+        await cluster.StartAsync("s1");
+        await cluster.SeesAsync("s1", static table => table.Voters.Keys.SequenceEqual([1]), "the newcomer has left");
+        Assert.Equal("", cluster["s1"].Voter!.Trouble);
+    }
+
+    [Fact]
+    public async Task A_voter_stops_at_a_command_of_a_later_release()
+    {
+        var (_, machine) = await ConvertAsync([new() { Replica = new(1), Name = "s1" }], ConfState.Of([new(1)]));
+        var later = TableMachine.Wrap(new Schema.Command { Kind = 99 }.ToByteArray());
+        var refusal = Assert.Throws<NotSupportedException>(() => machine.Apply(new CommandPosition(1, 4, 0), later));
+        Assert.EndsWith("Upgrade this silo.", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -196,11 +239,17 @@ public sealed class EarlierTableTests
         await store.WriteAsync(batch);
     }
 
-    // Catalog and voters of a converted directory after it has applied changes from its log.
-    private static async Task<string> DescribeConvertedAsync(
+    private static TableResult Start(TableMachine machine, VoterBinding voter)
+    {
+        var start = new TableCommand { Kind = TableCommandKind.VoterStarted, Voter = voter };
+        var answer = machine.Apply(new CommandPosition(1, 5, 0), TableMachine.Wrap(start.Encode()));
+        return TableOutcome.Decode(answer).Result;
+    }
+
+    // The state of a converted directory.
+    private static async Task<(MetaMachine Catalog, TableMachine Machine)> ConvertAsync(
         VoterBinding[] voters,
-        ConfState members,
-        ConfChangeV2[] log
+        ConfState members
     )
     {
         var (store, states) = (new MemoryLogStore(), new MemoryStateStore());
@@ -210,8 +259,11 @@ public sealed class EarlierTableTests
         var catalog = new MetaMachine(MetaCodec.ReadRecord(control.Metadata).Genesis);
         var machine = new TableMachine(catalog, "test");
         ReplicaState.Of(machine, states, control.Generation).Load(control.Generation);
-        Array.ForEach(log, change => machine.OnConfigured(new CommandPosition(1, 4, 0), change));
+        return (catalog, machine);
+    }
 
+    private static string Describe(MetaMachine catalog, TableMachine machine)
+    {
         var placement = catalog.Catalog.Placements[CatalogGroups.MetaId];
         return string.Join<object>(
             '\n',
