@@ -80,9 +80,4 @@ public sealed class RaftClusteringOptions
     /// <summary>Certificate and checks of a silo or client that connects to voters.</summary>
     /// <value>Default: none, no TLS.</value>
     public SslClientAuthenticationOptions? ClientTls { get; set; }
-
-    /// <summary>
-    /// True when a voter's start leaves the rows of its earlier processes to Orleans, instead of declaring them dead.
-    /// </summary>
-    internal bool KeepsEarlierRows { get; set; }
 }

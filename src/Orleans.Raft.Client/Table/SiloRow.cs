@@ -48,6 +48,15 @@ internal sealed record SiloRow
     /// <summary>Latest time at which anything was known of the silo, as Orleans reckons it for clean-up.</summary>
     public long LastKnown => Suspicions.Select(static vote => vote.Time).Append(StartTime).Append(AliveTime).Max();
 
+    /// <summary>
+    /// The row of a silo whose process is over. One with a lease, which its fault zone says, is only marked: calls of it
+    /// may still be served (docs/safety.md#single-activation).
+    /// </summary>
+    public SiloRow Ended(long etag) =>
+        FaultZone == 0
+            ? this with { Status = Dead, ETag = etag }
+            : this with { FaultZone = Math.Min(FaultZone, unchecked(-FaultZone)), Suspicions = [], ETag = etag };
+
     /// <inheritdoc/>
     public bool Equals(SiloRow? other) => other is not null && Encode().AsSpan().SequenceEqual(other.Encode());
 

@@ -499,7 +499,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
                 Process = _siloSettings.Process,
                 Address = Self.Address,
             },
-            OwnSilo = _settings.KeepsEarlierRows ? "" : _settings.Process.OwnSilo,
+            OwnSilo = _settings.Process.OwnSilo,
         };
         try
         {

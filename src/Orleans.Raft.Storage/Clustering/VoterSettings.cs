@@ -26,9 +26,6 @@ internal sealed record VoterSettings
     /// <summary>TLS of incoming connections; null for none.</summary>
     public SslServerAuthenticationOptions? ServerTls { get; init; }
 
-    /// <summary>True when the voter's start does not declare the silos of its earlier processes dead.</summary>
-    public bool KeepsEarlierRows { get; init; }
-
     /// <summary>Length of a tick.</summary>
     public TimeSpan Tick { get; init; } = TimeSpan.FromMilliseconds(50);
 
@@ -77,7 +74,6 @@ internal sealed record VoterSettings
             ),
             ServiceId = serviceId,
             ServerTls = options.ServerTls,
-            KeepsEarlierRows = options.KeepsEarlierRows,
             Tick = tick,
             ElectionTicks = (int)Math.Ceiling(options.ElectionTimeout / tick),
             RequestTimeout = options.OperationTimeout,

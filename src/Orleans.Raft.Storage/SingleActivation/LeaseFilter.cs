@@ -4,8 +4,8 @@ namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
 /// Lets a grain call begin only while the silo has a lease. It looks at the clock when the call's turn has come, so a
-/// call that waited in a queue while the silo was frozen is refused, too. System targets, grain services and this
-/// library's own grains are served always: replicas and voters do not depend on the lease.
+/// call that waited in a queue while the silo was frozen is refused, too. System targets, grain services, observers
+/// and this library's own grains are served always: replicas and voters do not depend on the lease.
 /// </summary>
 internal sealed class LeaseFilter(SiloLease lease, RangeRecoveries recoveries) : IIncomingGrainCallFilter
 {
@@ -18,7 +18,8 @@ internal sealed class LeaseFilter(SiloLease lease, RangeRecoveries recoveries) :
 
     /// <inheritdoc/>
     public Task Invoke(IIncomingGrainCallContext context) =>
-        RangeRecoveries.IsQuestion(context) ? recoveries.AnswerAsync(context)
-        : lease.IsValid || IsExempt(context.Grain) || context.InterfaceName == TimerTick ? context.Invoke()
+        context.TargetContext is SystemTarget ? recoveries.AnswerAsync(context)
+        : lease.IsValid || IsExempt(context.Grain) || context.TargetId.IsClient() || context.InterfaceName == TimerTick
+            ? context.Invoke()
         : Task.FromException(lease.Refuse());
 }

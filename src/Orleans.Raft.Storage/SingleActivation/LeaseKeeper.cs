@@ -107,6 +107,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
             {
                 _lease.NoteTrouble(failure.Message);
                 LogTrouble(failure);
+                pause = failure is TimeoutException ? pause / QuestionsInLease : pause;
             }
 
             await Task.WhenAny(Task.Delay(pause, _time, _stopping.Token), _declarations.Changed).ConfigureAwait(false);
@@ -116,8 +117,8 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     /// <summary>Asks once; returns when to ask next.</summary>
     private async Task<TimeSpan> AskAsync(TimeSpan pause)
     {
-        // An answer that takes longer than a lease confirms nothing.
-        using var limit = new CancellationTokenSource(_lease.Length, _time);
+        // The other half is for the next voter, where this one is frozen. Slower answers leave gaps between leases anyway.
+        using var limit = new CancellationTokenSource(_lease.Length / 2, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stopping.Token);
         var asked = _lease.Now();
         var silos = await _reads.ReadAsync(either.Token).ConfigureAwait(false);

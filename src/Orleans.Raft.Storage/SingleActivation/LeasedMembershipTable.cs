@@ -131,7 +131,8 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
         {
             try
             {
-                return await _table.ReadAllAsync(cancellationToken).ConfigureAwait(false);
+                var found = await _table.ReadAllAsync(cancellationToken).ConfigureAwait(false);
+                return _hasJoined ? found : await EvictDeclaredAsync(found, cancellationToken).ConfigureAwait(false);
             }
             catch (TableUnavailableException failure) when (_hasJoined)
             {
@@ -199,8 +200,36 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
     }
 
     /// <summary>
-    /// Ends an earlier incarnation of this silo, which Orleans wants dead before the silo joins. That the silo has
-    /// started anew proves nothing of the earlier one, so the start waits until its lease is over.
+    /// Before this silo joins: waits for the end of the silos that were declared dead, as the earlier ones of all voters
+    /// that have just started are. Orleans would take them for active, and try to reach them for minutes.
+    /// </summary>
+    private async Task<MembershipTableData> EvictDeclaredAsync(
+        MembershipTableData found,
+        CancellationToken cancellationToken
+    )
+    {
+        var declared = found
+            .Members.Select(static member => member.Item1)
+            .Where(static row => row.Status is not SiloStatus.Dead && new LeaseMark(row.FaultZone).IsDeclaredDead)
+            .ToList();
+        foreach (var row in declared)
+        {
+            // All before the first wait, so that their times run together.
+            _declarations.Note(row.SiloAddress, new LeaseMark(row.FaultZone));
+            LogDeclared(row.SiloName, row.SiloAddress, _declarations.Remaining(row.SiloAddress));
+        }
+
+        foreach (var row in declared)
+        {
+            await EvictAsync(row.SiloAddress, cancellationToken).ConfigureAwait(false);
+        }
+
+        return declared.Count == 0 ? found : await _table.ReadAllAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Ends a silo before this one joins, mostly its own earlier incarnation. That a silo has started anew proves nothing
+    /// of the earlier one, so the start waits until its lease is over.
     /// </summary>
     private async Task<bool> EvictAsync(SiloAddress silo, CancellationToken cancellationToken)
     {

@@ -18,8 +18,8 @@ public static class RaftSingleActivationHostingExtensions
     /// Makes sure that no call of a grain begins on one silo after the grain may have been activated on another, also
     /// while silos are cut off or frozen. It costs availability: without a majority of the clustering voters no silo
     /// serves grain calls longer than <see cref="RaftSingleActivationOptions.Lease"/>, and the grains of a killed silo
-    /// come back as much later. Does not apply to stateless workers. Call it after <c>UseRaftClustering</c>, on all
-    /// silos; the promise holds when the last one has it.
+    /// come back as much later. Stateless workers keep their several activations. Call it after
+    /// <c>UseRaftClustering</c> and after adding call filters, on all silos; the promise holds when the last one has it.
     /// </summary>
     /// <param name="builder">The silo.</param>
     /// <param name="configure">Sets the options; may be null.</param>
@@ -38,7 +38,9 @@ public static class RaftSingleActivationHostingExtensions
 
         if (services.Any(static service => service.ServiceType == typeof(SiloLease)))
         {
-            return builder;
+            // Turned on by configuration, before all code: the filter goes behind those that were added since.
+            services.Remove(services.Single(static service => service.ImplementationType == typeof(LeaseFilter)));
+            return builder.AddIncomingGrainCallFilter<LeaseFilter>();
         }
 
         if (services.All(static service => service.ServiceType != typeof(ClusteringNode)))
@@ -51,9 +53,6 @@ public static class RaftSingleActivationHostingExtensions
         services.AddOptions<RaftSingleActivationOptions>();
         services.ConfigureFormatter<RaftSingleActivationOptions>();
         services.AddTransient<IConfigurationValidator, RaftSingleActivationOptionsValidator>();
-
-        // That a voter has started anew is no proof that the calls of its last process are over.
-        services.Configure<RaftClusteringOptions>(static clustering => clustering.KeepsEarlierRows = true);
 
         // The lease of a dead silo is over when its status says so: the directory has nothing more to wait for.
         services.Configure<GrainDirectoryOptions>(static directory => directory.RangeLeaseDuration = TimeSpan.Zero);

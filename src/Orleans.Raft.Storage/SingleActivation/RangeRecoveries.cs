@@ -16,46 +16,21 @@ internal sealed class RangeRecoveries(IClusterMembershipService membership, Silo
     // Of Orleans' internal IGrainDirectoryPartition; a silo that gets null recovers the range instead.
     private const string HandOver = "GetSnapshotAsync";
 
+    // Likewise: (version, address, cancellation token).
+    private const string Removal = "DeregisterAsync";
+
     private readonly HashSet<(SiloAddress Silo, int Partition, MembershipVersion Version)> _refused = [];
     private readonly Lock _lock = new();
 
-    /// <summary>Whether the call is a question of a silo that takes a range over.</summary>
-    public static bool IsQuestion(IIncomingGrainCallContext context) =>
-        context.TargetContext is SystemTarget
-        && (
-            context.MethodName == Question
-            || (
-                context.MethodName == HandOver
-                && context.InterfaceName.EndsWith("IGrainDirectoryPartition", StringComparison.Ordinal)
-            )
-        );
-
-    /// <summary>Lets Orleans answer the question when it may.</summary>
-    public async Task AnswerAsync(IIncomingGrainCallContext context)
-    {
-        if (context.MethodName == HandOver)
+    /// <summary>Lets Orleans answer a call of a system target; those of the directory when it may.</summary>
+    public Task AnswerAsync(IIncomingGrainCallContext context) =>
+        context.MethodName switch
         {
-            await context.Invoke().ConfigureAwait(true);
-            if (context.SourceId is { } successor && IsDead(successor))
-            {
-                context.Result = null;
-            }
-
-            return;
-        }
-
-        var request = context.Request;
-
-        // Goes on in a turn of the directory.
-        await AdmitAsync(
-                (SiloAddress)request.GetArgument(2)!,
-                (int)request.GetArgument(3)!,
-                (MembershipVersion)request.GetArgument(0)!,
-                request.GetCancellationToken()
-            )
-            .ConfigureAwait(true);
-        await context.Invoke().ConfigureAwait(true);
-    }
+            Question => RecoverAsync(context),
+            HandOver when IsOfPartition(context) => HandOverAsync(context),
+            Removal when IsOfPartition(context) => RemoveAsync(context),
+            _ => context.Invoke(),
+        };
 
     /// <summary>Completes when a partition of a silo that is active in that version may have its answer.</summary>
     /// <exception cref="SiloUnavailableException">The asker is to read the table, as it does after any failure.</exception>
@@ -92,6 +67,54 @@ internal sealed class RangeRecoveries(IClusterMembershipService membership, Silo
     public bool IsDead(GrainId partition) =>
         SystemTargetGrainId.TryParse(partition, out var id)
         && membership.CurrentSnapshot.GetSiloStatus(id.GetSiloAddress()) is SiloStatus.Dead or SiloStatus.None;
+
+    private static bool IsOfPartition(IIncomingGrainCallContext context) =>
+        context.InterfaceName.EndsWith("IGrainDirectoryPartition", StringComparison.Ordinal);
+
+    private async Task RecoverAsync(IIncomingGrainCallContext context)
+    {
+        var request = context.Request;
+
+        // Goes on in a turn of the directory.
+        await AdmitAsync(
+                (SiloAddress)request.GetArgument(2)!,
+                (int)request.GetArgument(3)!,
+                (MembershipVersion)request.GetArgument(0)!,
+                request.GetCancellationToken()
+            )
+            .ConfigureAwait(true);
+        await context.Invoke().ConfigureAwait(true);
+    }
+
+    private async Task HandOverAsync(IIncomingGrainCallContext context)
+    {
+        await context.Invoke().ConfigureAwait(true);
+        if (context.SourceId is { } successor && IsDead(successor))
+        {
+            context.Result = null;
+        }
+    }
+
+    // A silo that gets a call before it is active, or after, removes the grain's entry without naming an activation,
+    // which matches any. From one that was joining this may arrive after the grain was activated there.
+    private Task RemoveAsync(IIncomingGrainCallContext context)
+    {
+        if (
+            context.Request.GetArgument(1) is GrainAddress { ActivationId.IsDefault: true, SiloAddress: { } silo } entry
+            && !membership.CurrentSnapshot.GetSiloStatus(silo).IsTerminating()
+        )
+        {
+            var none = new GrainAddress
+            {
+                GrainId = entry.GrainId,
+                SiloAddress = silo,
+                ActivationId = ActivationId.NewId(),
+            };
+            context.Request.SetArgument(1, none);
+        }
+
+        return context.Invoke();
+    }
 
     private bool WasRefused(SiloAddress asker, int partition, MembershipVersion version)
     {

@@ -7,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.GrainDirectory;
 using Orleans.Hosting;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.SingleActivation;
@@ -108,10 +109,58 @@ public sealed class LeaseSceneTests : IDisposable
     }
 
     [Fact]
-    public async Task Configuration_alone_turns_it_on()
+    public async Task A_late_removal_that_names_no_activation_leaves_the_entry_of_an_active_silo()
+    {
+        using var host = Build(static silo => silo.UseRaftSingleActivation());
+        await host.StartAsync();
+        var grain = host.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>("k");
+        await grain.Where();
+        var directory = host.Services.GetRequiredKeyedService<IGrainDirectory>("default");
+        var entry = (await directory.Lookup(grain.GetGrainId()))!;
+
+        await directory.Unregister(new GrainAddress { GrainId = entry.GrainId, SiloAddress = entry.SiloAddress });
+        Assert.Equal(entry, await directory.Lookup(entry.GrainId));
+        await directory.Unregister(entry);
+        Assert.Null(await directory.Lookup(entry.GrainId));
+        await host.StopAsync();
+    }
+
+    [Fact]
+    public async Task A_silo_that_has_lost_the_voter_stops_without_waiting_for_a_successor()
+    {
+        var ports = SiloSet.FreePorts(2);
+        using var voter = Build(static silo => silo.UseRaftSingleActivation());
+        using var other = Build(
+            static silo => silo.UseRaftSingleActivation(),
+            new Dictionary<string, string?>
+            {
+                ["Orleans:Name"] = "s2",
+                ["Orleans:Endpoints:SiloPort"] = $"{ports[0]}",
+                ["Orleans:Endpoints:GatewayPort"] = $"{ports[1]}",
+            }
+        );
+        await voter.StartAsync();
+        await other.StartAsync();
+        await other.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>("k").Where();
+        await voter.Services.GetRequiredService<ClusteringNode>().DisposeAsync();
+
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(25));
+        await other.StopAsync(limit.Token);
+        Assert.False(limit.IsCancellationRequested);
+        await voter.StopAsync(new CancellationToken(canceled: true));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Configuration_alone_turns_it_on_and_a_call_puts_it_behind_other_filters(bool isCalled)
     {
         using var host = Build(
-            static _ => { },
+            silo =>
+            {
+                silo.AddIncomingGrainCallFilter(static call => call.Invoke());
+                _ = isCalled ? silo.UseRaftSingleActivation() : silo;
+            },
             new Dictionary<string, string?>
             {
                 ["Orleans:GrainDirectory:Default:ProviderType"] = "RaftSingleActivation",
@@ -121,6 +170,7 @@ public sealed class LeaseSceneTests : IDisposable
         await host.StartAsync();
         Assert.Equal(TimeSpan.FromSeconds(57), host.Services.GetRequiredService<SiloLease>().Length);
         Assert.True(host.Services.GetRequiredService<SiloLease>().IsValid);
+        Assert.Equal(isCalled, host.Services.GetServices<IIncomingGrainCallFilter>().Last() is LeaseFilter);
         await host.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>("k").Where();
         await host.StopAsync();
     }
@@ -186,7 +236,7 @@ public sealed class LeaseSceneTests : IDisposable
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Logging.AddProvider(new FileLoggerProvider("lease"));
         builder.Configuration.AddInMemoryCollection(
-            new Dictionary<string, string?>(more ?? [])
+            new Dictionary<string, string?>
             {
                 ["Orleans:Name"] = "s1",
                 ["Orleans:ClusterId"] = "lease",
@@ -199,6 +249,7 @@ public sealed class LeaseSceneTests : IDisposable
                 ["Orleans:Endpoints:GatewayPort"] = $"{_ports[2]}",
             }
         );
+        builder.Configuration.AddInMemoryCollection(more);
         builder.UseOrleans(configure);
         return builder.Build();
     }

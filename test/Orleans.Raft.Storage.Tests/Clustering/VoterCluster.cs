@@ -39,9 +39,6 @@ internal sealed class VoterCluster : IAsyncDisposable
     /// <summary>Address of the silo around each node that starts from now on.</summary>
     public string OwnSilo { get; set; } = "";
 
-    /// <summary>Whether nodes that start from now on leave rows of their earlier lives to Orleans.</summary>
-    public bool KeepsEarlierRows { get; set; }
-
     /// <summary>Of all nodes that start from now on; by default longer than any test.</summary>
     public TimeSpan ReplacementDelay { get; set; } = TimeSpan.FromHours(1);
 
@@ -104,7 +101,6 @@ internal sealed class VoterCluster : IAsyncDisposable
                 Process = settings,
                 Listen = IPEndPoint.Parse(address),
                 ServerTls = ServerTls,
-                KeepsEarlierRows = KeepsEarlierRows,
                 Tick = Tick,
                 ElectionTicks = ElectionTicks,
                 ReplacementDelay = ReplacementDelay,

@@ -76,27 +76,27 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
         Assert.Equal(SiloStatus.Dead, await StatusAsync(again, One));
     }
 
-    [Theory]
-    [InlineData(true, SiloStatus.Active)]
-    [InlineData(false, SiloStatus.Dead)]
-    public async Task A_voter_that_starts_again_leaves_its_former_life_to_orleans_if_it_is_to(
-        bool leaves,
-        SiloStatus expected
-    )
+    [Fact]
+    public async Task A_voter_that_starts_again_at_another_address_marks_its_former_silo_and_joins_after_its_lease()
     {
-        var plain = _cluster.Table("s1");
-        await plain.InitializeMembershipTableAsync(true, None);
+        var (table, lease) = Table(One, TimeProvider.System, TimeSpan.FromMilliseconds(200));
+        await table.InitializeMembershipTableAsync(true, None);
         var entry = Entry(One);
         entry.SiloName = "s1";
-        Assert.True(await plain.InsertRowAsync(entry, (await plain.ReadAllAsync(None)).Version.Next(), None));
+        Assert.True(await table.InsertRowAsync(entry, (await table.ReadAllAsync(None)).Version.Next(), None));
         await _cluster.StopAsync("s1");
-        (_cluster.OwnSilo, _cluster.KeepsEarlierRows) = (Other.ToParsableString(), leaves);
+        _cluster.OwnSilo = Other.ToParsableString();
         await _cluster.StartAsync("s1");
 
         // The first read waits for what the voter's start does to the table.
-        var later = _cluster.Table("s1");
+        var (later, _) = Table(Other, TimeProvider.System, lease.Length);
         await later.InitializeMembershipTableAsync(true, None);
-        Assert.Equal(expected, Assert.Single((await later.ReadRowAsync(One, None)).Members).Item1.Status);
+        Assert.True(await IsDeclaredDeadAsync(later, One));
+        Assert.Equal(SiloStatus.Active, await StatusAsync(later, One));
+
+        lease.Confirm(lease.Now());
+        Assert.Equal(SiloStatus.Dead, Assert.Single((await later.ReadAllAsync(None)).Members).Item1.Status);
+        Assert.False(lease.IsValid);
     }
 
     [Fact]

@@ -89,9 +89,7 @@ internal sealed class TableState
             .ToList();
         if (over.Count > 0)
         {
-            var rows = View.Rows.SetItems(
-                over.Select(row => KeyValuePair.Create(row.Silo, row with { Status = SiloRow.Dead, ETag = index }))
-            );
+            var rows = View.Rows.SetItems(over.Select(row => KeyValuePair.Create(row.Silo, row.Ended(index))));
             View = View with { Version = unchecked(View.Version + 1), VersionETag = index, Rows = rows };
         }
     }
