@@ -95,9 +95,7 @@ async Task WorkAsync(int clerk)
         var from = (2 * clerk) + choice.Next(2);
         try
         {
-            await Grains(clerk % 2)
-                .GetGrain<ITeller>(clerk)
-                .Transfer(from, from ^ 1, choice.Next(1, 500));
+            await Grains(clerk % 2).GetGrain<ITeller>(clerk).Transfer(from, from ^ 1, choice.Next(1, 500));
             Interlocked.Increment(ref done);
         }
         catch (Orleans.Transactions.OrleansTransactionInDoubtException)

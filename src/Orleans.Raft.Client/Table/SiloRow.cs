@@ -54,8 +54,17 @@ internal sealed record SiloRow
     /// </summary>
     public SiloRow Ended(long etag) =>
         FaultZone == 0
-            ? this with { Status = Dead, ETag = etag }
-            : this with { FaultZone = Math.Min(FaultZone, unchecked(-FaultZone)), Suspicions = [], ETag = etag };
+            ? this with
+            {
+                Status = Dead,
+                ETag = etag,
+            }
+            : this with
+            {
+                FaultZone = Math.Min(FaultZone, unchecked(-FaultZone)),
+                Suspicions = [],
+                ETag = etag,
+            };
 
     /// <inheritdoc/>
     public bool Equals(SiloRow? other) => other is not null && Encode().AsSpan().SequenceEqual(other.Encode());

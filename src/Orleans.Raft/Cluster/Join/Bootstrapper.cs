@@ -83,7 +83,8 @@ internal sealed class Bootstrapper
     /// <summary>
     /// The same of all silos in membership, those that are joining included: silos of two releases may start together.
     /// </summary>
-    public async Task<string?> FindOtherProtocolAsync() => DescribeOtherProtocol(await AskAllAsync([], _members.Others));
+    public async Task<string?> FindOtherProtocolAsync() =>
+        DescribeOtherProtocol(await AskAllAsync([], _members.Others));
 
     /// <summary>
     /// One round of requests. Its outcome is a genesis that exists, a new one that the caller must sync before it sends
