@@ -33,6 +33,9 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
 
         await WriteAsync(BackupBlockKind.End, [], cancellationToken);
         await destination.FlushAsync(cancellationToken);
+
+        // A backup that was reported as finished must survive a power cut.
+        (destination as FileStream)?.Flush(flushToDisk: true);
         return done;
     }
 
