@@ -7,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Storage.SingleActivation;
 using Orleans.Runtime;
 
 namespace ClusteringSilo;
@@ -53,6 +54,7 @@ internal static class ActivationHost
                 orleans.AddIncomingGrainCallFilter(NotedGrain.BeginAsync);
                 if (lease > 0)
                 {
+                    orleans.Services.AddKeyedSingleton<TimeProvider>(typeof(SiloLease), new DriftingClock(silo.Name));
                     orleans.UseRaftSingleActivation(options => options.Lease = TimeSpan.FromSeconds(lease));
                 }
             }
@@ -126,5 +128,15 @@ internal static class ActivationHost
     {
         Console.Out.WriteLine($"> {line}");
         Console.Out.Flush();
+    }
+
+    /// <summary>The lease's clock: of s1, s2 and s3 each runs 2.4 % faster than the one before.</summary>
+    private sealed class DriftingClock(string silo) : TimeProvider
+    {
+        private readonly double _rate = 1 + (0.024 * (silo[^1] - '2'));
+
+        public override long TimestampFrequency => BootClock.Instance.TimestampFrequency;
+
+        public override long GetTimestamp() => (long)(BootClock.Instance.GetTimestamp() * _rate);
     }
 }

@@ -14,23 +14,38 @@ public sealed class VotersAloneTests : IDisposable
 
     public void Dispose() => _data.Dispose();
 
-    [Fact]
-    public async Task Three_silos_that_were_given_their_voters_only_keep_three_copies_of_everything()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Three_silos_that_were_given_their_voters_only_keep_three_copies_of_everything(bool beganAlone)
     {
         var ports = SiloSet.FreePorts(9);
-        var voters = Enumerable.Range(0, 3).ToDictionary(i => $"s{i + 1}", i => $"127.0.0.1:{ports[i]}");
-        var hosts = Enumerable
-            .Range(0, 3)
-            .Select(i => Build(new SiloArguments($"s{i + 1}", ports[3 + i], ports[6 + i], Directory(i), voters)))
-            .ToList();
+        if (beganAlone)
+        {
+            var alone = BuildAmong(1, 0);
+            await alone.StartAsync();
+            await SiloSet.SetAsync(Group(alone), "k", "of one silo");
+            await alone.StopAsync();
+            await ((IAsyncDisposable)alone).DisposeAsync();
+            System.IO.Directory.Delete(Path.Combine(Directory(0), "clustering"), recursive: true);
+        }
+
+        var hosts = Enumerable.Range(0, 3).Select(silo => BuildAmong(3, silo)).ToList();
         await Task.WhenAll(hosts.Select(host => host.StartAsync()));
+        if (beganAlone)
+        {
+            var management = hosts[0].Services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
+            await Until.AsyncTrue(() => management.AddSiloAsync("s2"), static _ => true);
+            await Until.AsyncTrue(() => management.AddSiloAsync("s3"), static _ => true);
+            Assert.Equal("of one silo", await SiloSet.GetAsync(Group(hosts[2]), "k"));
+        }
 
         var groups = hosts[0].Services.GetRequiredService<IRaftGroupFactory>();
         foreach (var name in (string[])["$meta", SiloSet.Family])
         {
             var status = await Until.AsyncTrue(
                 () => groups.GetGroup(name, 0).GetStatusAsync(CancellationToken.None),
-                status => status.IsWhole
+                status => status.IsWhole && status.Replicas.Length == 3
             );
             Assert.Equal(["s1", "s2", "s3"], status.Replicas.Select(replica => replica.Silo).Order());
         }
@@ -40,7 +55,16 @@ public sealed class VotersAloneTests : IDisposable
             await host.StopAsync();
             await ((IAsyncDisposable)host).DisposeAsync();
         }
+
+        IHost BuildAmong(int count, int silo)
+        {
+            var voters = Enumerable.Range(0, count).ToDictionary(i => $"s{i + 1}", i => $"127.0.0.1:{ports[i]}");
+            return Build(new SiloArguments($"s{silo + 1}", ports[3 + silo], ports[6 + silo], Directory(silo), voters));
+        }
     }
+
+    private static IRaftGroup Group(IHost host) =>
+        host.Services.GetRequiredService<IRaftGroupFactory>().GetGroup(SiloSet.Family, 0);
 
     private string Directory(int silo) => Path.Combine(_data.Path, $"s{silo + 1}");
 

@@ -2,7 +2,9 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Provider.Backing;
 using Orleans.Runtime;
+using StackExchange.Redis;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Reminders;
@@ -39,11 +41,48 @@ public sealed class ReminderTests : IDisposable
         Assert.False(await Alarm(silos, 2, keys[0]).EndAsync());
         Assert.Equal(keys.Length - 1, (await Table(silos, 0).ReadRows(0, 0)).Reminders.Count);
 
-        // Inspection and health know the groups like all others.
+        // Management, health and the tool know the groups like all others.
         var status = await silos.Management(0).GetGroupAsync(Groups, 0);
         Assert.Equal(3, status.Replicas.Length);
         var checks = silos[0].GetRequiredService<HealthCheckService>();
         await Until.AsyncTrue(() => checks.CheckHealthAsync(), report => report.Status is HealthStatus.Healthy);
+        await silos.StopTogetherAsync(0, 1, 2);
+        using var dump = new StringWriter();
+        Assert.Equal(0, Tool.Inspection.Run(["dump", Path.Combine(_directory.Path, "s1")], dump, dump));
+        Assert.Contains($"{Groups}/3", dump.ToString(), StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
+    public async Task Reminders_are_copied_from_Redis_as_the_migration_page_says()
+    {
+        await using var redis = await DatabaseServer.StartAsync("redis");
+        await using var silos = new SiloSet(1, (orleans, _) =>
+            orleans
+                .AddRaft(static options => options.InMemory = true)
+                .UseRedisReminderService(options =>
+                    options.ConfigurationOptions = ConfigurationOptions.Parse(redis.Connection)
+                )
+                .UseRaftReminderService()
+        );
+        await silos.StartAsync(0);
+        var former = silos[0].GetServices<IReminderTable>().First();
+        await former.StartAsync(CancellationToken.None);
+        var entry = new ReminderEntry
+        {
+            GrainId = Alarm(silos, 0, _prefix).GetGrainId(),
+            ReminderName = "wake: früh",
+            StartAt = new DateTime(2100, 1, 2, 3, 4, 5, DateTimeKind.Utc).AddTicks(6),
+            Period = TimeSpan.FromHours(25),
+        };
+        await former.UpsertRow(entry);
+        Assert.Empty((await Table(silos, 0).ReadRows(0, 0)).Reminders);
+
+        await silos[0].GetRequiredService<IRaftReminderCatalog>().ImportAsync(former, null, CancellationToken.None);
+        var copy = Assert.Single((await Table(silos, 0).ReadRows(0, 0)).Reminders);
+        Assert.Equal(
+            (entry.GrainId, entry.ReminderName, entry.StartAt, entry.Period),
+            (copy.GrainId, copy.ReminderName, copy.StartAt, copy.Period)
+        );
     }
 
     [Fact]
