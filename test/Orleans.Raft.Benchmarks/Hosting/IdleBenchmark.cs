@@ -131,7 +131,7 @@ internal sealed class IdleBenchmark : IBenchmark
             CultureInfo.InvariantCulture,
             $"Three silos in one process, without groups and with {Groups:N0} "
                 + $"{(awake ? "that are kept awake" : "that sleep")}, three replicas each, logs on disk. Medians of "
-                + $"{rounds} clusters of each kind, {seconds} s each. Three plain Orleans silos take "
+                + $"{rounds} × {seconds} s. Three plain Orleans silos take "
                 + $"{Median(plain, s => s.Cpu):P2} of one core."
         );
         text.AppendLine()

@@ -49,7 +49,7 @@ internal sealed class RemindersBenchmark : IBenchmark
             tables[name] = [.. await Task.WhenAll(Enumerable.Range(0, Silos).Select(_ => StartAsync(add)))];
         }
 
-        var measured = new SortedDictionary<string, List<double>>(StringComparer.Ordinal);
+        var measured = new OrderedDictionary<(string Table, string What), List<double>>();
         foreach (var (name, silos) in tables)
         {
             await FillAsync(silos, rows);
@@ -65,7 +65,7 @@ internal sealed class RemindersBenchmark : IBenchmark
                 {
                     using var counts = arguments.Rest.Contains("--counts") ? new RaftCounts() : null;
                     var rate = await UpsertAsync(silos, count, TimeSpan.FromSeconds(seconds), rows);
-                    Note($"upserts a second, {count} callers | {name}", rate);
+                    Note(name, $"upserts a second by {count}", rate);
                     if (counts is not null)
                     {
                         Console.Error.WriteLine($"    {counts.Describe((int)(rate * seconds))}");
@@ -75,7 +75,7 @@ internal sealed class RemindersBenchmark : IBenchmark
 
             foreach (var (name, silos) in tables)
             {
-                Note($"ms for a refresh of {rows:N0} by three silos | {name}", await RefreshAsync(silos, rows));
+                Note(name, $"ms for a refresh of {rows:N0}", await RefreshAsync(silos, rows));
             }
         }
 
@@ -83,10 +83,10 @@ internal sealed class RemindersBenchmark : IBenchmark
 
         bool IsWanted(string name) => only is null || only.Contains(name, StringComparer.Ordinal);
 
-        void Note(string what, double value)
+        void Note(string table, string what, double value)
         {
-            Console.Error.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{what}: {value:N1}"));
-            (measured.TryGetValue(what, out var values) ? values : measured[what] = []).Add(value);
+            Console.Error.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{table}, {what}: {value:N1}"));
+            (measured.TryGetValue((table, what), out var values) ? values : measured[(table, what)] = []).Add(value);
         }
     }
 
@@ -168,7 +168,7 @@ internal sealed class RemindersBenchmark : IBenchmark
         };
 
     private static string Print(
-        SortedDictionary<string, List<double>> measured,
+        OrderedDictionary<(string Table, string What), List<double>> measured,
         List<string> missing,
         int rounds,
         double seconds
@@ -182,10 +182,15 @@ internal sealed class RemindersBenchmark : IBenchmark
                     + $"its defaults, Raft with three copies. Medians of {rounds} rounds, upserts for {seconds} s each."
             )
             .AppendLine();
-        text.AppendLine("| what | table | median |").AppendLine("| --- | --- | ---: |");
-        foreach (var (what, values) in measured)
+        var columns = measured.Keys.Select(static key => key.What).Distinct().ToArray();
+        text.AppendLine($"| table | {string.Join(" | ", columns)} |")
+            .AppendLine($"| --- |{string.Concat(columns.Select(static _ => " ---: |"))}");
+        foreach (var row in measured.GroupBy(static cell => cell.Key.Table, static cell => cell.Value))
         {
-            text.AppendLine(CultureInfo.InvariantCulture, $"| {what} | {Statistics.Median(values):N1} |");
+            var cells = row.Select(static values =>
+                Statistics.Median(values).ToString("N0", CultureInfo.InvariantCulture)
+            );
+            text.AppendLine($"| {row.Key} | {string.Join(" | ", cells)} |");
         }
 
         text.AppendLine();
