@@ -61,12 +61,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     }
 
     /// <summary>A port that nobody listens on.</summary>
-    public static int FreePort()
-    {
-        using var listener = new TcpListener(IPAddress.Loopback, 0);
-        listener.Start();
-        return ((IPEndPoint)listener.LocalEndpoint).Port;
-    }
+    public static int FreePort() => ClusteringSilo.LoopbackPorts.TakeAt([0]);
 
     public async ValueTask DisposeAsync()
     {

@@ -1,23 +1,30 @@
 using System.Globalization;
+using System.Runtime;
 using System.Text;
+using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Providers;
+using StackExchange.Redis;
 
 namespace Orleans.Raft.Benchmarks.SingleActivation;
 
 /// <summary>
 /// What single activation costs where nothing fails: calls of active grains, and first calls, which activate them. Three
-/// silos with it and three with each of Orleans' directories take turns, each three in a process of their own.
+/// silos with it and three with each of Orleans' directories take turns. All are in one process: the code that
+/// two processes compile differs by more than the cost.
 /// </summary>
 internal sealed class ActivationBenchmark : IBenchmark
 {
-    private const int WarmUpTurns = 50;
+    private const int WarmUpTurns = 30;
 
-    // A turn is a number of calls and not a time, so that all processes have as many activations on their heaps.
-    private static readonly (string Load, string Name, int Calls)[] Loads =
+    // Longer than the runtime waits before it optimizes what was called often.
+    private static readonly TimeSpan Quiet = TimeSpan.FromMilliseconds(150);
+
+    // A turn is a number of calls and not a time, so that all clusters have as many activations.
+    private static readonly (string Load, string Name, int Calls, int Rounds)[] Loads =
     [
-        ("near", "calls within a silo", 20_000),
-        ("any", "calls to any silo", 10_000),
-        ("new", "activations", 3_000),
+        ("near", "calls within a silo", 10_000, 400),
+        ("any", "calls to any silo", 5_000, 300),
+        ("new", "activations", 2_000, 50),
     ];
 
     public string Name => "activation";
@@ -27,35 +34,24 @@ internal sealed class ActivationBenchmark : IBenchmark
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
-        if (arguments.Option("--serve") is { } kind)
-        {
-            await ActivationProcess.ServeAsync(kind, arguments.Option("--redis"), arguments.DataDirectory);
-            return "";
-        }
-
-        var rounds = arguments.Rounds ?? 60;
         var loads = arguments.Option("--loads")?.Split(',');
         await using var redis = await StartRedisAsync(arguments.DataDirectory);
-        string[] kinds = redis is null
-            ? ["default", "distributed", "single"]
-            : ["default", "distributed", "single", "redis"];
-        var processes = new List<ActivationProcess>();
+        string[] kinds = ["default", "filter", "single", .. redis is null ? [] : (string[])["redis"]];
+        var clusters = new List<ActivationCluster>();
         try
         {
             foreach (var name in kinds)
             {
-                processes.Add(
-                    await ActivationProcess.StartAsync(name, redis?.Port, Path.Combine(arguments.DataDirectory, name))
-                );
+                var data = Path.Combine(arguments.DataDirectory, name);
+                clusters.Add(await ActivationCluster.StartAsync(data, silo => Configure(silo, name, redis?.Port)));
             }
 
             var text = new StringBuilder(
                 $"""
                 ## Single activation
 
-                Empty calls a second of {ActivationProcess.Callers} callers in {rounds} rounds: with Orleans'
-                default directory, its distributed one, `UseRaftSingleActivation` (the distributed one and the lease),
-                and its Redis directory (one server on the same machine, without a disk).
+                Empty calls a second of {ActivationCluster.Callers} callers, with Orleans' defaults, a call filter that does nothing,
+                `UseRaftSingleActivation`, and Orleans' Redis directory (one server, without a disk).
 
                 | | {string.Join(" | ", kinds)} |
                 | --- |{string.Concat(kinds.Select(static _ => " ---: |"))}
@@ -64,10 +60,10 @@ internal sealed class ActivationBenchmark : IBenchmark
             );
 
             // Activations come last, since they pile up.
-            foreach (var (load, name, calls) in Loads.Where(load => loads?.Contains(load.Load) ?? true))
+            foreach (var (load, name, calls, rounds) in Loads.Where(load => loads?.Contains(load.Load) ?? true))
             {
                 Console.Error.WriteLine($"Measuring {name}.");
-                var rates = await MeasureAsync(processes, load, rounds, calls);
+                var rates = await MeasureAsync(clusters, load, arguments.Rounds ?? rounds, calls);
                 text.AppendLine($"| {name} | {string.Join(" | ", rates.Select(own => Cell(own, rates[0])))} |");
             }
 
@@ -75,10 +71,25 @@ internal sealed class ActivationBenchmark : IBenchmark
         }
         finally
         {
-            foreach (var process in processes)
-            {
-                await process.DisposeAsync();
-            }
+            await Task.WhenAll(clusters.Select(static cluster => cluster.DisposeAsync().AsTask()));
+        }
+    }
+
+    private static void Configure(ISiloBuilder silo, string kind, int? redis)
+    {
+        switch (kind)
+        {
+            case "single":
+                silo.UseRaftSingleActivation();
+                break;
+            case "filter":
+                silo.AddIncomingGrainCallFilter(static call => call.Invoke());
+                break;
+            case "redis":
+                silo.UseRedisGrainDirectoryAsDefault(options =>
+                    options.ConfigurationOptions = ConfigurationOptions.Parse($"127.0.0.1:{redis}")
+                );
+                break;
         }
     }
 
@@ -108,53 +119,47 @@ internal sealed class ActivationBenchmark : IBenchmark
     }
 
     private static async Task<List<double>[]> MeasureAsync(
-        List<ActivationProcess> processes,
+        List<ActivationCluster> clusters,
         string load,
         int rounds,
         int calls
     )
     {
-        var rates = processes.Select(static _ => new List<double>()).ToArray();
-
-        var compiled = await Task.WhenAll(processes.Select(process => WarmUpAsync(process, load, calls)));
-
-        // Each process has each place in a round as often.
-        for (var round = 0; round < rounds; round++)
+        for (var turn = 0; turn < WarmUpTurns; turn++)
         {
-            for (var place = 0; place < processes.Count; place++)
-            {
-                var turn = (round + place) % processes.Count;
-                rates[turn].Add(await processes[turn].MeasureAsync(load, calls));
-            }
+            await Task.WhenAll(clusters.Select(cluster => cluster.MeasureAsync(load, calls / 4)));
+            await SettleAsync();
         }
 
-        foreach (var (process, own, before) in processes.Zip(rates, compiled))
+        // Each cluster has each place in a round as often.
+        var rates = clusters.Select(static _ => new List<double>()).ToArray();
+        for (var round = 0; round < rounds; round++)
         {
-            var (seconds, compiling) = (own.Sum(rate => calls / rate), await process.SettleAsync() - before);
-            Console.Error.WriteLine(
-                $"  {process.Name}: {seconds:0.0} s for all turns, {compiling:0.0} s of compiling meanwhile"
-            );
+            for (var place = 0; place < clusters.Count; place++)
+            {
+                var turn = (round + place) % clusters.Count;
+                rates[turn].Add(await clusters[turn].MeasureAsync(load, calls));
+            }
         }
 
         return rates;
     }
 
     // Under full load the compiler gets so little of two cores that it is not done after twenty seconds.
-    private static async Task<double> WarmUpAsync(ActivationProcess process, string load, int calls)
+    private static async Task SettleAsync()
     {
-        var compiled = 0.0;
-        for (var turn = 0; turn < WarmUpTurns; turn++)
+        using var pace = new PeriodicTimer(Quiet);
+        TimeSpan before;
+        do
         {
-            await process.MeasureAsync(load, calls / 4);
-            compiled = await process.SettleAsync();
-        }
-
-        return compiled;
+            before = JitInfo.GetCompilationTime();
+            await pace.WaitForNextTickAsync();
+        } while (JitInfo.GetCompilationTime() - before > Quiet / 10);
     }
 
     private static string Cell(List<double> own, List<double> first) =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"{Statistics.Median(own):N0} ({Statistics.Median(own.Zip(first, static (a, b) => a / b)):0.00})"
+            $"{Statistics.Median(own):N0} ({Statistics.Median(own.Zip(first, static (a, b) => a / b)):0.000})"
         );
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -5,18 +6,21 @@ using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Providers;
+using Orleans.Runtime;
+using Orleans.Runtime.Placement;
 
 namespace Orleans.Raft.Benchmarks.SingleActivation;
 
 /// <summary>Three silos in this process over loopback TCP, all of them clustering voters.</summary>
 internal sealed class ActivationCluster : IAsyncDisposable
 {
+    public const int Callers = 64;
+    private const int Grains = 999;
+
     private static readonly string[] Names = ["a1", "a2", "a3"];
 
     private readonly List<IHost> _hosts = [];
-
-    public IGrainFactory[] Silos =>
-        [.. _hosts.Select(static host => host.Services.GetRequiredService<IGrainFactory>())];
+    private long _newest = Grains;
 
     public static async Task<ActivationCluster> StartAsync(string data, Action<ISiloBuilder> configure)
     {
@@ -24,13 +28,54 @@ internal sealed class ActivationCluster : IAsyncDisposable
         var voters = Names.ToDictionary(static name => name, static _ => $"127.0.0.1:{ServerProcess.FreePort()}");
         cluster._hosts.AddRange(Names.Select(name => Build(name, voters, Path.Combine(data, name), configure)));
         await Task.WhenAll(cluster._hosts.Select(static host => host.StartAsync()));
+        await cluster.SpreadAsync();
         return cluster;
+    }
+
+    /// <summary>Makes so many calls of a kind; returns their rate.</summary>
+    public async Task<double> MeasureAsync(string load, int calls)
+    {
+        var silos = _hosts.ConvertAll(static host => host.Services.GetRequiredService<IGrainFactory>());
+        var (began, left) = (Stopwatch.GetTimestamp(), calls);
+        await Task.WhenAll(
+            Enumerable.Range(0, Callers).Select(caller => Task.Run(() => CallAsync(new Random(caller))))
+        );
+        return calls / Stopwatch.GetElapsedTime(began).TotalSeconds;
+
+        async Task CallAsync(Random random)
+        {
+            while (Interlocked.Decrement(ref left) >= 0)
+            {
+                // New grains are called from all silos: one silo has any share of the directory.
+                IEmptyGrain grain = load switch
+                {
+                    "near" => silos[0].GetGrain<INearGrain>(random.Next(Grains)),
+                    "any" => silos[0].GetGrain<IAnyGrain>(random.Next(Grains)),
+                    _ => silos[random.Next(silos.Count)].GetGrain<IAnyGrain>(Interlocked.Increment(ref _newest)),
+                };
+                await grain.Call();
+            }
+        }
     }
 
     public async ValueTask DisposeAsync()
     {
-        await Task.WhenAll(_hosts.Select(static host => host.StopAsync()));
+        // A stop in order would deactivate all grains, which takes as long as the measurement.
+        await Task.WhenAll(_hosts.Select(static host => host.StopAsync(new CancellationToken(canceled: true))));
         _hosts.ForEach(static host => host.Dispose());
+    }
+
+    // A third of the grains on each silo: left to chance, the share of local calls differs more than what is measured.
+    private async Task SpreadAsync()
+    {
+        var grains = _hosts[0].Services.GetRequiredService<IGrainFactory>();
+        await _hosts[0].Services.GetRequiredService<IClusterMembershipService>().Refresh();
+        for (var key = 0; key < Grains; key++)
+        {
+            var silo = _hosts[key % _hosts.Count].Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+            RequestContext.Set(IPlacementDirector.PlacementHintKey, silo);
+            await grains.GetGrain<IAnyGrain>(key).Call();
+        }
     }
 
     private static IHost Build(
@@ -41,7 +86,7 @@ internal sealed class ActivationCluster : IAsyncDisposable
     )
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Logging.ClearProviders().AddConsole().SetMinimumLevel(LogLevel.Error);
+        builder.Logging.ClearProviders().AddConsole().SetMinimumLevel(LogLevel.Critical);
         builder.UseOrleans(silo =>
         {
             silo.UseRaftClustering(options =>
