@@ -8,6 +8,7 @@ internal sealed class RocksHandles : IDisposable
     private const int MaxOpenFiles = 512;
     private const int WriteBuffers = 3;
     private const int BloomBits = 10;
+    private const double MemoryBloomShare = 0.02;
     private const ulong BlockSize = 8 << 10;
     private const ulong SyncEvery = 1 << 20;
     private const int EventLogs = 2;
@@ -39,6 +40,10 @@ internal sealed class RocksHandles : IDisposable
             .SetMaxLogFileSize(EventLogBytes)
             .SetMaxManifestFileSize(ManifestBytes)
             .SetBlockBasedTableFactory(table);
+
+        // A new grain looks for its row four times, on three replicas, and a miss is the longest search of unflushed rows.
+        Native.Instance.rocksdb_options_set_memtable_prefix_bloom_size_ratio(Options.Handle, MemoryBloomShare);
+        Native.Instance.rocksdb_options_set_memtable_whole_key_filtering(Options.Handle, 1);
 
         // Large flushes in small pieces, so that the log's fsyncs don't queue behind them; and unflushed writes count
         // as cache.

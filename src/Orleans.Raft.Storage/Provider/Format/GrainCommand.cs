@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.IO.Hashing;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -155,12 +154,12 @@ internal readonly record struct GrainCommand(
     {
         var flags = reader.Byte();
         RecordVersion? version = (flags & VersionFlag) != 0 ? reader.Version() : null;
-        var operations = ImmutableArray.CreateBuilder<OperationId>(flags >> OperationsShift);
-        while (operations.Count < operations.Capacity)
+        Span<OperationId> operations = stackalloc OperationId[flags >> OperationsShift];
+        foreach (ref var operation in operations)
         {
-            operations.Add(reader.Operation());
+            operation = reader.Operation();
         }
 
-        return new Expectation((flags & AbsenceFlag) != 0, version, operations.MoveToImmutable());
+        return new Expectation((flags & AbsenceFlag) != 0, version, [.. operations]);
     }
 }
