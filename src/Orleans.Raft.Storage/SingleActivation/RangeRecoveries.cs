@@ -95,19 +95,16 @@ internal sealed class RangeRecoveries(IClusterMembershipService membership, Silo
         }
     }
 
-    // A silo that gets a call before it is active, or after, removes the grain's entry without naming an activation,
-    // which matches any. From one that was joining this may arrive after the grain was activated there.
-    private Task RemoveAsync(IIncomingGrainCallContext context)
+    // A silo that gets a call before it is active removes the grain's entry without naming an activation, which matches
+    // any. That may arrive after the grain was activated there.
+    private static Task RemoveAsync(IIncomingGrainCallContext context)
     {
-        if (
-            context.Request.GetArgument(1) is GrainAddress { ActivationId.IsDefault: true, SiloAddress: { } silo } entry
-            && !membership.CurrentSnapshot.GetSiloStatus(silo).IsTerminating()
-        )
+        if (context.Request.GetArgument(1) is GrainAddress { ActivationId.IsDefault: true } entry)
         {
             var none = new GrainAddress
             {
                 GrainId = entry.GrainId,
-                SiloAddress = silo,
+                SiloAddress = entry.SiloAddress,
                 ActivationId = ActivationId.NewId(),
             };
             context.Request.SetArgument(1, none);

@@ -109,7 +109,7 @@ public sealed class LeaseSceneTests : IDisposable
     }
 
     [Fact]
-    public async Task A_late_removal_that_names_no_activation_leaves_the_entry_of_an_active_silo()
+    public async Task A_late_removal_that_names_no_activation_leaves_the_entry()
     {
         using var host = Build(static silo => silo.UseRaftSingleActivation());
         await host.StartAsync();
@@ -123,31 +123,6 @@ public sealed class LeaseSceneTests : IDisposable
         await directory.Unregister(entry);
         Assert.Null(await directory.Lookup(entry.GrainId));
         await host.StopAsync();
-    }
-
-    [Fact]
-    public async Task A_silo_that_has_lost_the_voter_stops_without_waiting_for_a_successor()
-    {
-        var ports = SiloSet.FreePorts(2);
-        using var voter = Build(static silo => silo.UseRaftSingleActivation());
-        using var other = Build(
-            static silo => silo.UseRaftSingleActivation(),
-            new Dictionary<string, string?>
-            {
-                ["Orleans:Name"] = "s2",
-                ["Orleans:Endpoints:SiloPort"] = $"{ports[0]}",
-                ["Orleans:Endpoints:GatewayPort"] = $"{ports[1]}",
-            }
-        );
-        await voter.StartAsync();
-        await other.StartAsync();
-        await other.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>("k").Where();
-        await voter.Services.GetRequiredService<ClusteringNode>().DisposeAsync();
-
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(25));
-        await other.StopAsync(limit.Token);
-        Assert.False(limit.IsCancellationRequested);
-        await voter.StopAsync(new CancellationToken(canceled: true));
     }
 
     [Theory]

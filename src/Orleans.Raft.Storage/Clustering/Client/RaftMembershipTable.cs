@@ -226,14 +226,6 @@ internal sealed partial class RaftMembershipTable(
             // Orleans may have heard by gossip of what came after the last read. It would pass over an older version,
             // and go on activating grains.
             _last = node.Voter?.Table is { } own && own.Version > _last.Version ? own : _last;
-            if (_last.Rows.GetValueOrDefault(ownSilo) is { Status: (int)SiloStatus.Active, FaultZone: not 0 } leased)
-            {
-                // The directory of single activation keeps its range for a successor, and the stop waits for that,
-                // unless the silo leaves in a version that does not follow the last one.
-                var rows = _last.Rows.SetItem(ownSilo, leased with { Status = (int)SiloStatus.ShuttingDown });
-                _last = _last with { Version = _last.Version + 2, Rows = rows };
-            }
-
             return _last;
         }
     }
