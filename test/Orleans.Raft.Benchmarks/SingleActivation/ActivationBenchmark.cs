@@ -50,8 +50,8 @@ internal sealed class ActivationBenchmark : IBenchmark
                 $"""
                 ## Single activation
 
-                Empty calls a second of {ActivationCluster.Callers} callers, with Orleans' defaults, a call filter that does nothing,
-                `UseRaftSingleActivation`, and Orleans' Redis directory (one server, without a disk).
+                Empty calls a second of {ActivationCluster.Callers} callers, with Orleans' defaults, a call filter
+                that does nothing, `UseRaftSingleActivation`, and Orleans' Redis directory (one server, without a disk).
 
                 | | {string.Join(" | ", kinds)} |
                 | --- |{string.Concat(kinds.Select(static _ => " ---: |"))}
