@@ -145,6 +145,8 @@ internal sealed class MiniCluster
 
     public SumMachine[] Machines { get; } = new SumMachine[4];
 
+    public ILogReader[] Logs { get; } = new ILogReader[4];
+
     /// <summary>Says of each item whether it gets through.</summary>
     public Func<int, int, ChannelItem, bool> Passes { get; set; } = (_, _, _) => true;
 
@@ -365,6 +367,7 @@ internal sealed class MiniCluster
         }
 
         Lives[silo] = new ReplicaIncarnation(life.StoreId, life.OpenCounter, log.Owner);
+        Logs[silo] = log.Reader;
         Machines[silo] = new SumMachine();
         runtime.Replica = new Replica(
             new ReplicaSettings

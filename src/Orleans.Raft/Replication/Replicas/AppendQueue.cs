@@ -60,6 +60,12 @@ internal sealed class AppendQueue(ReplicaContext context)
     {
         if (state == default)
         {
+            // Nothing has changed since the node last told it, which is so with most entries of a leader.
+            if (_committed > _stored.Commit && !append.Batch.IsEmpty)
+            {
+                Store(append, _stored with { Commit = _committed });
+            }
+
             return;
         }
 

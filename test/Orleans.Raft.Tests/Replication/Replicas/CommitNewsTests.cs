@@ -28,6 +28,19 @@ public sealed class CommitNewsTests
     }
 
     [Fact]
+    public void The_next_entries_take_the_commit_index_to_the_leaders_disk()
+    {
+        var cluster = NewCluster();
+        Assert.Equal(1, cluster.Finish(cluster.AddAsync(1, 1)));
+        var leader = cluster.Leader!.Value;
+        Assert.Equal(2, AtOnce(cluster, cluster.AddAsync(leader, 1)));
+        var committed = cluster.Ask(leader, node => node.Committed);
+
+        Assert.Equal(3, AtOnce(cluster, cluster.AddAsync(leader, 1)));
+        Assert.Equal(committed, cluster.Logs[leader].InitialState.HardState.Commit);
+    }
+
+    [Fact]
     public void The_last_write_before_silence_reaches_all_replicas_with_the_next_heartbeat()
     {
         var cluster = NewCluster();
