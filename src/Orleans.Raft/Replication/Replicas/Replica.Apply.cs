@@ -130,6 +130,9 @@ internal sealed partial class Replica
                 {
                     Configure(Node.ApplyConfChange(change));
                     _state.OnConfigured(new CommandPosition(entry.Term, entry.Index, 0), change, _confState);
+
+                    // Restarted without it, a replica would wait for the vote of a member that has been removed.
+                    _appends.StoreCommit();
                 }
 
                 break;

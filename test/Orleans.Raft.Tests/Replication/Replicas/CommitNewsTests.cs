@@ -41,6 +41,25 @@ public sealed class CommitNewsTests
     }
 
     [Fact]
+    public void The_last_voter_leads_after_a_crash_right_behind_the_removal_of_the_others()
+    {
+        var cluster = NewCluster();
+        Assert.Equal(1, cluster.Finish(cluster.AddAsync(1, 1)));
+        var last = cluster.Leader!.Value;
+        foreach (var other in Enumerable.Range(1, 3).Where(silo => silo != last))
+        {
+            var removal = new ConfChangeV2 { Changes = [new(ConfChangeType.RemoveNode, new ReplicaId(other))] };
+            Assert.True(cluster.Ask(last, node => node.ProposeConfChange(removal, default)).IsAccepted);
+        }
+
+        cluster.Cut(last);
+        cluster.LateStates[last].Lose();
+        cluster.Start(last);
+
+        Assert.Equal(2, cluster.Finish(cluster.AddAsync(last, 1)));
+    }
+
+    [Fact]
     public void The_last_write_before_silence_reaches_all_replicas_with_the_next_heartbeat()
     {
         var cluster = NewCluster();
