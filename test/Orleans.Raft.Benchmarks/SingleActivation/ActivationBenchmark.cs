@@ -16,63 +16,80 @@ internal sealed class ActivationBenchmark : IBenchmark
 {
     private const int WarmUpTurns = 30;
 
+    // Two clusters of the same kind differ by some percent for as long as they run, which is more than the cost.
+    private const int Starts = 10;
+
     // Longer than the runtime waits before it optimizes what was called often.
     private static readonly TimeSpan Quiet = TimeSpan.FromMilliseconds(150);
 
     // A turn is a number of calls and not a time, so that all clusters have as many activations.
     private static readonly (string Load, string Name, int Calls, int Rounds)[] Loads =
     [
-        ("near", "calls within a silo", 10_000, 400),
-        ("any", "calls to any silo", 5_000, 300),
-        ("new", "activations", 2_000, 50),
+        ("client", "calls from a client", 3_000, 32),
+        ("any", "calls to any silo", 5_000, 32),
+        ("near", "calls within a silo", 10_000, 16),
+        ("new", "activations", 2_000, 4),
     ];
 
     public string Name => "activation";
 
     public string Description =>
-        "grain calls and activations a second with and without UseRaftSingleActivation [--loads near,any,new]";
+        "grain calls and activations a second with and without UseRaftSingleActivation [--loads client,any,near,new]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
-        var loads = arguments.Option("--loads")?.Split(',');
+        var wanted = arguments.Option("--loads")?.Split(',');
+        var loads = Array.FindAll(Loads, load => wanted?.Contains(load.Load) ?? true);
         await using var redis = await StartRedisAsync(arguments.DataDirectory);
         string[] kinds = ["default", "filter", "single", .. redis is null ? [] : (string[])["redis"]];
-        var clusters = new List<ActivationCluster>();
-        try
+        var rates = Array.ConvertAll(loads, _ => Array.ConvertAll(kinds, static _ => new List<double>()));
+        for (var start = 0; start < Starts; start++)
         {
-            foreach (var name in kinds)
+            Console.Error.WriteLine($"Start {start + 1} of {Starts}.");
+            var clusters = new List<ActivationCluster>();
+            try
             {
-                var data = Path.Combine(arguments.DataDirectory, name);
-                clusters.Add(await ActivationCluster.StartAsync(data, silo => Configure(silo, name, redis?.Port)));
+                foreach (var kind in kinds)
+                {
+                    clusters.Add(
+                        await ActivationCluster.StartAsync(arguments.DataDirectory, $"{kind}{start}", silo =>
+                            Configure(silo, kind, redis?.Port)
+                        )
+                    );
+                }
+
+                // Activations come last, since they pile up.
+                foreach (var ((load, _, calls, rounds), into) in loads.Zip(rates))
+                {
+                    await WarmUpAsync(clusters, load, calls, start == 0 ? WarmUpTurns : 2);
+                    await MeasureAsync(clusters, load, arguments.Rounds ?? rounds, calls, into);
+                }
             }
-
-            var text = new StringBuilder(
-                $"""
-                ## Single activation
-
-                Empty calls a second of {ActivationCluster.Callers} callers, with Orleans' defaults, a call filter
-                that does nothing, `UseRaftSingleActivation`, and Orleans' Redis directory (one server, without a disk).
-
-                | | {string.Join(" | ", kinds)} |
-                | --- |{string.Concat(kinds.Select(static _ => " ---: |"))}
-
-                """
-            );
-
-            // Activations come last, since they pile up.
-            foreach (var (load, name, calls, rounds) in Loads.Where(load => loads?.Contains(load.Load) ?? true))
+            finally
             {
-                Console.Error.WriteLine($"Measuring {name}.");
-                var rates = await MeasureAsync(clusters, load, arguments.Rounds ?? rounds, calls);
-                text.AppendLine($"| {name} | {string.Join(" | ", rates.Select(own => Cell(own, rates[0])))} |");
+                await Task.WhenAll(clusters.Select(static cluster => cluster.DisposeAsync().AsTask()));
             }
-
-            return $"{text}\n{Report.Machine()}";
         }
-        finally
+
+        var text = new StringBuilder(
+            $"""
+            ## Single activation
+
+            Empty calls a second of {ActivationCluster.Callers} callers, with Orleans' defaults, a call filter that does
+            nothing, `UseRaftSingleActivation`, and Orleans' Redis directory (one server, without a disk); over
+            {Starts} starts of the clusters.
+
+            | | {string.Join(" | ", kinds)} |
+            | --- |{string.Concat(kinds.Select(static _ => " ---: |"))}
+
+            """
+        );
+        foreach (var (load, row) in loads.Zip(rates))
         {
-            await Task.WhenAll(clusters.Select(static cluster => cluster.DisposeAsync().AsTask()));
+            text.AppendLine($"| {load.Name} | {string.Join(" | ", row.Select(own => Cell(own, row[0])))} |");
         }
+
+        return $"{text}\n{Report.Machine()}";
     }
 
     private static void Configure(ISiloBuilder silo, string kind, int? redis)
@@ -118,21 +135,24 @@ internal sealed class ActivationBenchmark : IBenchmark
         );
     }
 
-    private static async Task<List<double>[]> MeasureAsync(
-        List<ActivationCluster> clusters,
-        string load,
-        int rounds,
-        int calls
-    )
+    private static async Task WarmUpAsync(List<ActivationCluster> clusters, string load, int calls, int turns)
     {
-        for (var turn = 0; turn < WarmUpTurns; turn++)
+        for (var turn = 0; turn < turns; turn++)
         {
             await Task.WhenAll(clusters.Select(cluster => cluster.MeasureAsync(load, calls / 4)));
             await SettleAsync();
         }
+    }
 
+    private static async Task MeasureAsync(
+        List<ActivationCluster> clusters,
+        string load,
+        int rounds,
+        int calls,
+        List<double>[] rates
+    )
+    {
         // Each cluster has each place in a round as often.
-        var rates = clusters.Select(static _ => new List<double>()).ToArray();
         for (var round = 0; round < rounds; round++)
         {
             for (var place = 0; place < clusters.Count; place++)
@@ -141,8 +161,6 @@ internal sealed class ActivationBenchmark : IBenchmark
                 rates[turn].Add(await clusters[turn].MeasureAsync(load, calls));
             }
         }
-
-        return rates;
     }
 
     // Under full load the compiler gets so little of two cores that it is not done after twenty seconds.

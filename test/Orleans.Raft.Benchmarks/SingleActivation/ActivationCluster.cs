@@ -11,7 +11,7 @@ using Orleans.Runtime.Placement;
 
 namespace Orleans.Raft.Benchmarks.SingleActivation;
 
-/// <summary>Three silos in this process over loopback TCP, all of them clustering voters.</summary>
+/// <summary>Three silos in this process over loopback TCP, all of them clustering voters, and a client.</summary>
 internal sealed class ActivationCluster : IAsyncDisposable
 {
     public const int Callers = 64;
@@ -20,14 +20,19 @@ internal sealed class ActivationCluster : IAsyncDisposable
     private static readonly string[] Names = ["a1", "a2", "a3"];
 
     private readonly List<IHost> _hosts = [];
+    private IHost _client = null!;
     private long _newest = Grains;
 
-    public static async Task<ActivationCluster> StartAsync(string data, Action<ISiloBuilder> configure)
+    public static async Task<ActivationCluster> StartAsync(string data, string id, Action<ISiloBuilder> configure)
     {
         var cluster = new ActivationCluster();
         var voters = Names.ToDictionary(static name => name, static _ => $"127.0.0.1:{ServerProcess.FreePort()}");
-        cluster._hosts.AddRange(Names.Select(name => Build(name, voters, Path.Combine(data, name), configure)));
+        cluster._hosts.AddRange(Names.Select(name => Build(name, id, voters, Path.Combine(data, id, name), configure)));
         await Task.WhenAll(cluster._hosts.Select(static host => host.StartAsync()));
+        cluster._client = NewHost(id)
+            .UseOrleansClient(client => client.UseRaftClustering(options => options.Voters = voters))
+            .Build();
+        await cluster._client.StartAsync();
         await cluster.SpreadAsync();
         return cluster;
     }
@@ -36,6 +41,7 @@ internal sealed class ActivationCluster : IAsyncDisposable
     public async Task<double> MeasureAsync(string load, int calls)
     {
         var silos = _hosts.ConvertAll(static host => host.Services.GetRequiredService<IGrainFactory>());
+        var client = _client.Services.GetRequiredService<IGrainFactory>();
         var (began, left) = (Stopwatch.GetTimestamp(), calls);
         await Task.WhenAll(
             Enumerable.Range(0, Callers).Select(caller => Task.Run(() => CallAsync(new Random(caller))))
@@ -49,6 +55,7 @@ internal sealed class ActivationCluster : IAsyncDisposable
                 // New grains are called from all silos: one silo has any share of the directory.
                 IEmptyGrain grain = load switch
                 {
+                    "client" => client.GetGrain<IAnyGrain>(random.Next(Grains)),
                     "near" => silos[0].GetGrain<INearGrain>(random.Next(Grains)),
                     "any" => silos[0].GetGrain<IAnyGrain>(random.Next(Grains)),
                     _ => silos[random.Next(silos.Count)].GetGrain<IAnyGrain>(Interlocked.Increment(ref _newest)),
@@ -60,6 +67,9 @@ internal sealed class ActivationCluster : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        await _client.StopAsync();
+        _client.Dispose();
+
         // A stop in order would deactivate all grains, which takes as long as the measurement.
         await Task.WhenAll(_hosts.Select(static host => host.StopAsync(new CancellationToken(canceled: true))));
         _hosts.ForEach(static host => host.Dispose());
@@ -78,15 +88,23 @@ internal sealed class ActivationCluster : IAsyncDisposable
         }
     }
 
+    private static HostApplicationBuilder NewHost(string id)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Logging.ClearProviders().AddConsole().SetMinimumLevel(LogLevel.Critical);
+        builder.Services.Configure<ClusterOptions>(options => (options.ClusterId, options.ServiceId) = (id, id));
+        return builder;
+    }
+
     private static IHost Build(
         string name,
+        string id,
         Dictionary<string, string> voters,
         string data,
         Action<ISiloBuilder> configure
     )
     {
-        var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Logging.ClearProviders().AddConsole().SetMinimumLevel(LogLevel.Critical);
+        var builder = NewHost(id);
         builder.UseOrleans(silo =>
         {
             silo.UseRaftClustering(options =>
@@ -95,7 +113,6 @@ internal sealed class ActivationCluster : IAsyncDisposable
                 options.DataDirectory = data;
             });
             silo.Configure<SiloOptions>(options => options.SiloName = name);
-            silo.Configure<ClusterOptions>(options => (options.ClusterId, options.ServiceId) = ("bench", "bench"));
             silo.ConfigureEndpoints(IPAddress.Loopback, ServerProcess.FreePort(), ServerProcess.FreePort());
             configure(silo);
         });
