@@ -97,6 +97,12 @@ public sealed partial class RaftNode
         _pool.Return(message);
     }
 
+    /// <summary>
+    /// From now on committed entries are handed out only when more than so many are ready; with 0 at once. To the
+    /// protocol that is a host which applies slowly.
+    /// </summary>
+    internal void GatherCommitted(int count) => _log?.Gathered = count;
+
     private Message NewMessage(MessageType type, ReplicaId to)
     {
         var message = _pool.Rent();

@@ -52,6 +52,9 @@ internal sealed partial class RaftLog
     /// <summary>Highest index reported as applied.</summary>
     public long Applied { get; private set; }
 
+    /// <summary>Entries are handed out for application only when more than so many are ready.</summary>
+    public int Gathered { get; set; }
+
     public UnstableLog Unstable => _unstable;
 
     public long FirstIndex => _unstable.Snapshot is { } snapshot ? snapshot.Id.Index + 1 : _storage.FirstIndex;
@@ -272,7 +275,7 @@ internal sealed partial class RaftLog
     /// comes first.
     /// </summary>
     public bool HasNextCommitted(bool allowUnstable) =>
-        !_applyingPaused && !HasPendingSnapshot && Applying < MaxAppliable(allowUnstable);
+        !_applyingPaused && !HasPendingSnapshot && Applying + Gathered < MaxAppliable(allowUnstable);
 
     /// <summary>
     /// The snapshot for a follower that lacks the log's start. Etcd may offer one that is being installed; here the

@@ -6,6 +6,20 @@ namespace Orleans.Raft.Replication;
 /// <content>Applying committed entries: verdicts are made here, once, from replicated state only.</content>
 internal sealed partial class Replica
 {
+    // Applying so many takes a fraction of an fsync, which is what a read may have to wait for.
+    private const int MaxGathered = 32;
+
+    // While entries keep coming, a follower applies them in pieces, at the latest with the next tick: each piece is one
+    // Ready and one batch of the state store. Not where a read, a change of members or another store may wait for them,
+    // and not in a group whose followers are told of each commit at once.
+    private bool MayApplyLater =>
+        Node.Role == RaftRole.Follower
+        && Node.LastIndex > Node.Committed
+        && _applied >= _lastChange
+        && _tasks is not { Reads.IsEmpty: false }
+        && _context.Settings.Node.DeferCommitNews
+        && !_state.IsProjected;
+
     private void ApplyPending()
     {
         while (_applying is null && _applyBlockedReason is null && (_interrupted ?? NextToApply()) is { } message)

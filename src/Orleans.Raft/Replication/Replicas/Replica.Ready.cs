@@ -186,6 +186,11 @@ internal sealed partial class Replica
             return;
         }
 
+        foreach (var entry in message.Entries.AsSpan())
+        {
+            _lastChange = entry.Type == EntryType.EntryNormal ? _lastChange : Math.Max(_lastChange, entry.Index);
+        }
+
         Node.Step(message, _context.Now);
         Node.Recycle(message);
     }

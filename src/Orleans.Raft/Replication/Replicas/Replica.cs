@@ -43,6 +43,9 @@ internal sealed partial class Replica : IReplicaLoop
     // Up to here the log is as the last start found it: any of it may have been applied before.
     private long _lastAtStart;
 
+    // Up to here the log may hold a change of members.
+    private long _lastChange;
+
     // Committed entries that are on their way to the state store; the rest waits.
     private Message? _applying;
     private TimeSpan _applyingSince;
@@ -86,7 +89,7 @@ internal sealed partial class Replica : IReplicaLoop
         var config = settings.Node with { Applied = _applied, IsTraced = logger.IsEnabled(LogLevel.Trace) };
         _context = new ReplicaContext(settings with { Node = config }, this, outlet, clock, client, logger);
         _context.Node = new RaftNode(config, new ReplicaLogReader(settings.Log.Reader, _confState, this));
-        _lastBeforeConfiguration = _lastAtStart = Node.LastIndex;
+        _lastBeforeConfiguration = _lastAtStart = _lastChange = Node.LastIndex;
         _appends = new AppendQueue(_context);
         _compaction = new LogCompaction(_context, _state);
         _handOver = new HandOver(_context);
@@ -233,7 +236,7 @@ internal sealed partial class Replica : IReplicaLoop
     private void Burst()
     {
         _context.Now = _context.Clock.Now;
-        RunTicks();
+        var hasTicked = RunTicks();
         for (var i = 0; i < MaxBurst && !_isStopping && _inbox.TryDequeue(out var work); i++)
         {
             Handle(work);
@@ -245,6 +248,7 @@ internal sealed partial class Replica : IReplicaLoop
             return;
         }
 
+        Node.GatherCommitted(MayApplyLater && !hasTicked ? MaxGathered : 0);
         do
         {
             // What ended makes room for what gathered meanwhile.
@@ -266,12 +270,12 @@ internal sealed partial class Replica : IReplicaLoop
         }
     }
 
-    private void RunTicks()
+    private bool RunTicks()
     {
         var due = Math.Min(Interlocked.Exchange(ref _ticksDue, 0), _context.Settings.Node.ElectionTicks);
         if (due == 0)
         {
-            return;
+            return false;
         }
 
         // Before the node has something new to say, a heartbeat for example, which would wake others.
@@ -288,6 +292,7 @@ internal sealed partial class Replica : IReplicaLoop
         _tasks?.Reads.OnTick();
         _tasks?.Sender.OnTick();
         _tasks?.Receiver.OnTick();
+        return true;
     }
 
     // The first leader after a start of all silos of a group. Left to chance, two of three groups would get a leader in

@@ -28,6 +28,46 @@ public sealed class CommitNewsTests
     }
 
     [Fact]
+    public void A_follower_applies_a_stream_of_writes_in_pieces_and_all_that_it_knows_with_the_next_tick()
+    {
+        var cluster = NewCluster();
+        Assert.Equal(1, cluster.Finish(cluster.AddAsync(1, 1)));
+        var leader = cluster.Leader!.Value;
+        var follower = cluster.Machines[(leader % 3) + 1];
+        var sums = new HashSet<long>();
+        for (var sum = 2; sum <= 90; sum++)
+        {
+            Assert.Equal(sum, AtOnce(cluster, cluster.AddAsync(leader, 1)));
+            Assert.InRange(sum - follower.Sum, 1, 33);
+            sums.Add(follower.Sum);
+        }
+
+        Assert.InRange(sums.Count, 3, 5);
+        cluster.Tick();
+        Assert.InRange(follower.Sum, 89, 90);
+    }
+
+    [Fact]
+    public void A_follower_applies_a_change_of_members_at_once_among_writes()
+    {
+        var cluster = NewCluster();
+        Assert.Equal(1, cluster.Finish(cluster.AddAsync(1, 1)));
+        var leader = cluster.Leader!.Value;
+        var (stays, leaves) = ((leader % 3) + 1, ((leader + 1) % 3) + 1);
+
+        var change = cluster.Ask(leader, node =>
+        {
+            node.ProposeConfChange(Removal(leaves), default);
+            cluster.Passes = (_, to, item) => to != stays || item.ReadMessage().Entries.Count > 0;
+            return node.LastIndex;
+        });
+        Assert.Equal(2, AtOnce(cluster, cluster.AddAsync(leader, 1)));
+
+        Assert.Equal(change, cluster.Ask(stays, node => node.Committed));
+        Assert.Equal(2, cluster.Ask(stays, node => node.Status().ConfState.Voters.Length));
+    }
+
+    [Fact]
     public void The_next_entries_take_the_commit_index_to_the_leaders_disk()
     {
         var cluster = NewCluster();
@@ -48,8 +88,7 @@ public sealed class CommitNewsTests
         var last = cluster.Leader!.Value;
         foreach (var other in Enumerable.Range(1, 3).Where(silo => silo != last))
         {
-            var removal = new ConfChangeV2 { Changes = [new(ConfChangeType.RemoveNode, new ReplicaId(other))] };
-            Assert.True(cluster.Ask(last, node => node.ProposeConfChange(removal, default)).IsAccepted);
+            Assert.True(cluster.Ask(last, node => node.ProposeConfChange(Removal(other), default)).IsAccepted);
         }
 
         cluster.Cut(last);
@@ -99,6 +138,9 @@ public sealed class CommitNewsTests
         cluster.TickUntil(() => cluster.IsAsleep);
         Assert.All(Enumerable.Range(1, 3), silo => Assert.Equal(3, cluster.Machines[silo].Sum));
     }
+
+    private static ConfChangeV2 Removal(int replica) =>
+        new() { Changes = [new(ConfChangeType.RemoveNode, new ReplicaId(replica))] };
 
     private static MiniCluster NewCluster(TimeSpan votePromise = default, int sleepAfterTicks = 0) =>
         new(votePromise: votePromise, sleepAfterTicks: sleepAfterTicks, node: static config =>
