@@ -5,21 +5,12 @@ namespace Orleans.Raft.Replication;
 /// each time before the answer comes, and carry nothing for as long as the peer, the link or this silo is slow. Used
 /// under the channel's lock.
 /// </summary>
-internal sealed class ChannelDeadline
+internal sealed class ChannelDeadline(TimeSpan least)
 {
-    private readonly TimeSpan _least;
-    private readonly TimeSpan _most;
-
-    public ChannelDeadline(ChannelSettings settings)
-    {
-        Deadline = _least = settings.Deadline;
-
-        // Beyond two election timeouts no leader could be elected over the channel anyway.
-        _most = settings.Deadline * 4;
-    }
+    private readonly long _least = least.Ticks;
 
     /// <summary>How long a batch may take.</summary>
-    public TimeSpan Deadline { get; private set; }
+    public TimeSpan Deadline { get; private set; } = least;
 
     /// <summary>An answer came after its channel was given up.</summary>
     /// <param name="time">How long it took, by its size.</param>
@@ -29,5 +20,6 @@ internal sealed class ChannelDeadline
     /// <param name="time">How long it took, by its size.</param>
     public void OnAnswer(TimeSpan time) => Deadline = Clamp(Math.Max(Deadline.Ticks / 8 * 7, time.Ticks * 3 / 2));
 
-    private TimeSpan Clamp(long ticks) => new(Math.Clamp(ticks, _least.Ticks, _most.Ticks));
+    // Beyond two election timeouts no leader could be elected over the channel anyway.
+    private TimeSpan Clamp(long ticks) => new(Math.Clamp(ticks, _least, _least * 4));
 }

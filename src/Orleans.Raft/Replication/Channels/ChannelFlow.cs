@@ -5,17 +5,12 @@ namespace Orleans.Raft.Replication;
 /// come later. A channel that put all its window on a slow link would have its batches overdue, break, and deliver
 /// nothing of what it is offered; and control would wait behind them. Used under the channel's lock.
 /// </summary>
-internal sealed class ChannelFlow
+internal sealed class ChannelFlow(ChannelSettings settings, ChannelDeadline deadline)
 {
     private static readonly TimeSpan BatchGap = TimeSpan.FromMilliseconds(0.5);
     private static readonly TimeSpan NearestAge = TimeSpan.FromSeconds(10);
 
-    private readonly ChannelDeadline _deadline;
-    private readonly TimeSpan _quick;
-    private readonly TimeSpan _slow;
-    private readonly long _least;
-    private readonly long _most;
-    private readonly int _batches;
+    private readonly ChannelSettings _settings = settings;
     private TimeSpan _shrunkAt = TimeSpan.MinValue;
 
     // How long the answer to a batch took that waited for nothing: a far silo is no slow link.
@@ -25,25 +20,15 @@ internal sealed class ChannelFlow
     private TimeSpan _nearest = TimeSpan.MaxValue;
     private TimeSpan _nearestAt;
 
-    public ChannelFlow(ChannelSettings settings, ChannelDeadline deadline)
-    {
-        _deadline = deadline;
-        _quick = settings.Deadline / 8;
-        _slow = settings.Deadline / 4;
-        _least = Math.Min(64 * 1024, settings.MaxBatchBytes);
-        _batches = settings.MaxInFlight;
-        _most = (long)settings.MaxBatchBytes * settings.MaxInFlight;
-        Limit = _least;
-    }
-
     /// <summary>Bytes of load that may be on their way; a single larger frame may be on its way by itself.</summary>
-    public long Limit { get; private set; }
+    public long Limit { get; private set; } = Least(settings);
 
     /// <summary>
     /// Batches that may be on their way at once. To a near silo one: what comes meanwhile shares the next, which costs
     /// both silos less than many small ones. To a far one more, so that little has to wait for an answer.
     /// </summary>
-    public int Batches => _nearest == TimeSpan.MaxValue ? 1 : 1 + (int)Math.Min(_nearest / BatchGap, _batches - 1);
+    public int Batches =>
+        _nearest == TimeSpan.MaxValue ? 1 : 1 + (int)Math.Min(_nearest / BatchGap, _settings.MaxInFlight - 1);
 
     /// <summary>Bytes of load for one batch: two on their way keep the link busy.</summary>
     public long BatchBytes => Limit / 2;
@@ -63,29 +48,31 @@ internal sealed class ChannelFlow
                 (_nearest, _nearestAt) = (time, now);
             }
 
-            var farthest = _deadline.Deadline * 0.7;
+            var farthest = deadline.Deadline * 0.7;
             _distance = time < farthest ? time : farthest;
         }
 
-        if (time - _distance >= _slow || time >= _deadline.Deadline * 0.75)
+        if (time - _distance >= _settings.Deadline / 4 || time >= deadline.Deadline * 0.75)
         {
             // Those that were sent before the last cut say nothing new.
             if (sentAt > _shrunkAt)
             {
-                Limit = Math.Max(_least, Limit / 2);
+                Limit = Math.Max(Least(_settings), Limit / 2);
                 _shrunkAt = now;
             }
         }
-        else if (time - _distance <= _quick)
+        else if (time - _distance <= _settings.Deadline / 8)
         {
-            Limit = Math.Min(_most, Limit + bytes);
+            Limit = Math.Min((long)_settings.MaxBatchBytes * _settings.MaxInFlight, Limit + bytes);
         }
     }
 
     /// <summary>A batch was not answered in time.</summary>
     public void OnBreak(TimeSpan now)
     {
-        Limit = _least;
+        Limit = Least(_settings);
         _shrunkAt = now;
     }
+
+    private static long Least(ChannelSettings settings) => Math.Min(64 * 1024, settings.MaxBatchBytes);
 }

@@ -17,29 +17,16 @@ internal enum ChannelClass
 }
 
 /// <summary>One thing to send over a channel.</summary>
-internal readonly struct ChannelFrame
+/// <param name="Item">What is sent.</param>
+/// <param name="Size">Bytes it will take, roughly.</param>
+/// <param name="Class">How the channel treats it.</param>
+internal readonly record struct ChannelFrame(ChannelItem Item, int Size, ChannelClass Class)
 {
     /// <summary>A body above this counts as load, not as control.</summary>
     public const int ControlBytes = 4096;
 
     // Addresses, incarnations and tags of an item, roughly.
     private const int Overhead = 64;
-
-    private ChannelFrame(ChannelItem item, int size, ChannelClass channelClass)
-    {
-        Item = item;
-        Size = size;
-        Class = channelClass;
-    }
-
-    /// <summary>What is sent.</summary>
-    public ChannelItem Item { get; }
-
-    /// <summary>Bytes it will take, roughly.</summary>
-    public int Size { get; }
-
-    /// <summary>How the channel treats it.</summary>
-    public ChannelClass Class { get; }
 
     /// <summary>
     /// An append without entries: it names the last one that was sent, and a replica that has not got that yet refuses
@@ -56,29 +43,19 @@ internal readonly struct ChannelFrame
             size += entry.Data.Length + 16;
         }
 
-        return new ChannelFrame(
-            addresses with
-            {
-                Message = message,
-            },
-            size,
-            message.Entries.Count > 0 || message.Snapshot is not null ? ChannelClass.Load : ChannelClass.Control
-        );
+        var isLoad = message.Entries.Count > 0 || message.Snapshot is not null;
+        return new(addresses with { Message = message }, size, isLoad ? ChannelClass.Load : ChannelClass.Control);
     }
 
     /// <summary>A frame of a group client or for one.</summary>
-    public static ChannelFrame Of(ChannelItem addresses, ChannelItemKind kind, ReadOnlyMemory<byte> body) =>
-        new(
-            addresses with
-            {
-                Kind = kind,
-                Body = body,
-            },
-            body.Length + Overhead,
+    public static ChannelFrame Of(ChannelItem addresses, ChannelItemKind kind, ReadOnlyMemory<byte> body)
+    {
+        var channelClass =
             kind == ChannelItemKind.SnapshotPart ? ChannelClass.Part
-                : body.Length > ControlBytes ? ChannelClass.Load
-                : ChannelClass.Control
-        );
+            : body.Length > ControlBytes ? ChannelClass.Load
+            : ChannelClass.Control;
+        return new(addresses with { Kind = kind, Body = body }, body.Length + Overhead, channelClass);
+    }
 
     /// <summary>True when the frame is meant for an incarnation of the silo other than this one.</summary>
     public bool IsForAnotherIncarnationThan(StoreIdentity incarnation) =>

@@ -20,18 +20,16 @@ internal sealed class ChannelLoad(long windowBytes)
 
     // Emptied groups, to be used again: a group comes and goes with each of its messages.
     private readonly Stack<GroupLoad> _spare = new();
-    private int _count;
     private long _waitingBytes;
-    private long _sentBytes;
 
     /// <summary>Frames that wait.</summary>
-    public int Count => _count;
+    public int Count { get; private set; }
 
     /// <summary>Bytes that wait or are on their way. Never more than the window and one frame.</summary>
-    public long Bytes => _waitingBytes + _sentBytes;
+    public long Bytes => _waitingBytes + SentBytes;
 
     /// <summary>Bytes that are on their way.</summary>
-    public long SentBytes => _sentBytes;
+    public long SentBytes { get; private set; }
 
     /// <summary>True when the last batch that could take load had no room for the frame whose turn it is.</summary>
     public bool WasPassedOver { get; set; }
@@ -64,7 +62,7 @@ internal sealed class ChannelLoad(long windowBytes)
         group.Frames.Enqueue(frame);
         group.Bytes += frame.Size;
         _waitingBytes += frame.Size;
-        _count++;
+        Count++;
         return true;
     }
 
@@ -95,8 +93,8 @@ internal sealed class ChannelLoad(long windowBytes)
             group.Credit -= frame.Size;
             group.Bytes -= frame.Size;
             _waitingBytes -= frame.Size;
-            _sentBytes += frame.Size;
-            _count--;
+            SentBytes += frame.Size;
+            Count--;
             if (group.Frames.Count == 0)
             {
                 _turns.Dequeue();
@@ -116,7 +114,7 @@ internal sealed class ChannelLoad(long windowBytes)
     }
 
     /// <summary>What was on its way has arrived, or counts as lost.</summary>
-    public void Release(long bytes) => _sentBytes -= bytes;
+    public void Release(long bytes) => SentBytes -= bytes;
 
     /// <summary>Drops all items.</summary>
     public void Clear()
@@ -124,9 +122,9 @@ internal sealed class ChannelLoad(long windowBytes)
         _groups.Clear();
         _turns.Clear();
         WasPassedOver = false;
-        _count = 0;
+        Count = 0;
         _waitingBytes = 0;
-        _sentBytes = 0;
+        SentBytes = 0;
     }
 
     private sealed class GroupLoad

@@ -42,9 +42,6 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
     private long _next = 1;
     private TimeSpan _gapSince;
 
-    /// <summary>When the last batch of the peer arrived.</summary>
-    public TimeSpan LastReceived { get; private set; } = clock.Now;
-
     /// <summary>
     /// False for a batch of an earlier incarnation or session of the peer. One of a later session begins that.
     /// </summary>
@@ -87,7 +84,6 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
     public void Receive(ChannelBatch batch)
     {
         var header = batch.Header;
-        LastReceived = clock.Now;
         if (header.Sequence == 0)
         {
             // A part of a snapshot, or only a receipt: no other batch waits for it.
@@ -106,7 +102,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
 
         if (_held.Count == 0)
         {
-            _gapSince = LastReceived;
+            _gapSince = clock.Now;
         }
 
         _held[header.Sequence] = batch.Items;
@@ -126,7 +122,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
     {
         while (_held.Count > 0)
         {
-            var (sequence, items) = First();
+            var (sequence, items) = _held.First();
             if (sequence > _next && !skipGaps)
             {
                 return;
@@ -136,13 +132,6 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
             _next = sequence + 1;
             DeliverItems(items);
         }
-    }
-
-    private (long Sequence, ChannelItem[] Items) First()
-    {
-        using var each = _held.GetEnumerator();
-        each.MoveNext();
-        return (each.Current.Key, each.Current.Value);
     }
 
     private void DeliverItems(ChannelItem[] items)

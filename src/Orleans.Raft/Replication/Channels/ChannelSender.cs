@@ -78,7 +78,7 @@ internal sealed partial class ChannelSender
         _silentSince = clock.Now;
         _load = new ChannelLoad(settings.WindowBytes);
         _parts = new ChannelParts(settings.PartWindowBytes);
-        _deadline = new ChannelDeadline(settings);
+        _deadline = new ChannelDeadline(settings.Deadline);
         _flow = new ChannelFlow(settings, _deadline);
     }
 

@@ -91,18 +91,7 @@ internal sealed class OpenBatches
     }
 
     /// <summary>True if one of them is overdue.</summary>
-    public bool IsAny(Func<OpenBatch, bool> isOverdue)
-    {
-        foreach (var batch in _batches)
-        {
-            if (isOverdue(batch))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
+    public bool IsAny(Predicate<OpenBatch> isOverdue) => _batches.Exists(isOverdue);
 
     /// <summary>Gives all of them up and begins a session.</summary>
     public void GiveUp()

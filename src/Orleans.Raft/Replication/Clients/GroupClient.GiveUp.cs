@@ -31,11 +31,9 @@ internal sealed partial class GroupClient
 
             foreach (var read in Tasks.Reads.Values)
             {
-                Ended(read, "unavailable");
+                End_NeedsGate(read, "unavailable");
                 read.Answer.TrySetException(GivenUp(reason));
             }
-
-            Tasks.Reads.Clear();
         }
     }
 

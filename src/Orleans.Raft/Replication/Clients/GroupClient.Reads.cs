@@ -1,3 +1,4 @@
+using System.Text;
 using Orleans.Raft.Core;
 using Orleans.Raft.Wire;
 
@@ -143,29 +144,18 @@ internal sealed partial class GroupClient
             switch (kind)
             {
                 case RefusalKind.None:
-                    Tasks.Reads.Remove(request);
-                    Ended(read, "done");
+                    End_NeedsGate(read, "done");
                     read.By = by;
                     read.Answer.TrySetResult(answer);
                     break;
                 case RefusalKind.Failed:
-                    Tasks.Reads.Remove(request);
-                    Ended(read, "failed");
-                    read.Answer.TrySetException(
-                        _settings.Errors.Refused(
-                            $"{_group}: the state machine failed on the query: "
-                                + $"{System.Text.Encoding.UTF8.GetString(answer.Span)}"
-                        )
+                    Refuse_NeedsGate(
+                        read,
+                        $"the state machine failed on the query: {Encoding.UTF8.GetString(answer.Span)}"
                     );
                     break;
                 case RefusalKind.Gone when read.Only == by && !by.IsNone:
-                    Tasks.Reads.Remove(request);
-                    Ended(read, "failed");
-                    read.Answer.TrySetException(
-                        _settings.Errors.Refused(
-                            $"{_group}: replica {by} can't answer this query any more, and no other can."
-                        )
-                    );
+                    Refuse_NeedsGate(read, $"replica {by} can't answer this query any more, and no other can.");
                     break;
                 default:
                     if (read.To == by)
@@ -185,8 +175,17 @@ internal sealed partial class GroupClient
         }
     }
 
-    private void Ended(OpenRead read, string outcome) =>
+    private void End_NeedsGate(OpenRead read, string outcome)
+    {
+        Tasks.Reads.Remove(read.Request);
         _settings.Metrics.Read(_group.Name, outcome, _clock.Now - read.Deadline + _settings.Budget);
+    }
+
+    private void Refuse_NeedsGate(OpenRead read, string reason)
+    {
+        End_NeedsGate(read, "failed");
+        read.Answer.TrySetException(_settings.Errors.Refused($"{_group}: {reason}"));
+    }
 
     private void FlushReads_NeedsGate()
     {
@@ -254,21 +253,11 @@ internal sealed partial class GroupClient
 
     private void OnReadTick_NeedsGate(TimeSpan now)
     {
-        List<OpenRead>? overdue = null;
         foreach (var read in Tasks.Reads.Values)
-        {
-            if (now >= read.Deadline || now >= read.SendAgainAt)
-            {
-                (overdue ??= []).Add(read);
-            }
-        }
-
-        foreach (var read in overdue ?? [])
         {
             if (now >= read.Deadline)
             {
-                Tasks.Reads.Remove(read.Request);
-                Ended(read, "unavailable");
+                End_NeedsGate(read, "unavailable");
                 read.Answer.TrySetException(
                     _settings.Errors.Unavailable(
                         $"{_group}: no replica could answer the read within {_settings.Budget}. Is a majority of the "
@@ -276,7 +265,7 @@ internal sealed partial class GroupClient
                     )
                 );
             }
-            else
+            else if (now >= read.SendAgainAt)
             {
                 // A leader that is slow to answer a read still leads: commands must not look for another one because of
                 // it. If there is another one, the next replica's answer names it.

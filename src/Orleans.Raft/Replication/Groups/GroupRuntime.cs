@@ -82,9 +82,11 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// <inheritdoc/>
     public bool TrySend(ReplicaId replica, ChannelItemKind kind, long request, ReadOnlyMemory<byte> body)
     {
-        if (replica == Local)
+        if (_replica is { } local && local.Id == replica)
         {
-            return TryPost(kind, request, body);
+            var work = kind == ChannelItemKind.Read ? ReplicaWorkKind.Read : ReplicaWorkKind.Propose;
+            local.Post(new ReplicaWork(work, Number: request, Data: body));
+            return true;
         }
 
         var silo = Descriptor.SiloOf(replica);
@@ -154,19 +156,4 @@ internal sealed class GroupRuntime : IGroupRoutes
                 .ThenBy(member => !string.Equals(member.Silo, _silo, StringComparison.Ordinal))
                 .Select(member => member.Replica),
         ];
-
-    private bool TryPost(ChannelItemKind kind, long request, ReadOnlyMemory<byte> body)
-    {
-        if (Replica is not { } replica)
-        {
-            return false;
-        }
-
-        replica.Post(
-            kind == ChannelItemKind.Read
-                ? new ReplicaWork(ReplicaWorkKind.Read, Number: request, Data: body)
-                : new ReplicaWork(ReplicaWorkKind.Propose, Data: body)
-        );
-        return true;
-    }
 }

@@ -7,25 +7,17 @@ namespace Orleans.Raft.Replication;
 /// What a replica has under way, and what it has to do for others and has not done yet: commands, reads, snapshots.
 /// Apart from the replica, because it is dropped while the replica sleeps: a silo holds thousands that do.
 /// </summary>
-internal sealed class ReplicaTasks(
-    ReplicaProposals proposals,
-    ReplicaReads reads,
-    SnapshotSender sender,
-    SnapshotReceiver receiver
+/// <param name="Proposals">Commands.</param>
+/// <param name="Reads">Reads.</param>
+/// <param name="Sender">Snapshots for others.</param>
+/// <param name="Receiver">The snapshot that comes in.</param>
+internal sealed record ReplicaTasks(
+    ReplicaProposals Proposals,
+    ReplicaReads Reads,
+    SnapshotSender Sender,
+    SnapshotReceiver Receiver
 )
 {
-    /// <summary>Commands.</summary>
-    public ReplicaProposals Proposals { get; } = proposals;
-
-    /// <summary>Reads.</summary>
-    public ReplicaReads Reads { get; } = reads;
-
-    /// <summary>Snapshots for others.</summary>
-    public SnapshotSender Sender { get; } = sender;
-
-    /// <summary>The snapshot that comes in.</summary>
-    public SnapshotReceiver Receiver { get; } = receiver;
-
     /// <summary>Committed entries that wait to be applied, in order.</summary>
     public Queue<Message> ToApply { get; } = new();
 

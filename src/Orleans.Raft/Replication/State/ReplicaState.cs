@@ -7,19 +7,13 @@ namespace Orleans.Raft.Replication;
 /// One of two kinds: rows that change with every batch, or a state in memory that is saved as a whole from time to
 /// time.
 /// </summary>
-internal abstract class ReplicaState
+internal abstract class ReplicaState(IStateStore store, long generation)
 {
-    protected ReplicaState(IStateStore store, long generation)
-    {
-        Store = store;
-        Generation = generation;
-    }
-
     /// <summary>What the sessions' commands were answered.</summary>
     public SessionTable Sessions { get; private set; } = new();
 
     /// <summary>Generation under which the rows are kept; a received snapshot brings a new one.</summary>
-    public long Generation { get; private set; }
+    public long Generation { get; private set; } = generation;
 
     /// <summary>
     /// Last position that a snapshot could be taken of now, with its configuration; none yet when its index is 0.
@@ -33,7 +27,7 @@ internal abstract class ReplicaState
     public virtual long SavedBytes => 0;
 
     /// <summary>The silo's state store.</summary>
-    protected IStateStore Store { get; }
+    protected IStateStore Store { get; } = store;
 
     /// <summary>Makes the state of a registered machine.</summary>
     public static ReplicaState Of(object machine, IStateStore store, long generation, ReplicaHome home = default) =>
