@@ -111,9 +111,6 @@ internal static partial class RaftCodec
             case PromiseField:
                 message.Promise = TimeSpan.FromTicks(reader.Number());
                 break;
-            default:
-                reader.Skip();
-                break;
         }
     }
 

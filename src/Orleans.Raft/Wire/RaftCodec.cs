@@ -74,9 +74,6 @@ internal static partial class RaftCodec
                 case EntryDataField:
                     data = reader.Bytes();
                     break;
-                default:
-                    reader.Skip();
-                    break;
             }
         }
 

@@ -3,8 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// Reads the fields of one protocol buffers message from untrusted bytes. Payloads are slices of the input. Fields that
-/// the schema doesn't know are skipped, so that a later version can add some.
+/// Reads the fields of one protocol buffers message from untrusted bytes. Payloads are slices of the input. A field
+/// whose content the caller does not read is skipped, so that a later version can add some.
 /// </summary>
 /// <param name="input">The whole message and nothing else.</param>
 /// <param name="what">Name of the message, for errors.</param>
@@ -13,16 +13,22 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input, string what)
     private readonly ReadOnlySpan<byte> _span = input.Span;
     private int _position;
     private WireType _type;
+    private bool _isUnread;
 
     /// <summary>Number of the field that <see cref="Next"/> found.</summary>
     public int Field { get; private set; }
 
-    /// <summary>True when no byte is left.</summary>
-    public readonly bool AtEnd => _position == _span.Length;
+    private readonly bool AtEnd => _position == _span.Length;
 
-    /// <summary>Goes to the next field; its content must then be read or skipped.</summary>
+    /// <summary>Goes to the next field, past the content of the current one if that was not read.</summary>
     public bool Next()
     {
+        if (_isUnread)
+        {
+            _isUnread = false;
+            Skip();
+        }
+
         if (AtEnd)
         {
             return false;
@@ -36,13 +42,14 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input, string what)
             Fail("a field's tag", $"{tag}");
         }
 
+        _isUnread = true;
         return true;
     }
 
     /// <summary>Content of the current field as a number.</summary>
     public long Number()
     {
-        Expect(WireType.Varint);
+        BeginContent(WireType.Varint);
         return PlainNumber();
     }
 
@@ -76,7 +83,7 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input, string what)
     /// <summary>Content of the current field as bytes: a slice of the input.</summary>
     public ReadOnlyMemory<byte> Bytes()
     {
-        Expect(WireType.Bytes);
+        BeginContent(WireType.Bytes);
         var length = PlainNumber();
         if (length > _span.Length - _position)
         {
@@ -100,8 +107,36 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input, string what)
         return new Guid(bytes, bigEndian: true);
     }
 
-    /// <summary>Passes over the current field's content.</summary>
-    public void Skip()
+    /// <summary>How often a field occurs in the rest of the message; the reader stays where it is.</summary>
+    public readonly int Count(int field)
+    {
+        var ahead = this;
+        var count = 0;
+        while (ahead.Next())
+        {
+            count += ahead.Field == field ? 1 : 0;
+        }
+
+        return count;
+    }
+
+    /// <summary>Refuses the message at the current offset.</summary>
+    [DoesNotReturn]
+    public readonly void Fail(string expected, string found) =>
+        throw new WireFormatException(
+            $"{what}: at offset {_position} of {_span.Length}, field {Field}: expected {expected}, found {found}."
+        );
+
+    private void BeginContent(WireType type)
+    {
+        _isUnread = false;
+        if (_type != type)
+        {
+            Fail($"layout {type}", $"layout {_type}");
+        }
+    }
+
+    private void Skip()
     {
         switch (_type)
         {
@@ -117,35 +152,6 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input, string what)
             case WireType.Fixed32:
                 SkipFixed(4);
                 break;
-        }
-    }
-
-    /// <summary>How often a field occurs in the rest of the message; the reader stays where it is.</summary>
-    public readonly int Count(int field)
-    {
-        var ahead = this;
-        var count = 0;
-        while (ahead.Next())
-        {
-            count += ahead.Field == field ? 1 : 0;
-            ahead.Skip();
-        }
-
-        return count;
-    }
-
-    /// <summary>Refuses the message at the current offset.</summary>
-    [DoesNotReturn]
-    public readonly void Fail(string expected, string found) =>
-        throw new WireFormatException(
-            $"{what}: at offset {_position} of {_span.Length}, field {Field}: expected {expected}, found {found}."
-        );
-
-    private readonly void Expect(WireType type)
-    {
-        if (_type != type)
-        {
-            Fail($"layout {type}", $"layout {_type}");
         }
     }
 

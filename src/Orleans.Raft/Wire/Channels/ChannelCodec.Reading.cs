@@ -36,10 +36,6 @@ internal static partial class ChannelCodec
             {
                 items[next++] = ReadItem(reader.Bytes(), header);
             }
-            else
-            {
-                reader.Skip();
-            }
         }
 
         return new ChannelBatch(header, items);
@@ -52,19 +48,30 @@ internal static partial class ChannelCodec
         items = 0;
         while (reader.Next())
         {
+            if (reader.Field == ItemsField)
+            {
+                items++;
+                if (reader.Bytes().Length < MinItemBytes)
+                {
+                    reader.Fail($"an item of {MinItemBytes} bytes or more", "less");
+                }
+
+                continue;
+            }
+
             header = reader.Field switch
             {
                 1 => header with { ProtocolVersion = reader.Number(int.MaxValue) },
-                2 => header with { ClusterIncarnation = ReadGuid(ref reader) },
-                3 => header with { FromSilo = ReadText(ref reader, reader.Bytes().Span) },
-                4 => header with { FromStore = ReadGuid(ref reader) },
+                2 => header with { ClusterIncarnation = reader.Identity() },
+                3 => header with { FromSilo = ReadText(ref reader) },
+                4 => header with { FromStore = reader.Identity() },
                 5 => header with { FromOpenCounter = reader.Number() },
-                6 => header with { ToStore = ReadGuid(ref reader) },
+                6 => header with { ToStore = reader.Identity() },
                 7 => header with { ToOpenCounter = reader.Number() },
                 8 => header with { Session = reader.Number() },
                 9 => header with { Sequence = reader.Number() },
-                11 => header with { FromAddress = ReadText(ref reader, reader.Bytes().Span) },
-                12 => header with { FromProcess = ReadGuid(ref reader) },
+                11 => header with { FromAddress = ReadText(ref reader) },
+                12 => header with { FromProcess = reader.Identity() },
                 13 => header with { FromIntroduced = reader.Number() - 1 },
                 14 => header with { Receipt = header.Receipt with { Session = reader.Number() } },
                 15 => header with { Receipt = header.Receipt with { Sequence = reader.Number() } },
@@ -73,26 +80,8 @@ internal static partial class ChannelCodec
                 18 => header with { Part = reader.Number() },
                 19 => header with { WantsReceipt = reader.Boolean() },
                 20 => header with { FromPhase = reader.Number(int.MaxValue) },
-                _ => Other(ref reader, header, ref items),
+                _ => header,
             };
-        }
-
-        return header;
-    }
-
-    private static ChannelHeader Other(ref WireReader reader, in ChannelHeader header, ref int items)
-    {
-        if (reader.Field == ItemsField)
-        {
-            items++;
-            if (reader.Bytes().Length < MinItemBytes)
-            {
-                reader.Fail($"an item of {MinItemBytes} bytes or more", "less");
-            }
-        }
-        else
-        {
-            reader.Skip();
         }
 
         return header;
@@ -111,7 +100,7 @@ internal static partial class ChannelCodec
             switch (reader.Field)
             {
                 case 1:
-                    name = ReadText(ref reader, reader.Bytes().Span);
+                    name = ReadText(ref reader);
                     break;
                 case 2:
                     index = reader.Number(int.MaxValue);
@@ -140,9 +129,6 @@ internal static partial class ChannelCodec
                 case 10:
                     body = reader.Bytes();
                     break;
-                default:
-                    reader.Skip();
-                    break;
             }
         }
 
@@ -156,46 +142,24 @@ internal static partial class ChannelCodec
     private static ReplicaIncarnation ReadIncarnation(ReadOnlyMemory<byte> input, Guid store, long openCounter)
     {
         var reader = new WireReader(input, "ReplicaIncarnation");
-        Guid ownStore = default;
-        var ownCounter = 0L;
-        var activation = 0L;
+        var read = default(ReplicaIncarnation);
         while (reader.Next())
         {
-            switch (reader.Field)
+            read = reader.Field switch
             {
-                case 1:
-                    ownStore = ReadGuid(ref reader);
-                    break;
-                case 2:
-                    ownCounter = reader.Number();
-                    break;
-                case 3:
-                    activation = reader.Number();
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
+                1 => read with { Store = reader.Identity() },
+                2 => read with { OpenCounter = reader.Number() },
+                3 => read with { Activation = reader.Number() },
+                _ => read,
+            };
         }
 
-        return ownStore == default
-            ? new ReplicaIncarnation(store, openCounter, activation)
-            : new ReplicaIncarnation(ownStore, ownCounter, activation);
+        return read.Store == default ? read with { Store = store, OpenCounter = openCounter } : read;
     }
 
-    private static Guid ReadGuid(ref WireReader reader)
+    private static string ReadText(ref WireReader reader)
     {
         var bytes = reader.Bytes().Span;
-        if (bytes.Length != GuidBytes)
-        {
-            reader.Fail($"{GuidBytes} bytes", $"{bytes.Length}");
-        }
-
-        return new Guid(bytes, bigEndian: true);
-    }
-
-    private static string ReadText(ref WireReader reader, ReadOnlySpan<byte> bytes)
-    {
         if (KnownNames.TryFind(bytes, out var known))
         {
             return known;

@@ -105,9 +105,6 @@ internal static class ClientCodec
                 case AnswersField:
                     answers[next++] = ReadAnswer(reader.Bytes());
                     break;
-                default:
-                    reader.Skip();
-                    break;
             }
         }
 
@@ -142,18 +139,12 @@ internal static class ClientCodec
         var body = default(QueryBody);
         while (reader.Next())
         {
-            switch (reader.Field)
+            body = reader.Field switch
             {
-                case 1:
-                    body = body with { Request = reader.Number() };
-                    break;
-                case 2:
-                    body = body with { Data = reader.Bytes() };
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
+                1 => body with { Request = reader.Number() },
+                2 => body with { Data = reader.Bytes() },
+                _ => body,
+            };
         }
 
         return body;
@@ -167,27 +158,15 @@ internal static class ClientCodec
         var body = default(QueryAnswerBody);
         while (reader.Next())
         {
-            switch (reader.Field)
+            body = reader.Field switch
             {
-                case 1:
-                    body = body with { Request = reader.Number() };
-                    break;
-                case 2:
-                    body = body with { Kind = reader.Number(int.MaxValue) };
-                    break;
-                case 3:
-                    body = body with { Leader = new ReplicaId(reader.Number()) };
-                    break;
-                case 4:
-                    body = body with { Term = reader.Number() };
-                    break;
-                case 5:
-                    body = body with { Data = reader.Bytes() };
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
+                1 => body with { Request = reader.Number() },
+                2 => body with { Kind = reader.Number(int.MaxValue) },
+                3 => body with { Leader = new ReplicaId(reader.Number()) },
+                4 => body with { Term = reader.Number() },
+                5 => body with { Data = reader.Bytes() },
+                _ => body,
+            };
         }
 
         return body;
@@ -204,21 +183,13 @@ internal static class ClientCodec
         var answer = default(CommandAnswer);
         while (reader.Next())
         {
-            switch (reader.Field)
+            answer = reader.Field switch
             {
-                case 1:
-                    answer = answer with { Sequence = reader.Number() };
-                    break;
-                case 2:
-                    answer = answer with { IsExpired = reader.Boolean() };
-                    break;
-                case 3:
-                    answer = answer with { Data = reader.Bytes() };
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
+                1 => answer with { Sequence = reader.Number() },
+                2 => answer with { IsExpired = reader.Boolean() },
+                3 => answer with { Data = reader.Bytes() },
+                _ => answer,
+            };
         }
 
         return answer;

@@ -95,18 +95,28 @@ internal static class CommandCodec
                 case MarkField:
                     batch.Mark = reader.Identity();
                     break;
-                default:
-                    reader.Skip();
-                    break;
             }
         }
 
         return batch;
     }
 
-    /// <summary>Goes through a batch's commands without allocating.</summary>
-    /// <exception cref="WireFormatException">While enumerating: the bytes are no batch.</exception>
-    public static Enumerator Read(ReadOnlyMemory<byte> input) => new(input);
+    /// <summary>Reads the commands of a batch alone, whatever its format.</summary>
+    /// <exception cref="WireFormatException">The bytes are no batch.</exception>
+    public static List<Command> Read(ReadOnlyMemory<byte> input)
+    {
+        var reader = new WireReader(input, "CommandBatch");
+        var commands = new List<Command>();
+        while (reader.Next())
+        {
+            if (reader.Field == CommandsField)
+            {
+                commands.Add(ReadCommand(reader.Bytes()));
+            }
+        }
+
+        return commands;
+    }
 
     private static int ContentSize(in Command command) =>
         WireWriter.NumberFieldSize(command.Session)
@@ -120,57 +130,16 @@ internal static class CommandCodec
         var command = default(Command);
         while (reader.Next())
         {
-            switch (reader.Field)
+            command = reader.Field switch
             {
-                case 1:
-                    command = command with { Session = reader.Number() };
-                    break;
-                case 2:
-                    command = command with { Sequence = reader.Number() };
-                    break;
-                case 3:
-                    command = command with { LowWater = reader.Number() };
-                    break;
-                case 4:
-                    command = command with { Payload = reader.Bytes() };
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
+                1 => command with { Session = reader.Number() },
+                2 => command with { Sequence = reader.Number() },
+                3 => command with { LowWater = reader.Number() },
+                4 => command with { Payload = reader.Bytes() },
+                _ => command,
+            };
         }
 
         return command;
-    }
-
-    /// <summary>The commands of a batch, in order.</summary>
-    public ref struct Enumerator
-    {
-        private WireReader _reader;
-
-        internal Enumerator(ReadOnlyMemory<byte> input) => _reader = new WireReader(input, "CommandBatch");
-
-        /// <summary>The command found last.</summary>
-        public Command Current { get; private set; }
-
-        /// <summary>This enumerator: a batch is enumerated directly.</summary>
-        public readonly Enumerator GetEnumerator() => this;
-
-        /// <summary>Goes to the next command.</summary>
-        public bool MoveNext()
-        {
-            while (_reader.Next())
-            {
-                if (_reader.Field == CommandsField)
-                {
-                    Current = ReadCommand(_reader.Bytes());
-                    return true;
-                }
-
-                _reader.Skip();
-            }
-
-            return false;
-        }
     }
 }
