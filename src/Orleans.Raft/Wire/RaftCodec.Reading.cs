@@ -3,12 +3,43 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Wire;
 
-/// <content>Reading messages.</content>
+/// <content>Reading entries and messages.</content>
 internal static partial class RaftCodec
 {
     // An entry of etcd's takes six bytes, a response fourteen. Shorter ones would let two bytes of input cost a whole
     // object.
     private const int MinResponseBytes = 4;
+
+    /// <summary>Reads an entry; its data is a slice of the input.</summary>
+    /// <exception cref="WireFormatException">The bytes are no entry.</exception>
+    public static Entry ReadEntry(ReadOnlyMemory<byte> input)
+    {
+        var reader = new WireReader(input, "Entry");
+        var type = 0;
+        var term = 0L;
+        var index = 0L;
+        ReadOnlyMemory<byte> data = default;
+        while (reader.Next())
+        {
+            switch (reader.Field)
+            {
+                case EntryTypeField:
+                    type = reader.Number((int)EntryType.EntryConfChangeV2);
+                    break;
+                case EntryTermField:
+                    term = reader.Number();
+                    break;
+                case EntryIndexField:
+                    index = reader.Number();
+                    break;
+                case EntryDataField:
+                    data = reader.Bytes();
+                    break;
+            }
+        }
+
+        return new Entry(term, index, (EntryType)type, data);
+    }
 
     /// <summary>
     /// Reads a message from another replica. Refuses what only the process itself may say: local kinds, responses to

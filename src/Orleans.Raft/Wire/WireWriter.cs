@@ -3,45 +3,64 @@ using System.Text;
 
 namespace Orleans.Raft.Wire;
 
+/// <summary>Writes the fields of a value. It runs once to measure them and once to write them.</summary>
+internal delegate void WriteFields<T>(ref WireWriter writer, in T value)
+    where T : allows ref struct;
+
 /// <summary>
-/// Writes protocol buffers fields into a span that the caller has measured. Fields up to 15 have one-byte tags.
+/// Writes protocol buffers fields into a span of the measured length. A writer without a span only measures, so one
+/// method gives both the length and the bytes of a value. Measuring refuses a negative number with
+/// <see cref="ArgumentOutOfRangeException"/>: nothing that Raft counts is negative, and no reader would take it back.
 /// </summary>
 internal ref struct WireWriter(Span<byte> output)
 {
+    private const int IdentityBytes = 16;
+
     private readonly Span<byte> _output = output;
 
-    /// <summary>Bytes written so far.</summary>
-    public int Written { get; private set; }
+    /// <summary>A writer that only measures.</summary>
+    public static WireWriter Measuring => default;
 
-    /// <summary>Encoded length of a number.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">It is negative: nothing that Raft counts is, and no reader would
-    /// take it back.</exception>
-    public static int NumberSize(long value)
+    /// <summary>Bytes written or measured so far.</summary>
+    public int Length { get; private set; }
+
+    private readonly bool IsMeasuring => _output.IsEmpty;
+
+    /// <summary>Encoded length of a value.</summary>
+    public static int Size<T>(in T value, WriteFields<T> fields)
+        where T : allows ref struct
     {
-        ArgumentOutOfRangeException.ThrowIfNegative(value);
-        // Seven bits a byte; 0 takes one. (bits * 9 + 64) / 64 is that division without dividing.
-        return (BitOperations.Log2((ulong)value | 1) * 9 + 73) >> 6;
+        var writer = Measuring;
+        fields(ref writer, value);
+        return writer.Length;
     }
 
-    /// <summary>Encoded length of a tag and a number.</summary>
-    public static int NumberFieldSize(long value) => 1 + NumberSize(value);
+    /// <summary>Writes a value, which is measured first: one that is refused leaves the output as it was.</summary>
+    /// <returns>Number of bytes written.</returns>
+    public static int Write<T>(in T value, WriteFields<T> fields, Span<byte> output)
+    {
+        var writer = new WireWriter(output[..Size(value, fields)]);
+        fields(ref writer, value);
+        return writer.Length;
+    }
 
-    /// <summary>Encoded length of a number under a field number above 15.</summary>
-    public static int FarNumberFieldSize(int field, long value) => NumberSize(field << 3) + NumberSize(value);
+    /// <summary>Encodes a value into an array of its length.</summary>
+    public static byte[] Encode<T>(in T value, WriteFields<T> fields)
+        where T : allows ref struct
+    {
+        var bytes = new byte[Size(value, fields)];
+        var writer = new WireWriter(bytes);
+        fields(ref writer, value);
+        return bytes;
+    }
 
-    /// <summary>Encoded length of a tag, a length and that many bytes.</summary>
-    public static int BytesFieldSize(int length) => 1 + NumberSize(length) + length;
-
-    /// <summary>Tag of a number.</summary>
-    public static byte NumberTag(int field) => (byte)(field << 3);
-
-    /// <summary>Tag of bytes, text or a nested message.</summary>
-    public static byte BytesTag(int field) => (byte)((field << 3) | (int)WireType.Bytes);
+    /// <summary>Encoded length of a field up to 15 with that many bytes: tag, length and content.</summary>
+    public static int BytesFieldSize(int length) => 1 + VarintSize(length) + length;
 
     /// <summary>Writes a number, also when it is 0.</summary>
     public void Number(int field, long value)
     {
-        _output[Written++] = NumberTag(field);
+        Tag(field, WireType.Varint);
         Varint(value);
     }
 
@@ -54,67 +73,86 @@ internal ref struct WireWriter(Span<byte> output)
         }
     }
 
+    /// <summary>Writes bytes, also when there are none.</summary>
+    public void Bytes(int field, scoped ReadOnlySpan<byte> value)
+    {
+        if (TryReserve(field, value.Length, out var room))
+        {
+            value.CopyTo(room);
+        }
+    }
+
+    /// <summary>Writes an identity, also when it is empty.</summary>
+    public void Identity(int field, Guid id)
+    {
+        if (TryReserve(field, IdentityBytes, out var room))
+        {
+            id.TryWriteBytes(room, bigEndian: true, out _);
+        }
+    }
+
     /// <summary>Writes an identity, unless it is empty.</summary>
     public void OptionalIdentity(int field, Guid id)
     {
-        const int GuidBytes = 16;
         if (id != default)
         {
-            Length(field, GuidBytes);
-            id.TryWriteBytes(Reserve(GuidBytes), bigEndian: true, out _);
+            Identity(field, id);
         }
     }
 
     /// <summary>Writes a text, unless it is empty.</summary>
     public void OptionalText(int field, string? text)
     {
-        if (!string.IsNullOrEmpty(text))
+        if (!string.IsNullOrEmpty(text) && TryReserve(field, Encoding.UTF8.GetByteCount(text), out var room))
         {
-            var length = Encoding.UTF8.GetByteCount(text);
-            Length(field, length);
-            Encoding.UTF8.GetBytes(text, Reserve(length));
+            Encoding.UTF8.GetBytes(text, room);
         }
     }
 
-    /// <summary>Writes a number under a field number above 15.</summary>
-    public void FarNumber(int field, long value)
+    /// <summary>Writes a nested message, also when it has no fields.</summary>
+    public void Nested<T>(int field, in T value, WriteFields<T> fields)
     {
-        Varint(field << 3);
-        Varint(value);
+        if (TryReserve(field, Size(value, fields), out var room))
+        {
+            var nested = new WireWriter(room);
+            fields(ref nested, value);
+        }
     }
 
-    /// <summary>Writes bytes, also when there are none.</summary>
-    public void Bytes(int field, ReadOnlySpan<byte> value)
+    private static int VarintSize(long value)
     {
-        Length(field, value.Length);
-        value.CopyTo(_output[Written..]);
-        Written += value.Length;
+        ArgumentOutOfRangeException.ThrowIfNegative(value);
+        // Seven bits a byte; 0 takes one. (bits * 9 + 64) / 64 is that division without dividing.
+        return (BitOperations.Log2((ulong)value | 1) * 9 + 73) >> 6;
     }
 
-    /// <summary>Writes the head of a field whose content the caller writes next.</summary>
-    public void Length(int field, int length)
+    // Writes the head of a field of bytes and gives the room for its content; false while measuring.
+    private bool TryReserve(int field, int length, out Span<byte> room)
     {
-        _output[Written++] = BytesTag(field);
+        Tag(field, WireType.Bytes);
         Varint(length);
+        room = IsMeasuring ? default : _output.Slice(Length, length);
+        Length += length;
+        return !IsMeasuring;
     }
 
-    /// <summary>Gives room for content of a known length.</summary>
-    public Span<byte> Reserve(int length)
-    {
-        var room = _output.Slice(Written, length);
-        Written += length;
-        return room;
-    }
+    private void Tag(int field, WireType type) => Varint((field << 3) | (int)type);
 
     private void Varint(long value)
     {
+        if (IsMeasuring)
+        {
+            Length += VarintSize(value);
+            return;
+        }
+
         var rest = (ulong)value;
         while (rest >= 0x80)
         {
-            _output[Written++] = unchecked((byte)(rest | 0x80));
+            _output[Length++] = unchecked((byte)(rest | 0x80));
             rest >>= 7;
         }
 
-        _output[Written++] = (byte)rest;
+        _output[Length++] = (byte)rest;
     }
 }

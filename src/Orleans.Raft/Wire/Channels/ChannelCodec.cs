@@ -1,5 +1,5 @@
-using System.Buffers;
 using System.Text;
+using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Wire;
 
@@ -8,63 +8,67 @@ namespace Orleans.Raft.Wire;
 /// language does. The same contract as <see cref="RaftCodec"/>: reading throws nothing but
 /// <see cref="WireFormatException"/>.
 /// </summary>
-internal static partial class ChannelCodec
+internal static class ChannelCodec
 {
     /// <summary>
     /// The version that this code writes, and the only one that it reads. With version 1 every batch was answered.
     /// </summary>
     public const int ProtocolVersion = 2;
 
-    private const int GuidBytes = 16;
     private const int MaxNameBytes = 1024;
     private const int ItemsField = 10;
 
+    // Invalid UTF-8 is an error and not replaced: two names could become one.
+    private static readonly UTF8Encoding StrictUtf8 = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
+
+    // An item's own fields; its two incarnations cannot be resolved before the batch's head is complete.
+    private const int MinItemBytes = 8;
+
     /// <summary>Encoded length of an item within a batch: what a channel's byte window counts.</summary>
     public static int Size(in ChannelHeader header, in ChannelItem item) =>
-        WireWriter.BytesFieldSize(ContentSize(header, item));
+        WireWriter.BytesFieldSize(WireWriter.Size((header, item), WriteItem));
 
     /// <summary>Encodes a batch.</summary>
     public static byte[] Encode(in ChannelHeader header, ReadOnlySpan<ChannelItem> items)
     {
-        var size = Size(header);
-        foreach (ref readonly var item in items)
-        {
-            size += Size(header, item);
-        }
-
-        var bytes = new byte[size];
+        var measured = WireWriter.Measuring;
+        WriteBatch(ref measured, header, items);
+        var bytes = new byte[measured.Length];
         var writer = new WireWriter(bytes);
-        Write(ref writer, header);
-        foreach (ref readonly var item in items)
-        {
-            Write(ref writer, header, item);
-        }
-
+        WriteBatch(ref writer, header, items);
         return bytes;
     }
 
-    private static int Size(in ChannelHeader header) =>
-        NumberSize(header.ProtocolVersion)
-        + GuidSize(header.ClusterIncarnation)
-        + TextSize(header.FromSilo)
-        + GuidSize(header.FromStore)
-        + NumberSize(header.FromOpenCounter)
-        + GuidSize(header.ToStore)
-        + NumberSize(header.ToOpenCounter)
-        + NumberSize(header.Session)
-        + NumberSize(header.Sequence)
-        + TextSize(header.FromAddress)
-        + GuidSize(header.FromProcess)
-        + NumberSize(header.FromIntroduced + 1 ?? 0)
-        + NumberSize(header.Receipt.Session)
-        + NumberSize(header.Receipt.Sequence)
-        + FarNumberSize(16, header.Receipt.Missing)
-        + FarNumberSize(17, header.Receipt.Part)
-        + FarNumberSize(18, header.Part)
-        + FarNumberSize(19, header.WantsReceipt ? 1 : 0)
-        + FarNumberSize(20, header.FromPhase);
+    /// <summary>
+    /// Reads a batch. Messages stay bytes, slices of the input, until <see cref="ChannelItem.ReadMessage"/>.
+    /// </summary>
+    /// <exception cref="WireFormatException">The bytes are no batch, or one of another protocol version.</exception>
+    public static ChannelBatch Read(ReadOnlyMemory<byte> input)
+    {
+        var header = ReadHeader(input, out var count);
+        if (header.ProtocolVersion != ProtocolVersion)
+        {
+            throw new WireFormatException(ProtocolVersions.Describe(header.FromSilo, header.ProtocolVersion));
+        }
 
-    private static void Write(ref WireWriter writer, in ChannelHeader header)
+        var items = new ChannelItem[count];
+        var next = 0;
+        var reader = new WireReader(input, "ChannelBatch");
+        while (reader.Next())
+        {
+            if (reader.Field == ItemsField)
+            {
+                items[next++] = ReadItem(reader.Bytes(), header);
+            }
+        }
+
+        return new ChannelBatch(header, items);
+    }
+
+    private static void WriteBatch(ref WireWriter writer, in ChannelHeader header, ReadOnlySpan<ChannelItem> items)
     {
         writer.OptionalNumber(1, header.ProtocolVersion);
         writer.OptionalIdentity(2, header.ClusterIncarnation);
@@ -80,78 +84,45 @@ internal static partial class ChannelCodec
         writer.OptionalNumber(13, header.FromIntroduced + 1 ?? 0);
         writer.OptionalNumber(14, header.Receipt.Session);
         writer.OptionalNumber(15, header.Receipt.Sequence);
-        FarNumber(ref writer, 16, header.Receipt.Missing);
-        FarNumber(ref writer, 17, header.Receipt.Part);
-        FarNumber(ref writer, 18, header.Part);
-        FarNumber(ref writer, 19, header.WantsReceipt ? 1 : 0);
-        FarNumber(ref writer, 20, header.FromPhase);
+        writer.OptionalNumber(16, header.Receipt.Missing);
+        writer.OptionalNumber(17, header.Receipt.Part);
+        writer.OptionalNumber(18, header.Part);
+        writer.OptionalNumber(19, header.WantsReceipt ? 1 : 0);
+        writer.OptionalNumber(20, header.FromPhase);
+        foreach (ref readonly var item in items)
+        {
+            writer.Nested(ItemsField, (header, item), WriteItem);
+        }
     }
 
-    private static int ContentSize(in ChannelHeader header, in ChannelItem item) =>
-        TextSize(item.GroupName)
-        + NumberSize(item.GroupIndex)
-        + NumberSize(item.GroupIncarnation)
-        + NumberSize(item.From.Value)
-        + NumberSize(item.To.Value)
-        + IncarnationFieldSize(item.FromIncarnation, header.FromStore, header.FromOpenCounter)
-        + IncarnationFieldSize(item.ToIncarnation, header.ToStore, header.ToOpenCounter)
-        + NumberSize((long)item.Kind)
-        + WireWriter.BytesFieldSize(
-            item is { Kind: ChannelItemKind.Message, Message: { } message } ? RaftCodec.Size(message) : item.Body.Length
-        );
-
-    private static void Write(ref WireWriter writer, in ChannelHeader header, in ChannelItem item)
+    private static void WriteItem(ref WireWriter writer, in (ChannelHeader Header, ChannelItem Item) value)
     {
-        writer.Length(ItemsField, ContentSize(header, item));
+        ref readonly var header = ref value.Header;
+        ref readonly var item = ref value.Item;
         writer.OptionalText(1, item.GroupName);
         writer.OptionalNumber(2, item.GroupIndex);
         writer.OptionalNumber(3, item.GroupIncarnation);
         writer.OptionalNumber(4, item.From.Value);
         writer.OptionalNumber(5, item.To.Value);
-        Incarnation(ref writer, 6, item.FromIncarnation, header.FromStore, header.FromOpenCounter);
-        Incarnation(ref writer, 7, item.ToIncarnation, header.ToStore, header.ToOpenCounter);
+        OptionalIncarnation(ref writer, 6, item.FromIncarnation, header.FromStore, header.FromOpenCounter);
+        OptionalIncarnation(ref writer, 7, item.ToIncarnation, header.ToStore, header.ToOpenCounter);
         if (item.Kind != ChannelItemKind.Message)
         {
             writer.Number(9, (long)item.Kind);
             writer.Bytes(10, item.Body.Span);
-            return;
         }
-
-        if (item.Message is not { } message)
+        else if (item.Message is { } message)
+        {
+            writer.Nested(8, message, RaftCodec.WriteMessage);
+        }
+        else
         {
             writer.Bytes(8, item.Body.Span);
-            return;
         }
-
-        var size = RaftCodec.Size(message);
-        writer.Length(8, size);
-        RaftCodec.Write(message, writer.Reserve(size));
-    }
-
-    private static int IncarnationFieldSize(in ReplicaIncarnation incarnation, Guid store, long openCounter) =>
-        incarnation == default ? 0 : WireWriter.BytesFieldSize(IncarnationSize(incarnation, store, openCounter));
-
-    // An incarnation in the silo's present one names only its activation: nearly all do, and there are many items in a
-    // batch.
-    private static int IncarnationSize(in ReplicaIncarnation incarnation, Guid store, long openCounter)
-    {
-        if (incarnation.Store == default)
-        {
-            throw new ArgumentException(
-                $"Incarnation {incarnation} has no store, so the reader would take it for one in the batch's store.",
-                nameof(incarnation)
-            );
-        }
-
-        return (
-                IsOf(incarnation, store, openCounter)
-                    ? 0
-                    : GuidSize(incarnation.Store) + NumberSize(incarnation.OpenCounter)
-            ) + NumberSize(incarnation.Activation);
     }
 
     // An unknown incarnation is left out altogether, which differs from an empty one.
-    private static void Incarnation(
+    private static void OptionalIncarnation(
         ref WireWriter writer,
         int field,
         in ReplicaIncarnation incarnation,
@@ -164,34 +135,167 @@ internal static partial class ChannelCodec
             return;
         }
 
-        writer.Length(field, IncarnationSize(incarnation, store, openCounter));
-        if (!IsOf(incarnation, store, openCounter))
+        if (incarnation.Store == default)
         {
-            writer.OptionalIdentity(1, incarnation.Store);
-            writer.OptionalNumber(2, incarnation.OpenCounter);
+            throw new ArgumentException(
+                $"Incarnation {incarnation} has no store, so the reader would take it for one in the batch's store.",
+                nameof(incarnation)
+            );
         }
 
+        // An incarnation in the silo's present one names only its activation: nearly all do, and there are many items
+        // in a batch.
+        var isPresent = incarnation.Store == store && incarnation.OpenCounter == openCounter;
+        var written = isPresent ? incarnation with { Store = default, OpenCounter = 0 } : incarnation;
+        writer.Nested(field, written, WriteIncarnation);
+    }
+
+    private static void WriteIncarnation(ref WireWriter writer, in ReplicaIncarnation incarnation)
+    {
+        writer.OptionalIdentity(1, incarnation.Store);
+        writer.OptionalNumber(2, incarnation.OpenCounter);
         writer.OptionalNumber(3, incarnation.Activation);
     }
 
-    private static bool IsOf(in ReplicaIncarnation incarnation, Guid store, long openCounter) =>
-        incarnation.Store == store && incarnation.OpenCounter == openCounter;
-
-    private static int NumberSize(long value) => value == 0 ? 0 : WireWriter.NumberFieldSize(value);
-
-    private static int FarNumberSize(int field, long value) =>
-        value == 0 ? 0 : WireWriter.FarNumberFieldSize(field, value);
-
-    private static int GuidSize(Guid id) => id == default ? 0 : WireWriter.BytesFieldSize(GuidBytes);
-
-    private static int TextSize(string? text) =>
-        string.IsNullOrEmpty(text) ? 0 : WireWriter.BytesFieldSize(Encoding.UTF8.GetByteCount(text));
-
-    private static void FarNumber(ref WireWriter writer, int field, long value)
+    private static ChannelHeader ReadHeader(ReadOnlyMemory<byte> input, out int items)
     {
-        if (value != 0)
+        var reader = new WireReader(input, "ChannelBatch");
+        var header = new ChannelHeader { FromSilo = "" };
+        items = 0;
+        while (reader.Next())
         {
-            writer.FarNumber(field, value);
+            if (reader.Field == ItemsField)
+            {
+                items++;
+                if (reader.Bytes().Length < MinItemBytes)
+                {
+                    reader.Fail($"an item of {MinItemBytes} bytes or more", "less");
+                }
+
+                continue;
+            }
+
+            header = reader.Field switch
+            {
+                1 => header with { ProtocolVersion = reader.Number(int.MaxValue) },
+                2 => header with { ClusterIncarnation = reader.Identity() },
+                3 => header with { FromSilo = ReadText(ref reader) },
+                4 => header with { FromStore = reader.Identity() },
+                5 => header with { FromOpenCounter = reader.Number() },
+                6 => header with { ToStore = reader.Identity() },
+                7 => header with { ToOpenCounter = reader.Number() },
+                8 => header with { Session = reader.Number() },
+                9 => header with { Sequence = reader.Number() },
+                11 => header with { FromAddress = ReadText(ref reader) },
+                12 => header with { FromProcess = reader.Identity() },
+                13 => header with { FromIntroduced = reader.Number() - 1 },
+                14 => header with { Receipt = header.Receipt with { Session = reader.Number() } },
+                15 => header with { Receipt = header.Receipt with { Sequence = reader.Number() } },
+                16 => header with { Receipt = header.Receipt with { Missing = reader.Number() } },
+                17 => header with { Receipt = header.Receipt with { Part = reader.Number() } },
+                18 => header with { Part = reader.Number() },
+                19 => header with { WantsReceipt = reader.Boolean() },
+                20 => header with { FromPhase = reader.Number(int.MaxValue) },
+                _ => header,
+            };
+        }
+
+        return header;
+    }
+
+    private static ChannelItem ReadItem(ReadOnlyMemory<byte> input, in ChannelHeader header)
+    {
+        var reader = new WireReader(input, "ChannelItem");
+        var (name, index, groupIncarnation) = ("", 0, 0L);
+        var (from, to) = (ReplicaId.None, ReplicaId.None);
+        var (fromIncarnation, toIncarnation) = (default(ReplicaIncarnation), default(ReplicaIncarnation));
+        var kind = ChannelItemKind.Message;
+        var (message, body) = (default(ReadOnlyMemory<byte>), default(ReadOnlyMemory<byte>));
+        while (reader.Next())
+        {
+            switch (reader.Field)
+            {
+                case 1:
+                    name = ReadText(ref reader);
+                    break;
+                case 2:
+                    index = reader.Number(int.MaxValue);
+                    break;
+                case 3:
+                    groupIncarnation = reader.Number();
+                    break;
+                case 4:
+                    from = new ReplicaId(reader.Number());
+                    break;
+                case 5:
+                    to = new ReplicaId(reader.Number());
+                    break;
+                case 6:
+                    fromIncarnation = ReadIncarnation(reader.Bytes(), header.FromStore, header.FromOpenCounter);
+                    break;
+                case 7:
+                    toIncarnation = ReadIncarnation(reader.Bytes(), header.ToStore, header.ToOpenCounter);
+                    break;
+                case 8:
+                    message = reader.Bytes();
+                    break;
+                case 9:
+                    kind = (ChannelItemKind)reader.Number(int.MaxValue);
+                    break;
+                case 10:
+                    body = reader.Bytes();
+                    break;
+            }
+        }
+
+        return new ChannelItem(name, index, groupIncarnation, from, to, fromIncarnation, toIncarnation)
+        {
+            Kind = kind,
+            Body = kind == ChannelItemKind.Message ? message : body,
+        };
+    }
+
+    private static ReplicaIncarnation ReadIncarnation(ReadOnlyMemory<byte> input, Guid store, long openCounter)
+    {
+        var reader = new WireReader(input, "ReplicaIncarnation");
+        var read = default(ReplicaIncarnation);
+        while (reader.Next())
+        {
+            read = reader.Field switch
+            {
+                1 => read with { Store = reader.Identity() },
+                2 => read with { OpenCounter = reader.Number() },
+                3 => read with { Activation = reader.Number() },
+                _ => read,
+            };
+        }
+
+        return read.Store == default ? read with { Store = store, OpenCounter = openCounter } : read;
+    }
+
+    private static string ReadText(ref WireReader reader)
+    {
+        var bytes = reader.Bytes().Span;
+        if (KnownNames.TryFind(bytes, out var known))
+        {
+            return known;
+        }
+
+        if (bytes.Length > MaxNameBytes)
+        {
+            reader.Fail($"a name of at most {MaxNameBytes} bytes", $"{bytes.Length}");
+        }
+
+        try
+        {
+            var text = StrictUtf8.GetString(bytes);
+            KnownNames.Add(bytes, text);
+            return text;
+        }
+        catch (ArgumentException)
+        {
+            reader.Fail("text in UTF-8", "other bytes");
+            return "";
         }
     }
 }

@@ -14,29 +14,7 @@ internal static class ClientCodec
     private const int AnswersField = 3;
 
     /// <summary>Encodes answers.</summary>
-    public static byte[] Encode(in AnswersBody body)
-    {
-        var size = WireWriter.NumberFieldSize(body.Session) + WireWriter.BytesFieldSize(GuidBytes);
-        foreach (ref readonly var answer in body.Answers.AsSpan())
-        {
-            size += WireWriter.BytesFieldSize(Size(answer));
-        }
-
-        var bytes = new byte[size];
-        var writer = new WireWriter(bytes);
-        writer.Number(1, body.Session);
-        writer.Length(2, GuidBytes);
-        body.Nonce.TryWriteBytes(writer.Reserve(GuidBytes), bigEndian: true, out _);
-        foreach (ref readonly var answer in body.Answers.AsSpan())
-        {
-            writer.Length(AnswersField, Size(answer));
-            writer.Number(1, answer.Sequence);
-            writer.Number(2, answer.IsExpired ? 1 : 0);
-            writer.Bytes(3, answer.Data.Span);
-        }
-
-        return bytes;
-    }
+    public static byte[] Encode(in AnswersBody body) => WireWriter.Encode(body, WriteAnswers);
 
     /// <summary>Encodes a refusal.</summary>
     public static byte[] Encode(in RefusalBody body) =>
@@ -54,33 +32,10 @@ internal static class ClientCodec
         new Schema.Sleep { Term = (ulong)body.Term, LastIndex = (ulong)body.LastIndex }.ToByteArray();
 
     /// <summary>Encodes a query.</summary>
-    public static byte[] Encode(in QueryBody body)
-    {
-        var bytes = new byte[WireWriter.NumberFieldSize(body.Request) + WireWriter.BytesFieldSize(body.Data.Length)];
-        var writer = new WireWriter(bytes);
-        writer.Number(1, body.Request);
-        writer.Bytes(2, body.Data.Span);
-        return bytes;
-    }
+    public static byte[] Encode(in QueryBody body) => WireWriter.Encode(body, WriteQuery);
 
     /// <summary>Encodes a query's answer.</summary>
-    public static byte[] Encode(in QueryAnswerBody body)
-    {
-        var bytes = new byte[
-            WireWriter.NumberFieldSize(body.Request)
-                + WireWriter.NumberFieldSize(body.Kind)
-                + WireWriter.NumberFieldSize(body.Leader.Value)
-                + WireWriter.NumberFieldSize(body.Term)
-                + WireWriter.BytesFieldSize(body.Data.Length)
-        ];
-        var writer = new WireWriter(bytes);
-        writer.Number(1, body.Request);
-        writer.Number(2, body.Kind);
-        writer.Number(3, body.Leader.Value);
-        writer.Number(4, body.Term);
-        writer.Bytes(5, body.Data.Span);
-        return bytes;
-    }
+    public static byte[] Encode(in QueryAnswerBody body) => WireWriter.Encode(body, WriteQueryAnswer);
 
     /// <summary>Reads answers; their data are slices of the input.</summary>
     /// <exception cref="WireFormatException">The bytes are no answers.</exception>
@@ -172,10 +127,37 @@ internal static class ClientCodec
         return body;
     }
 
-    private static int Size(in CommandAnswer answer) =>
-        WireWriter.NumberFieldSize(answer.Sequence)
-        + WireWriter.NumberFieldSize(1)
-        + WireWriter.BytesFieldSize(answer.Data.Length);
+    private static void WriteAnswers(ref WireWriter writer, in AnswersBody body)
+    {
+        writer.Number(1, body.Session);
+        writer.Identity(2, body.Nonce);
+        foreach (ref readonly var answer in body.Answers.AsSpan())
+        {
+            writer.Nested(AnswersField, answer, WriteAnswer);
+        }
+    }
+
+    private static void WriteAnswer(ref WireWriter writer, in CommandAnswer answer)
+    {
+        writer.Number(1, answer.Sequence);
+        writer.Number(2, answer.IsExpired ? 1 : 0);
+        writer.Bytes(3, answer.Data.Span);
+    }
+
+    private static void WriteQuery(ref WireWriter writer, in QueryBody body)
+    {
+        writer.Number(1, body.Request);
+        writer.Bytes(2, body.Data.Span);
+    }
+
+    private static void WriteQueryAnswer(ref WireWriter writer, in QueryAnswerBody body)
+    {
+        writer.Number(1, body.Request);
+        writer.Number(2, body.Kind);
+        writer.Number(3, body.Leader.Value);
+        writer.Number(4, body.Term);
+        writer.Bytes(5, body.Data.Span);
+    }
 
     private static CommandAnswer ReadAnswer(ReadOnlyMemory<byte> input)
     {

@@ -18,31 +18,10 @@ internal static class CommandCodec
     private const int MarkField = 4;
 
     /// <summary>Encoded length of a command within a batch: what limits an entry's size.</summary>
-    public static int Size(in Command command) => WireWriter.BytesFieldSize(ContentSize(command));
+    public static int Size(in Command command) => WireWriter.BytesFieldSize(WireWriter.Size(command, WriteCommand));
 
     /// <summary>Encodes a batch.</summary>
-    public static byte[] Encode(ReadOnlySpan<Command> commands)
-    {
-        var size = WireWriter.NumberFieldSize(Format);
-        foreach (ref readonly var command in commands)
-        {
-            size += Size(command);
-        }
-
-        var bytes = new byte[size];
-        var writer = new WireWriter(bytes);
-        writer.Number(FormatField, Format);
-        foreach (ref readonly var command in commands)
-        {
-            writer.Length(CommandsField, ContentSize(command));
-            writer.Number(1, command.Session);
-            writer.Number(2, command.Sequence);
-            writer.Number(3, command.LowWater);
-            writer.Bytes(4, command.Payload.Span);
-        }
-
-        return bytes;
-    }
+    public static byte[] Encode(ReadOnlySpan<Command> commands) => WireWriter.Encode(commands, WriteCommands);
 
     /// <summary>Encodes the registration of a session, which is an entry of its own.</summary>
     public static byte[] Encode(SessionRegistration registration) =>
@@ -118,11 +97,22 @@ internal static class CommandCodec
         return commands;
     }
 
-    private static int ContentSize(in Command command) =>
-        WireWriter.NumberFieldSize(command.Session)
-        + WireWriter.NumberFieldSize(command.Sequence)
-        + WireWriter.NumberFieldSize(command.LowWater)
-        + WireWriter.BytesFieldSize(command.Payload.Length);
+    private static void WriteCommands(ref WireWriter writer, in ReadOnlySpan<Command> commands)
+    {
+        writer.Number(FormatField, Format);
+        foreach (ref readonly var command in commands)
+        {
+            writer.Nested(CommandsField, command, WriteCommand);
+        }
+    }
+
+    private static void WriteCommand(ref WireWriter writer, in Command command)
+    {
+        writer.Number(1, command.Session);
+        writer.Number(2, command.Sequence);
+        writer.Number(3, command.LowWater);
+        writer.Bytes(4, command.Payload.Span);
+    }
 
     private static Command ReadCommand(ReadOnlyMemory<byte> input)
     {

@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace Orleans.Raft.Wire;
 
 /// <summary>A session as it is stored.</summary>
@@ -13,18 +11,7 @@ internal readonly record struct SessionValue(Guid Nonce, string Silo, long LowWa
 internal static class SessionCodec
 {
     /// <summary>Encodes a session; by hand, since every applied entry changes one. Defaults are left out.</summary>
-    public static byte[] Encode(in SessionValue value)
-    {
-        const int RoomBesideName = 48;
-        var name = Encoding.UTF8.GetByteCount(value.Silo);
-        Span<byte> room = name <= 256 ? stackalloc byte[RoomBesideName + name] : new byte[RoomBesideName + name];
-        var writer = new WireWriter(room);
-        writer.OptionalIdentity(1, value.Nonce);
-        writer.OptionalText(2, value.Silo);
-        writer.OptionalNumber(3, value.LowWater);
-        writer.OptionalNumber(4, value.LastUsed);
-        return room[..writer.Written].ToArray();
-    }
+    public static byte[] Encode(in SessionValue value) => WireWriter.Encode(value, Write);
 
     /// <summary>Reads a session.</summary>
     /// <exception cref="WireFormatException">The bytes are none.</exception>
@@ -32,4 +19,12 @@ internal static class SessionCodec
         SchemaBytes.Read<Schema.SessionValue, SessionValue>(input, static read =>
             new(read.Nonce.ToIdentity(), read.Silo, read.LowWater.ToNumber(), read.LastUsed.ToNumber())
         );
+
+    private static void Write(ref WireWriter writer, in SessionValue value)
+    {
+        writer.OptionalIdentity(1, value.Nonce);
+        writer.OptionalText(2, value.Silo);
+        writer.OptionalNumber(3, value.LowWater);
+        writer.OptionalNumber(4, value.LastUsed);
+    }
 }
