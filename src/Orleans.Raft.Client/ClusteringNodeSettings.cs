@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net.Security;
+using Orleans.Configuration;
 
 namespace Orleans.Raft.Storage.Clustering;
 
@@ -29,6 +30,40 @@ internal sealed record ClusteringNodeSettings
 
     /// <summary>TLS of outgoing connections; null for none.</summary>
     public SslClientAuthenticationOptions? ClientTls { get; init; }
+
+    /// <summary>The settings by which a process reaches the voters.</summary>
+    /// <param name="options">Validated options.</param>
+    /// <param name="cluster">The cluster's id.</param>
+    /// <param name="name">The silo's name, or a client's.</param>
+    /// <param name="isSilo">False in a client, which never votes.</param>
+    /// <param name="ownSilo">The silo's address; empty in a client.</param>
+    public static ClusteringNodeSettings From(
+        RaftClusteringOptions options,
+        ClusterOptions cluster,
+        string name,
+        bool isSilo,
+        string ownSilo
+    )
+    {
+        // The silo's own spelling of its name is the right one, also where a variable in capitals names it.
+        var own = isSilo ? OwnKey(options, name) : null;
+        var voters = options.Voters.Select(voter => voter.Key == own ? KeyValuePair.Create(name, voter.Value) : voter);
+        return new ClusteringNodeSettings
+        {
+            Name = name,
+            Cluster = cluster.ClusterId,
+            Voters = Sorted(voters),
+            IsSilo = isSilo,
+            OwnSilo = ownSilo,
+            Secret = options.Secret,
+            OperationTimeout = options.OperationTimeout,
+            ClientTls = options.ClientTls,
+        };
+    }
+
+    /// <summary>The key under which a silo is one of the voters; null if it is none.</summary>
+    public static string? OwnKey(RaftClusteringOptions options, string name) =>
+        options.Voters.Keys.FirstOrDefault(voter => string.Equals(voter, name, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>Puts voters into the order that all silos have.</summary>
     public static ImmutableSortedDictionary<string, string> Sorted(IEnumerable<KeyValuePair<string, string>> voters) =>

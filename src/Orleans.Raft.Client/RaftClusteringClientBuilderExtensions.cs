@@ -48,7 +48,7 @@ public static class RaftClusteringClientBuilderExtensions
             services.TryAddSingleton(TimeProvider.System);
             services.AddSingleton<IGatewayListProvider>(static services => new RaftGatewayListProvider(
                 new ClusteringNode(
-                    ClusteringSettings.From(
+                    ClusteringNodeSettings.From(
                         Options(services),
                         services.GetRequiredService<IOptions<ClusterOptions>>().Value,
                         Options(services).SiloName ?? "client",

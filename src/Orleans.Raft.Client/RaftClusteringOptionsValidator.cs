@@ -24,7 +24,7 @@ internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions optio
                 "a name of 1 to 100 characters"
             );
             Require(
-                ClusteringSettings.TryParseAddress(address, out _, out _),
+                VoterAddress.TryParse(address, out _, out _),
                 nameof(options.Voters),
                 $"{name} → '{address}'",
                 "host:port without a scheme, path or blanks, such as 10.0.0.1:11311"
@@ -63,7 +63,7 @@ internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions optio
             $"ElectionTimeout ({options.ElectionTimeout}) to one hour"
         );
         Require(
-            options.BindAddress is null || ClusteringSettings.TryParseBind(options.BindAddress, 1, out _),
+            options.BindAddress is null || VoterAddress.TryParseBind(options.BindAddress, 1, out _),
             nameof(options.BindAddress),
             $"'{options.BindAddress}'",
             "an IP address, with a port if it differs from the one in Voters"

@@ -200,7 +200,7 @@ internal sealed partial class Link(
 
     private async Task ConnectAsync(string address, Action stands)
     {
-        if (!ClusteringSettings.TryParseAddress(address, out var host, out var port))
+        if (!VoterAddress.TryParse(address, out var host, out var port))
         {
             throw new TransportException("That is no host:port.");
         }

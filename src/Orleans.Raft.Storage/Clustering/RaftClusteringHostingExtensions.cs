@@ -94,7 +94,7 @@ public static class RaftClusteringHostingExtensions
         var cluster = services.GetRequiredService<IOptions<ClusterOptions>>().Value;
         var raft = services.GetRequiredService<IOptions<RaftOptions>>().Value;
         var loggers = services.GetRequiredService<ILoggerFactory>();
-        var settings = ClusteringSettings.From(
+        var settings = ClusteringNodeSettings.From(
             Options(services),
             cluster,
             NameOfSilo(services),

@@ -58,7 +58,7 @@ internal sealed record VoterSettings
         TimeSpan replacementDelay
     )
     {
-        if (ClusteringSettings.OwnKey(options, process.Name) is not { } own)
+        if (ClusteringNodeSettings.OwnKey(options, process.Name) is not { } own)
         {
             return null;
         }
@@ -83,8 +83,8 @@ internal sealed record VoterSettings
 
     private static IPEndPoint Bind(RaftClusteringOptions options, string own)
     {
-        ClusteringSettings.TryParseAddress(own, out var host, out var port);
-        if (options.BindAddress is not null && ClusteringSettings.TryParseBind(options.BindAddress, port, out var bind))
+        VoterAddress.TryParse(own, out var host, out var port);
+        if (options.BindAddress is not null && VoterAddress.TryParseBind(options.BindAddress, port, out var bind))
         {
             return bind;
         }

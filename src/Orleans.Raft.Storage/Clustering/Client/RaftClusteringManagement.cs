@@ -21,7 +21,7 @@ internal sealed class RaftClusteringManagement(ClusteringNode node) : IRaftClust
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         ArgumentException.ThrowIfNullOrEmpty(newName);
-        if (newAddress is not null && !ClusteringSettings.TryParseAddress(newAddress, out _, out _))
+        if (newAddress is not null && !VoterAddress.TryParse(newAddress, out _, out _))
         {
             throw new ArgumentException($"'{newAddress}' is no address; expected host:port.", nameof(newAddress));
         }

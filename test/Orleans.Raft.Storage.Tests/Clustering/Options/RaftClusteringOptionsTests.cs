@@ -237,7 +237,7 @@ public sealed class RaftClusteringOptionsTests
     ) =>
         VoterSettings.From(
             options,
-            ClusteringSettings.From(options, new ClusterOptions(), silo, isSilo: true, ""),
+            ClusteringNodeSettings.From(options, new ClusterOptions(), silo, isSilo: true, ""),
             "service",
             dataDirectory,
             TimeSpan.Zero
