@@ -98,7 +98,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         {
             var server = Choose(redirected.Length > 0 ? redirected : _preferred, attempt);
             var answer = server is null
-                ? new Answer(AnswerStatus.NotReady) { Text = "no voter is known" }
+                ? Answer.NotReady("no voter is known")
                 : await TryAsync(server, kind, body(attempt), cancellationToken).ConfigureAwait(false);
             switch (answer.Status)
             {
@@ -173,7 +173,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         }
     }
 
-    private static Answer Lost(string why) => new(AnswerStatus.NotReady) { Text = why, IsRepeated = true };
+    private static Answer Lost(string why) => Answer.NotReady(why) with { IsRepeated = true };
 
     private TableUnavailableException Late(FrameKind kind) =>
         new($"The clustering group has not answered {kind} in time. Last: {Trouble}");

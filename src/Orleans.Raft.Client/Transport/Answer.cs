@@ -36,6 +36,14 @@ internal sealed record Answer(AnswerStatus Status)
     /// <summary>Local, never sent: an earlier attempt of the same request has an unknown outcome.</summary>
     public bool IsRepeated { get; init; }
 
+    public static Answer Ok(ReadOnlyMemory<byte> body = default) => new(AnswerStatus.Ok) { Body = body };
+
+    public static Answer Busy(string why) => new(AnswerStatus.Busy) { Text = why };
+
+    public static Answer NotReady(string why) => new(AnswerStatus.NotReady) { Text = why };
+
+    public static Answer Refused(string why) => new(AnswerStatus.Refused) { Text = why };
+
     public byte[] Encode() =>
         new Schema.Answer
         {

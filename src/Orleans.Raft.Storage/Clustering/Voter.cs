@@ -311,15 +311,14 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         {
             var request = SchemaBytes.Read<PeerRequest>(body);
             var answer = await _silo.AnswerAsync(request).ConfigureAwait(false);
-            return new Answer(AnswerStatus.Ok) { Body = answer.ToByteArray() };
+            return Answer.Ok(answer.ToByteArray());
         }
 
         if (_stopping.IsCancellationRequested || !_silo.Groups.TryFind(CatalogGroups.MetaId, out var group))
         {
-            return new Answer(AnswerStatus.NotReady)
-            {
-                Text = _stopping.IsCancellationRequested ? "the silo is stopping" : _silo.Progress.WaitsFor,
-            };
+            return Answer.NotReady(
+                _stopping.IsCancellationRequested ? "the silo is stopping" : _silo.Progress.WaitsFor
+            );
         }
 
         try
@@ -337,7 +336,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         }
         catch (TableUnavailableException unavailable)
         {
-            return Later(unavailable.Message);
+            return Answer.Busy(unavailable.Message);
         }
     }
 
@@ -351,11 +350,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         if (mode is ReadMode.Local or ReadMode.LocalAlone && Table is { } table)
         {
             return mode is ReadMode.LocalAlone || Replica?.WhyNotReady(MaxLag) is null
-                ? new Answer(AnswerStatus.Ok) { Body = table.Encode() }
-                : new Answer(AnswerStatus.NotReady) { Text = $"{Name} knows no leader, or has not caught up" };
+                ? Answer.Ok(table.Encode())
+                : Answer.NotReady($"{Name} knows no leader, or has not caught up");
         }
-
-        // A voter that has no replica any more, or none yet, asks those that have one.
 
         if (body.Length is > 1 and <= SchemaBytes.MaxTextBytes)
         {
@@ -369,10 +366,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             await _turns.WaitAsync(writer, cancellationToken).ConfigureAwait(false);
         }
 
-        return new Answer(AnswerStatus.Ok)
-        {
-            Body = await group.Client.ReadAsync(TableMachine.TableQuery, cancellationToken).ConfigureAwait(false),
-        };
+        // A voter that has no replica any more, or none yet, asks those that have one.
+        var read = await group.Client.ReadAsync(TableMachine.TableQuery, cancellationToken).ConfigureAwait(false);
+        return Answer.Ok(read);
     }
 
     // Where the leader is, if that is not here.
@@ -385,7 +381,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
         var leader = group.Descriptor.SiloOf(group.Client.Leader);
         return leader is null || leader == _siloSettings.Silo
-            ? Later("the group has no leader")
+            ? Answer.Busy("the group has no leader")
             : new Answer(AnswerStatus.NotLeader) { Leader = leader };
     }
 
@@ -407,12 +403,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             throw new TransportException($"{peer} submits a row that is no silo's: '{row.Silo}'.");
         }
 
-        return new Answer(AnswerStatus.Ok)
-        {
-            Body = await group
-                .Client.ProposeAsync(TableMachine.Wrap(body.Span), cancellationToken)
-                .ConfigureAwait(false),
-        };
+        var proposal = TableMachine.Wrap(body.Span);
+        return Answer.Ok(await group.Client.ProposeAsync(proposal, cancellationToken).ConfigureAwait(false));
     }
 
     // One step of replacing a voter. The client asks again until it is done. The leader does it: it is the one that the
@@ -425,7 +417,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         var old = placement.Replicas.FirstOrDefault(placed => placed.Replica == request.Replica);
         if (old is { IsLeaving: true } && !placement.IsOn(newcomer))
         {
-            return Refused(
+            return Answer.Refused(
                 $"{old.Silo} is being replaced already. If its successor is lost, replace that one by {request.Name}; "
                     + $"the latest newcomer is {placement.Replicas[^1].Silo}"
             );
@@ -434,31 +426,31 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         if (old is null && placement.Replicas.All(static placed => !placed.IsLeaving))
         {
             return placement.IsOn(newcomer)
-                ? new Answer(AnswerStatus.Ok)
-                : Refused($"replica {request.Replica} is none of the voters");
+                ? Answer.Ok()
+                : Answer.Refused($"replica {request.Replica} is none of the voters");
         }
 
         if (old is null || old.IsLeaving)
         {
-            return Later($"{request.Name} takes the place of replica {request.Replica}");
+            return Answer.Busy($"{request.Name} takes the place of replica {request.Replica}");
         }
 
         _voters.Learn([request]);
         if (await _silo.Peers.AskBootstrapAsync(newcomer).ConfigureAwait(false) is not { } answer)
         {
-            return Later($"{request.Name} does not answer: {_voters.LinkTo(newcomer)?.Trouble}");
+            return Answer.Busy($"{request.Name} does not answer: {_voters.LinkTo(newcomer)?.Trouble}");
         }
 
         var store = answer.Store.ToIdentity();
         var isSameName = old.Silo == newcomer;
         if (isSameName && store == old.Store)
         {
-            return Refused($"{request.Name} is alive and has the store that votes");
+            return Answer.Refused($"{request.Name} is alive and has the store that votes");
         }
 
         if (!isSameName && catalog.BindingOf(newcomer) is null)
         {
-            return Later($"{request.Name} has not introduced itself yet");
+            return Answer.Busy($"{request.Name} has not introduced itself yet");
         }
 
         var command = isSameName
@@ -474,14 +466,10 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         var (isDecided, refusal) = await _silo
             .Control.TryProposeAsync(command, cancellationToken)
             .ConfigureAwait(false);
-        return refusal is not null ? Refused(refusal)
-            : isDecided ? Later("the voter is being replaced")
-            : Later("the group has not answered in time");
+        return refusal is not null ? Answer.Refused(refusal)
+            : isDecided ? Answer.Busy("the voter is being replaced")
+            : Answer.Busy("the group has not answered in time");
     }
-
-    private static Answer Refused(string why) => new(AnswerStatus.Refused) { Text = why };
-
-    private static Answer Later(string why) => new(AnswerStatus.Busy) { Text = why };
 
     // Records in the table where this voter is, and in which silo: the silos of its earlier processes are dead.
     private async Task AnnounceAsync()

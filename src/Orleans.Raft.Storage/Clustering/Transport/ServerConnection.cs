@@ -50,10 +50,7 @@ internal sealed class ServerConnection(
             return;
         }
 
-        var busy = new Answer(AnswerStatus.Busy)
-        {
-            Text = $"{TransportLimits.MaxRequestsPerConnection} requests of this connection wait.",
-        };
+        var busy = Answer.Busy($"{TransportLimits.MaxRequestsPerConnection} requests of this connection wait.");
         _frames.TrySend(new Frame(FrameKind.Answer, frame.Id, busy.Encode()));
     }
 
@@ -66,11 +63,11 @@ internal sealed class ServerConnection(
         }
         catch (Exception failure) when (failure is WireFormatException or TransportException)
         {
-            answer = new Answer(AnswerStatus.Refused) { Text = failure.Message };
+            answer = Answer.Refused(failure.Message);
         }
         catch (Exception failure)
         {
-            answer = new Answer(AnswerStatus.NotReady) { Text = failure.Message };
+            answer = Answer.NotReady(failure.Message);
         }
 
         _frames.TrySend(new Frame(FrameKind.Answer, frame.Id, answer.Encode()));
