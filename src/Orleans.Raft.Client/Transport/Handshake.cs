@@ -148,12 +148,15 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
     {
         try
         {
-            var challenge = await stream
+            var sent = await stream
                 .ReadAsync(TransportLimits.MaxHandshakeBytes, cancellationToken)
                 .ConfigureAwait(false);
-            if (challenge is not null)
+            if (sent is not null)
             {
-                return DecodeChallenge(challenge);
+                var challenge = SchemaBytes.Read<Schema.Challenge>(sent);
+                return challenge.Nonce.Length == NonceBytes
+                    ? (challenge.Protocol.ToCount(), challenge.Nonce.ToByteArray())
+                    : throw new TransportException("The challenge has no nonce.");
             }
         }
         catch (Exception failure) when (failure is WireFormatException or TransportException)
@@ -162,14 +165,6 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         }
 
         throw new TransportException("The other end closed the connection instead of sending a challenge.");
-    }
-
-    private static (int Protocol, byte[] Nonce) DecodeChallenge(byte[] bytes)
-    {
-        var challenge = SchemaBytes.Read<Schema.Challenge>(bytes);
-        return challenge.Nonce.Length == NonceBytes
-            ? (challenge.Protocol.ToCount(), challenge.Nonce.ToByteArray())
-            : throw new TransportException("The challenge has no nonce.");
     }
 
     private (Hello Hello, byte[] Nonce) ReadHello(byte[] message, byte[] mine)

@@ -121,15 +121,11 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         ILogStoreFactory stores,
         IStateStoreFactory stateStores,
         ILoggerFactory loggers
-    ) =>
-        settings is null
-            ? null
-            : async (node, cancellationToken) =>
-                await OpenAsync(settings, stores, stateStores, node, loggers, cancellationToken).ConfigureAwait(false);
+    ) => settings is null ? null : (node, token) => OpenAsync(settings, stores, stateStores, node, loggers, token);
 
     /// <summary>Opens a voter's directory. The voter takes no part before <see cref="Start"/>.</summary>
     /// <exception cref="InvalidOperationException">The directory must not be used.</exception>
-    private static async Task<Voter> OpenAsync(
+    private static async Task<ILocalVoter> OpenAsync(
         VoterSettings settings,
         ILogStoreFactory stores,
         IStateStoreFactory stateStores,
