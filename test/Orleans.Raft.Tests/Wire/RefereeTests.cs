@@ -81,6 +81,61 @@ public sealed class RefereeTests
     }
 
     [Fact]
+    public void Fields_with_tags_of_two_bytes_come_back_and_the_referee_agrees() =>
+        Gen.Select(WireGen.ChannelHeader, WireGen.Number.Array[5])
+            .Sample(
+                (plain, numbers) =>
+                {
+                    var header = plain with
+                    {
+                        Receipt = new ChannelReceipt(numbers[0], numbers[1], numbers[2], numbers[3]),
+                        Part = numbers[4],
+                        WantsReceipt = true,
+                        FromPhase = 2,
+                    };
+                    var bytes = ChannelCodec.Encode(header, []);
+                    Assert.Equal(header, ChannelCodec.Read(bytes).Header);
+                    Assert.Equal(bytes, Schema.ChannelBatch.Parser.ParseFrom(bytes).ToByteArray());
+                }
+            );
+
+    [Fact]
+    public void Answers_and_queries_have_the_bytes_that_the_referee_writes()
+    {
+        var (nonce, data) = (Guid.NewGuid(), ByteString.CopyFromUtf8("data"));
+        var answer = new Schema.CommandAnswer
+        {
+            Sequence = 2,
+            Expired = true,
+            Data = data,
+        };
+        Assert.Equal(
+            new Schema.Answers
+            {
+                Session = 1,
+                Nonce = nonce.ToBytes(),
+                Answers_ = { answer },
+            }.ToByteArray(),
+            ClientCodec.Encode(new AnswersBody(1, nonce, [new CommandAnswer(2, true, data.Memory)]))
+        );
+        Assert.Equal(
+            new Schema.Query { Request = 300, Data = data }.ToByteArray(),
+            ClientCodec.Encode(new QueryBody(300, data.Memory))
+        );
+        Assert.Equal(
+            new Schema.QueryAnswer
+            {
+                Request = 300,
+                Kind = 2,
+                Leader = 3,
+                Term = 4,
+                Data = data,
+            }.ToByteArray(),
+            ClientCodec.Encode(new QueryAnswerBody(300, 2, new ReplicaId(3), 4, data.Memory))
+        );
+    }
+
+    [Fact]
     public void Commands_come_back_as_they_were_and_the_referee_agrees() =>
         WireGen
             .Command.Array[0, 5]
