@@ -18,31 +18,10 @@ internal static class CommandCodec
     private const int MarkField = 4;
 
     /// <summary>Encoded length of a command within a batch: what limits an entry's size.</summary>
-    public static int Size(in Command command) => WireWriter.BytesFieldSize(ContentSize(command));
+    public static int Size(in Command command) => WireWriter.BytesFieldSize(WireWriter.Size(command, WriteCommand));
 
     /// <summary>Encodes a batch.</summary>
-    public static byte[] Encode(ReadOnlySpan<Command> commands)
-    {
-        var size = WireWriter.NumberFieldSize(Format);
-        foreach (ref readonly var command in commands)
-        {
-            size += Size(command);
-        }
-
-        var bytes = new byte[size];
-        var writer = new WireWriter(bytes);
-        writer.Number(FormatField, Format);
-        foreach (ref readonly var command in commands)
-        {
-            writer.Length(CommandsField, ContentSize(command));
-            writer.Number(1, command.Session);
-            writer.Number(2, command.Sequence);
-            writer.Number(3, command.LowWater);
-            writer.Bytes(4, command.Payload.Span);
-        }
-
-        return bytes;
-    }
+    public static byte[] Encode(ReadOnlySpan<Command> commands) => WireWriter.Encode(commands, WriteCommands);
 
     /// <summary>Encodes the registration of a session, which is an entry of its own.</summary>
     public static byte[] Encode(SessionRegistration registration) =>
@@ -95,24 +74,45 @@ internal static class CommandCodec
                 case MarkField:
                     batch.Mark = reader.Identity();
                     break;
-                default:
-                    reader.Skip();
-                    break;
             }
         }
 
         return batch;
     }
 
-    /// <summary>Goes through a batch's commands without allocating.</summary>
-    /// <exception cref="WireFormatException">While enumerating: the bytes are no batch.</exception>
-    public static Enumerator Read(ReadOnlyMemory<byte> input) => new(input);
+    /// <summary>Reads the commands of a batch alone, whatever its format.</summary>
+    /// <exception cref="WireFormatException">The bytes are no batch.</exception>
+    public static List<Command> Read(ReadOnlyMemory<byte> input)
+    {
+        var reader = new WireReader(input, "CommandBatch");
+        var commands = new List<Command>();
+        while (reader.Next())
+        {
+            if (reader.Field == CommandsField)
+            {
+                commands.Add(ReadCommand(reader.Bytes()));
+            }
+        }
 
-    private static int ContentSize(in Command command) =>
-        WireWriter.NumberFieldSize(command.Session)
-        + WireWriter.NumberFieldSize(command.Sequence)
-        + WireWriter.NumberFieldSize(command.LowWater)
-        + WireWriter.BytesFieldSize(command.Payload.Length);
+        return commands;
+    }
+
+    private static void WriteCommands(ref WireWriter writer, in ReadOnlySpan<Command> commands)
+    {
+        writer.Number(FormatField, Format);
+        foreach (ref readonly var command in commands)
+        {
+            writer.Nested(CommandsField, command, WriteCommand);
+        }
+    }
+
+    private static void WriteCommand(ref WireWriter writer, in Command command)
+    {
+        writer.Number(1, command.Session);
+        writer.Number(2, command.Sequence);
+        writer.Number(3, command.LowWater);
+        writer.Bytes(4, command.Payload.Span);
+    }
 
     private static Command ReadCommand(ReadOnlyMemory<byte> input)
     {
@@ -120,57 +120,16 @@ internal static class CommandCodec
         var command = default(Command);
         while (reader.Next())
         {
-            switch (reader.Field)
+            command = reader.Field switch
             {
-                case 1:
-                    command = command with { Session = reader.Number() };
-                    break;
-                case 2:
-                    command = command with { Sequence = reader.Number() };
-                    break;
-                case 3:
-                    command = command with { LowWater = reader.Number() };
-                    break;
-                case 4:
-                    command = command with { Payload = reader.Bytes() };
-                    break;
-                default:
-                    reader.Skip();
-                    break;
-            }
+                1 => command with { Session = reader.Number() },
+                2 => command with { Sequence = reader.Number() },
+                3 => command with { LowWater = reader.Number() },
+                4 => command with { Payload = reader.Bytes() },
+                _ => command,
+            };
         }
 
         return command;
-    }
-
-    /// <summary>The commands of a batch, in order.</summary>
-    public ref struct Enumerator
-    {
-        private WireReader _reader;
-
-        internal Enumerator(ReadOnlyMemory<byte> input) => _reader = new WireReader(input, "CommandBatch");
-
-        /// <summary>The command found last.</summary>
-        public Command Current { get; private set; }
-
-        /// <summary>This enumerator: a batch is enumerated directly.</summary>
-        public readonly Enumerator GetEnumerator() => this;
-
-        /// <summary>Goes to the next command.</summary>
-        public bool MoveNext()
-        {
-            while (_reader.Next())
-            {
-                if (_reader.Field == CommandsField)
-                {
-                    Current = ReadCommand(_reader.Bytes());
-                    return true;
-                }
-
-                _reader.Skip();
-            }
-
-            return false;
-        }
     }
 }
