@@ -4,15 +4,18 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Brings the groups of which a silo is the first choice back to it, one after the other, once the silo has been well
-/// for a while.
+/// for a while. Only a group's first choice requests leadership, and only while it does not lead, so a group is moved
+/// once, at most, for each failure. Leadership that the silo gave away (its disk hung, or an operator moved it) or
+/// requested in vain is left where it is for a while, twice as long each time.
 /// </summary>
 internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock clock, TimeSpan interval)
 {
     // Pause after leadership was given away or requested in vain: long enough for a disk to recover, short enough for a
     // promise of a minute.
     private const int HoldIntervals = 6;
+    private const int MaxDoublings = 6;
 
-    private readonly LeaderClaims _claims = new(interval * HoldIntervals);
+    private readonly Dictionary<RaftGroupId, Claim> _claims = [];
     private object? _plan;
     private TimeSpan _since;
 
@@ -27,17 +30,46 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
         }
 
         // Looked at from the start, so that what was given away meanwhile is noticed.
-        var next = _claims.Next(port.Look(), clock.Now);
-        while (next is { } group && clock.Now - _since >= interval && ReferenceEquals(plan, port.Plan))
+        while (FindNext() is { } group && clock.Now - _since >= interval && ReferenceEquals(plan, port.Plan))
         {
             var failure = await port.ClaimAsync(group, cancellationToken).ConfigureAwait(false);
             if (failure is not null)
             {
-                _claims.Failed(group, clock.Now);
+                Hold(group, clock.Now);
             }
 
             port.Claimed(group, failure);
-            next = _claims.Next(port.Look(), clock.Now);
         }
     }
+
+    // The group to ask for; null if there is none.
+    private RaftGroupId? FindNext()
+    {
+        var views = port.Look();
+        var now = clock.Now;
+        foreach (var view in views)
+        {
+            var claim = _claims.GetValueOrDefault(view.Group);
+            _claims[view.Group] = claim with { GivenAwayTerm = view.GivenAwayTerm };
+            if (claim.GivenAwayTerm != view.GivenAwayTerm)
+            {
+                Hold(view.Group, now);
+            }
+        }
+
+        return views
+            .Where(view => !view.Leads && view.CanAsk && view.WhyNot is null && now >= _claims[view.Group].NotBefore)
+            .OrderBy(view => view.Group, RaftGroupId.Order)
+            .Select(view => (RaftGroupId?)view.Group)
+            .FirstOrDefault();
+    }
+
+    private void Hold(RaftGroupId group, TimeSpan now)
+    {
+        var claim = _claims[group];
+        var pause = interval * HoldIntervals * (1 << Math.Min(claim.Holds, MaxDoublings));
+        _claims[group] = claim with { Holds = claim.Holds + 1, NotBefore = now + pause };
+    }
+
+    private readonly record struct Claim(long GivenAwayTerm, int Holds, TimeSpan NotBefore);
 }
