@@ -12,13 +12,11 @@ internal static class LeaderPlan
     /// <summary>Each group's first choice.</summary>
     public static IReadOnlyDictionary<RaftGroupId, string> Of(Catalog catalog)
     {
-        var groups = CatalogGroups.All(catalog).ToArray();
-        var families = catalog.Families.ToDictionary(family => family.Name, StringComparer.Ordinal);
-        var chosen = Assign([.. groups.Select(group => HoldersOf(catalog, families, group))]);
-        return groups
-            .Zip(chosen)
+        var placements = CatalogGroups.Placements(catalog).ToArray();
+        return placements
+            .Zip(Assign([.. placements.Select(placement => HoldersOf(catalog, placement))]))
             .Where(pair => pair.Second is not null)
-            .ToDictionary(pair => pair.First, pair => pair.Second!);
+            .ToDictionary(pair => pair.First.Group, pair => pair.Second!);
     }
 
     /// <summary>
@@ -103,29 +101,15 @@ internal static class LeaderPlan
 
     // In the order of the group's first replicas, so that a silo whose replica was replaced by a new one keeps its
     // share; those that came later at the end.
-    private static string[] HoldersOf(Catalog catalog, Dictionary<string, CatalogFamily> families, RaftGroupId group)
+    private static string[] HoldersOf(Catalog catalog, GroupPlacement placement)
     {
-        if (catalog.PlacementOf(group) is not { } placement)
-        {
-            return [];
-        }
-
+        var first = catalog.Families.FirstOrDefault(family => family.Name == placement.Group.Name)?.Silos ?? [];
         var staying = placement.Staying().Select(replica => replica.Silo).Distinct(StringComparer.Ordinal);
-        if (!families.TryGetValue(group.Name, out var family))
-        {
-            return [.. staying.Order(StringComparer.Ordinal)];
-        }
+        return [.. staying.OrderBy(Rank).ThenBy(silo => silo, StringComparer.Ordinal)];
 
-        var count = family.Silos.Length;
-        return
-        [
-            .. staying
-                .OrderBy(silo =>
-                    family.Silos.IndexOf(silo) is var place and >= 0
-                        ? (place - (group.Index % count) + count) % count
-                        : count
-                )
-                .ThenBy(silo => silo, StringComparer.Ordinal),
-        ];
+        int Rank(string silo) =>
+            first.IndexOf(silo) is var place and >= 0
+                ? (place - (placement.Group.Index % first.Length) + first.Length) % first.Length
+                : first.Length;
     }
 }

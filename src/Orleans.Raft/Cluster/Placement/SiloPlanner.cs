@@ -30,15 +30,13 @@ internal static class SiloPlanner
             var free = placements.Where(placement => !placement.IsOn(silo)).ToList();
             var load = LoadOf(placements);
             load.TryAdd(silo, 0);
-            var lacking = placements.FirstOrDefault(placement =>
-                Lacks(catalog, placement, configured) && IsLeaving(placement, silo)
-            );
-            if (lacking is not null)
+            var lacking = placements.Where(placement => Lacks(catalog, placement, configured)).ToArray();
+            if (lacking.FirstOrDefault(placement => IsLeaving(placement, silo)) is { } waiting)
             {
-                throw StillLeaving(lacking, silo, errors);
+                throw StillLeaving(waiting, silo, errors);
             }
 
-            foreach (var placement in free.Where(placement => Lacks(catalog, placement, configured)).ToArray())
+            foreach (var placement in lacking.Where(placement => !placement.IsOn(silo)))
             {
                 changes.Add(new PlacementChange(placement.Group, [silo], []));
                 load[silo]++;
@@ -81,9 +79,8 @@ internal static class SiloPlanner
         var changes = ImmutableArray.CreateBuilder<PlacementChange>();
         foreach (var placement in placements.Where(placement => placement.StayingOn(silo) is not null))
         {
-            var successor = successors
-                .Where(other => !placement.IsOn(other))
-                .MinBy(other => load.GetValueOrDefault(other));
+            var free = others.Where(other => !placement.IsOn(other)).ToArray();
+            var successor = free.Where(successors.Contains).MinBy(other => load.GetValueOrDefault(other));
             if (successor is null && successors.FirstOrDefault(other => IsLeaving(placement, other)) is { } former)
             {
                 throw StillLeaving(placement, former, errors);
@@ -91,12 +88,11 @@ internal static class SiloPlanner
 
             // A replica that is lost already can go without a successor: two silos that are gone for good must not
             // keep each other in service.
-            var away = others.Where(other => !placement.IsOn(other)).ToArray();
-            if (successor is null && away.Length > 0 && isAlive(silo))
+            if (successor is null && free.Length > 0 && isAlive(silo))
             {
                 throw errors.Busy(
                     $"{placement.Group} has a replica on {silo}, and no silo that could take it runs: "
-                        + $"{string.Join(", ", away)}. Start one of them or another silo, or remove them first, then ask "
+                        + $"{string.Join(", ", free)}. Start one of them or another silo, or remove them first, then ask "
                         + $"again. Nothing was changed."
                 );
             }
@@ -170,8 +166,8 @@ internal static class SiloPlanner
     private static Dictionary<string, int> LoadOf(IEnumerable<GroupPlacement> placements) =>
         placements
             .SelectMany(placement => placement.Staying())
-            .GroupBy(replica => replica.Silo, StringComparer.Ordinal)
-            .ToDictionary(same => same.Key, same => same.Count(), StringComparer.Ordinal);
+            .CountBy(replica => replica.Silo, StringComparer.Ordinal)
+            .ToDictionary(StringComparer.Ordinal);
 
     private static bool Lacks(Catalog catalog, GroupPlacement placement, Func<string, int> configured) =>
         placement.Staying().Count() < FactorOf(catalog, placement.Group, configured);
