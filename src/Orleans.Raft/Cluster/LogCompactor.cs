@@ -76,9 +76,16 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
         var saved = new List<Replica>();
         foreach (var replica in due)
         {
-            if (await IsSavedAsync(replica, stopping))
+            try
             {
-                saved.Add(replica);
+                if (await replica.SaveAsync().WaitAsync(settings.RequestTimeout, settings.Time, stopping))
+                {
+                    saved.Add(replica);
+                }
+            }
+            catch (TimeoutException)
+            {
+                // It has faulted meanwhile or is very busy; the next round tries again.
             }
         }
 
@@ -86,19 +93,6 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
         {
             await shared.StateStore.FlushAsync(stopping);
             saved.ForEach(replica => replica.PostCompact(keepsTail: !damaged.Contains(replica.Group)));
-        }
-    }
-
-    private async Task<bool> IsSavedAsync(Replica replica, CancellationToken stopping)
-    {
-        try
-        {
-            return await replica.SaveAsync().WaitAsync(settings.RequestTimeout, settings.Time, stopping);
-        }
-        catch (TimeoutException)
-        {
-            // It has faulted meanwhile or is very busy; the next round tries again.
-            return false;
         }
     }
 

@@ -9,13 +9,11 @@ namespace Orleans.Raft.Cluster;
 /// to which silo. The answer to a command is a byte for success or refusal; after a refusal the reason
 /// follows.
 /// </summary>
-internal sealed partial class MetaMachine : ISnapshotStateMachine
+internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachine
 {
     private static readonly byte[] Accepted = [1];
 
-    private volatile Catalog _catalog;
-
-    public MetaMachine(Genesis genesis) => _catalog = CatalogGroups.Begin(genesis);
+    private volatile Catalog _catalog = CatalogGroups.Begin(genesis);
 
     /// <summary>Raised on the replica's scheduler after a change.</summary>
     public event Action<Catalog>? Changed;

@@ -149,12 +149,10 @@ internal sealed class Bootstrapper
     }
 
     private static string? DescribeOtherProtocol(IEnumerable<SiloAnswer> answers) =>
-        answers.FirstOrDefault(static found =>
-            found.Answer is { } answer && answer.Protocol != ChannelCodec.ProtocolVersion
-        )
-            is { } other
-            ? ProtocolVersions.Describe(other.Silo, other.Answer!.Protocol)
-            : null;
+        answers
+            .Where(found => found.Answer is { } answer && answer.Protocol != ChannelCodec.ProtocolVersion)
+            .Select(other => ProtocolVersions.Describe(other.Silo, other.Answer!.Protocol))
+            .FirstOrDefault();
 
     // Rows of membership are written one after the other, and a silo that writes one has read all before it. So of two
     // silos that could each found a cluster, by lists without a common name or by one name that was given twice, the

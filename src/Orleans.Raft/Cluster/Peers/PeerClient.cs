@@ -62,12 +62,7 @@ internal sealed class PeerClient(
     public async Task<GroupOutcome> ActAsync(string leader, PeerRequest request)
     {
         var answer = await AskAsync(leader, request);
-        return answer?.Outcome
-            ?? new GroupOutcome
-            {
-                Verdict = GroupOutcome.Types.Verdict.Refused,
-                Reason = answer?.Failure ?? $"{leader} runs without Raft",
-            };
+        return answer?.Outcome ?? ReplicaRequests.Refused(answer?.Failure ?? $"{leader} runs without Raft");
     }
 
     private async Task<PeerAnswer?> WithinAsync(Task<PeerAnswer?> answer, TimeSpan timeout)

@@ -134,6 +134,7 @@ internal sealed class ReplicaRequests(
 
     private string HasNone(string group) => $"{group} has no working replica on {settings.Silo}";
 
-    private static GroupOutcome Refused(string reason) =>
+    /// <summary>The outcome of a request that was not carried out.</summary>
+    public static GroupOutcome Refused(string reason) =>
         new() { Verdict = GroupOutcome.Types.Verdict.Refused, Reason = reason };
 }
