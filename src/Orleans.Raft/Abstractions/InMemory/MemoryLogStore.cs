@@ -75,18 +75,9 @@ public sealed class MemoryLogStore : ILogStore
         ArgumentNullException.ThrowIfNull(batch);
         lock (_lock)
         {
-            if (_failure is not null)
+            if ((_failure ?? Check(batch)) is { } refusal)
             {
-                return ValueTask.FromException(_failure);
-            }
-
-            try
-            {
-                Check(batch.Span);
-            }
-            catch (InvalidOperationException refused)
-            {
-                return ValueTask.FromException(refused);
+                return ValueTask.FromException(refusal);
             }
 
             foreach (ref readonly var operation in batch.Span)
@@ -152,37 +143,29 @@ public sealed class MemoryLogStore : ILogStore
     /// <summary>What was written stays readable through a new opening, as a restart would find it.</summary>
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
-    private static LogRange Range(Dictionary<MemoryGroupLog, LogRange> ranges, MemoryGroupLog log) =>
-        ranges.TryGetValue(log, out var range) ? range : new LogRange(log.FirstIndex, log.LastIndex);
-
-    private void Check(ReadOnlySpan<LogOperation> operations)
+    // Why a batch does not fit its groups' logs, or null.
+    private Exception? Check(WriteBatch batch)
     {
         var ranges = new Dictionary<MemoryGroupLog, LogRange>();
-        foreach (ref readonly var operation in operations)
+        foreach (ref readonly var operation in batch.Span)
         {
-            var log = Resolve(in operation);
-            if (Range(ranges, log).TryApply(in operation, out var after) is { } refusal)
+            var (group, owner, _) = operation.Log;
+            if (!_groups.TryGetValue(group, out var log) || log.Owner != owner)
             {
-                throw new InvalidOperationException(refusal);
+                var reason = log is null ? "was removed" : $"is owned by {log.Owner}";
+                return new FencedException($"{group} {reason}; owner {owner} may not write any more.");
+            }
+
+            var range = ranges.GetValueOrDefault(log, new LogRange(log.FirstIndex, log.LastIndex));
+            if (range.TryApply(in operation, out var after) is { } problem)
+            {
+                return new InvalidOperationException(problem);
             }
 
             ranges[log] = after;
         }
-    }
 
-    private MemoryGroupLog Resolve(in LogOperation operation)
-    {
-        var opened = operation.Log;
-        if (!_groups.TryGetValue(opened.Group, out var log))
-        {
-            throw new FencedException($"{opened.Group} was removed; owner {opened.Owner} may not write any more.");
-        }
-
-        return log.Owner == opened.Owner
-            ? log
-            : throw new FencedException(
-                $"{opened.Group} is owned by {log.Owner}; owner {opened.Owner} may not write any more."
-            );
+        return null;
     }
 
     private void Apply(in LogOperation operation)

@@ -23,8 +23,11 @@ internal readonly record struct LogRange(long First, long Last, bool IsRemoved =
                 return operation.Position.Index < 0
                     ? $"{operation.Log.Group} reset to negative {operation.Position}."
                     : null;
+            case LogOperationKind.Compact when operation.Position.Index > Last:
+                return $"{operation.Log.Group} compact to {operation.Position}: the log ends at {Last}.";
             case LogOperationKind.Compact:
-                return TryCompact(in operation, out after);
+                after = this with { First = Math.Max(First, operation.Position.Index + 1) };
+                return null;
             case LogOperationKind.RemoveGroup:
                 after = this with { IsRemoved = true };
                 return null;
@@ -58,18 +61,6 @@ internal readonly record struct LogRange(long First, long Last, bool IsRemoved =
         }
 
         after = new LogRange(First, low + entries.Count - 1);
-        return null;
-    }
-
-    private string? TryCompact(in LogOperation operation, out LogRange after)
-    {
-        after = this;
-        if (operation.Position.Index > Last)
-        {
-            return $"{operation.Log.Group} compact to {operation.Position}: the log ends at {Last}.";
-        }
-
-        after = this with { First = Math.Max(First, operation.Position.Index + 1) };
         return null;
     }
 }
