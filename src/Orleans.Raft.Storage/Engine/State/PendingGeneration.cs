@@ -46,37 +46,21 @@ internal sealed class PendingGeneration
     /// </summary>
     public bool TryGet(ReadOnlySpan<byte> key, out byte[]? value)
     {
+        value = null;
         lock (_gate)
         {
-            return Find(_recent, key, out value) || Find(_taken, key, out value) || Find(_written, key, out value);
-        }
-
-        static bool Find(PendingRows? rows, ReadOnlySpan<byte> key, out byte[]? value)
-        {
-            value = null;
-            if (rows is null)
-            {
-                return false;
-            }
-
-            var isHere = rows.TryGet(key, out value);
-            return isHere || rows.HidesStored;
+            return _recent?.TryGet(key, out value) is true
+                || _taken?.TryGet(key, out value) is true
+                || _written?.TryGet(key, out value) is true;
         }
     }
 
-    /// <summary>True if the answer is here: the applied record, or none.</summary>
-    public bool TryGetApplied(out AppliedState applied)
+    /// <summary>The applied record; null if the database has the answer.</summary>
+    public AppliedState? FindApplied()
     {
         lock (_gate)
         {
-            applied = _recent?.Applied ?? AppliedState.None;
-            if (_recent is { Applied: not null } or { HidesStored: true })
-            {
-                return true;
-            }
-
-            applied = _taken?.Applied ?? AppliedState.None;
-            return _taken is { Applied: not null } or { HidesStored: true };
+            return _recent?.VisibleApplied ?? _taken?.VisibleApplied;
         }
     }
 

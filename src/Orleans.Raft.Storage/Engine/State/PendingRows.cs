@@ -14,6 +14,9 @@ internal sealed class PendingRows
     /// <summary>The applied record that goes with the rows; null to leave it as it is.</summary>
     public AppliedState? Applied { get; private set; }
 
+    /// <summary>The applied record as reads see it; null if that is the stored one.</summary>
+    public AppliedState? VisibleApplied => Applied ?? (HidesStored ? AppliedState.None : null);
+
     /// <summary>Bytes that all changes took, also those that others replaced.</summary>
     public long Bytes { get; set; }
 
@@ -50,55 +53,45 @@ internal sealed class PendingRows
         return bytes;
     }
 
-    /// <summary>True if the row was changed; its value, or null if it was deleted.</summary>
+    /// <summary>True if the row was changed or is hidden; its value, or null if it was deleted.</summary>
     public bool TryGet(ReadOnlySpan<byte> key, out byte[]? value)
     {
         var isHere = _rows.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var row);
         value = row.Value;
-        return isHere;
+        return isHere || HidesStored;
     }
 
     /// <summary>Rows in the order of their keys, in which the changed ones replace those that are stored.</summary>
     public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, IEnumerable<StateRow> stored)
     {
-        var changed = _rows
-            .Where(row =>
-                row.Key.AsSpan().SequenceCompareTo(from.Span) >= 0
-                && (to.IsEmpty || row.Key.AsSpan().SequenceCompareTo(to.Span) < 0)
-            )
-            .OrderBy(static row => row.Key, KeyComparer.Instance)
-            .ToArray();
-        var next = 0;
-        foreach (var row in stored)
+        var added = new Queue<StateRow>(
+            _rows
+                .Where(row => row.Value.Value is not null && IsInRange(row.Key))
+                .Select(static row => new StateRow(row.Key, row.Value.Value!))
+                .OrderBy(static row => row.Key, KeyComparer.Instance)
+        );
+        foreach (var row in HidesStored ? [] : stored)
         {
-            var order = -1;
-            for (; next < changed.Length; next++)
+            while (added.TryPeek(out var next) && KeyComparer.Instance.Compare(next.Key, row.Key) < 0)
             {
-                order = changed[next].Key.AsSpan().SequenceCompareTo(row.Key);
-                if (order >= 0)
-                {
-                    break;
-                }
-
-                if (changed[next].Value.Value is { } added)
-                {
-                    yield return new StateRow(changed[next].Key, added.AsSpan().ToArray());
-                }
+                yield return Copy(added.Dequeue());
             }
 
-            if (next == changed.Length || order != 0)
+            if (!_rows.ContainsKey(row.Key))
             {
                 yield return row;
             }
         }
 
-        for (; next < changed.Length; next++)
+        foreach (var row in added)
         {
-            if (changed[next].Value.Value is { } added)
-            {
-                yield return new StateRow(changed[next].Key, added.AsSpan().ToArray());
-            }
+            yield return Copy(row);
         }
+
+        bool IsInRange(ReadOnlySpan<byte> key) =>
+            key.SequenceCompareTo(from.Span) >= 0 && (to.IsEmpty || key.SequenceCompareTo(to.Span) < 0);
+
+        static StateRow Copy(StateRow row) => row with { Value = row.Value.AsSpan().ToArray() };
     }
 
     /// <summary>Earlier and later changes as one, which does not change any more.</summary>

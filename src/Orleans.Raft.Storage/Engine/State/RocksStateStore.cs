@@ -113,9 +113,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     }
 
     public AppliedState GetApplied(long generation) =>
-        _overlay.Find(generation) is { } pending && pending.TryGetApplied(out var applied)
-            ? applied
-            : ReadApplied(generation, null);
+        _overlay.Find(generation)?.FindApplied() ?? ReadApplied(generation, null);
 
     public AppliedState GetDurableApplied(long generation) => ReadApplied(generation, _persisted);
 
@@ -138,7 +136,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
 
         try
         {
-            return new RocksView(this, generation, snapshot, pending, use);
+            return new RocksView(this, generation, snapshot, new ReadOptions().SetSnapshot(snapshot), pending, use);
         }
         catch
         {

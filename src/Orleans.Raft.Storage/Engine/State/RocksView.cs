@@ -5,68 +5,53 @@ namespace Orleans.Raft.Storage.Engine;
 internal sealed partial class RocksStateStore
 {
     /// <summary>A generation at one moment. Holds the database open until it is disposed.</summary>
-    private sealed class RocksView : IStateView
+    /// <param name="store">The store.</param>
+    /// <param name="generation">The generation.</param>
+    /// <param name="snapshot">The database at that moment.</param>
+    /// <param name="options">Read from the snapshot.</param>
+    /// <param name="pending">What was not in the database yet at that moment; null for nothing.</param>
+    /// <param name="held">Holds the database open.</param>
+    private sealed class RocksView(
+        RocksStateStore store,
+        long generation,
+        Snapshot snapshot,
+        ReadOptions options,
+        PendingRows? pending,
+        UseGate.Use held
+    ) : IStateView
     {
-        private readonly RocksStateStore _store;
-        private readonly long _generation;
-        private readonly Snapshot _snapshot;
-        private readonly ReadOptions _options;
-        private readonly UseGate.Use _use;
-
-        // What was not in the database yet at that moment; null for nothing.
-        private readonly PendingRows? _pending;
         private ReadOptions? _onceOptions;
         private int _isDisposed;
 
-        public RocksView(
-            RocksStateStore store,
-            long generation,
-            Snapshot snapshot,
-            PendingRows? pending,
-            UseGate.Use use
-        )
-        {
-            _store = store;
-            _generation = generation;
-            _snapshot = snapshot;
-            _options = new ReadOptions().SetSnapshot(snapshot);
-            _pending = pending;
-            _use = use;
-            Applied = pending?.Applied
-                ?? (pending is { HidesStored: true } ? AppliedState.None : store.ReadApplied(generation, _options));
-        }
-
-        public AppliedState Applied { get; }
+        public AppliedState Applied { get; } = pending?.VisibleApplied ?? store.ReadApplied(generation, options);
 
         public byte[]? Get(ReadOnlySpan<byte> key)
         {
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            return _pending is null ? _store.Get(_generation, key, _options)
-                : _pending.TryGet(key, out var value) ? value?.AsSpan().ToArray()
-                : _pending.HidesStored ? null
-                : _store.Get(_generation, key, _options);
+            return pending is not null && pending.TryGet(key, out var value)
+                ? value?.AsSpan().ToArray()
+                : store.Get(generation, key, options);
         }
 
         public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
         {
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            return _pending is null ? ScanStored(from, to)
-                : _pending.HidesStored ? _pending.Scan(from, to, [])
-                : _pending.Scan(from, to, ScanStored(from, to));
+            var stored = ScanStored(from, to);
+            return pending?.Scan(from, to, stored) ?? stored;
         }
 
         private IEnumerable<StateRow> ScanStored(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
         {
-            var prefix = StateKeys.FirstRow(_generation);
+            var prefix = StateKeys.FirstRow(generation);
             var first = new byte[StateKeys.PrefixSize + from.Length];
-            StateKeys.WriteRow(first, _generation, from.Span);
-            using var use = _store._gate.Enter();
+            StateKeys.WriteRow(first, generation, from.Span);
+            using var use = store._gate.Enter();
 
             // Snapshots and checksums read everything once, and would push what others need out of the cache.
-            var options = from.IsEmpty
-                ? _onceOptions ??= new ReadOptions().SetSnapshot(_snapshot).SetFillCache(false)
-                : _options;
-            using var iterator = _store._database.NewIterator(null, options);
+            var reading = from.IsEmpty
+                ? _onceOptions ??= new ReadOptions().SetSnapshot(snapshot).SetFillCache(false)
+                : options;
+            using var iterator = store._database.NewIterator(null, reading);
             for (iterator.Seek(first); iterator.Valid(); iterator.Next())
             {
                 var key = iterator.Key();
@@ -81,7 +66,7 @@ internal sealed partial class RocksStateStore
                 yield return new StateRow(key[StateKeys.PrefixSize..], iterator.Value());
             }
 
-            _store.ThrowIfDamaged(iterator);
+            store.ThrowIfDamaged(iterator);
         }
 
         public void Dispose()
@@ -89,8 +74,8 @@ internal sealed partial class RocksStateStore
             if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
             {
                 // Before the database, always: the other order kills the process.
-                _snapshot.Dispose();
-                _use.Dispose();
+                snapshot.Dispose();
+                held.Dispose();
             }
         }
     }
