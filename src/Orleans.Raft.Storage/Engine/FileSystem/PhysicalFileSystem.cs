@@ -41,17 +41,10 @@ internal sealed class PhysicalFileSystem : IFileSystem
 
     public bool FileExists(string path) => File.Exists(path);
 
-    public IReadOnlyList<string> ListFiles(string directory)
-    {
-        if (!Directory.Exists(directory))
-        {
-            return [];
-        }
-
-        var names = Directory.GetFiles(directory).Select(static path => Path.GetFileName(path)).ToArray();
-        Array.Sort(names, StringComparer.Ordinal);
-        return names;
-    }
+    public IReadOnlyList<string> ListFiles(string directory) =>
+        Directory.Exists(directory)
+            ? [.. Directory.GetFiles(directory).Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal)]
+            : [];
 
     public IFile Create(string path) => OpenFile(path, FileMode.Create, FileAccess.ReadWrite);
 

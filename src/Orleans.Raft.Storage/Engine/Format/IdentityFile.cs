@@ -11,7 +11,7 @@ internal sealed record IdentityFile(Guid StoreId, long OpenCounter, string Servi
 
     public static IdentityFile Read(IFileSystem files, string path)
     {
-        using var reader = SealedFile.Open(path, Magic, files.ReadAll(path));
+        using var reader = SealedFile.Open(files, path, Magic);
         return new IdentityFile(
             new Guid(reader.ReadBytes(16)),
             reader.ReadInt64(),
@@ -20,13 +20,13 @@ internal sealed record IdentityFile(Guid StoreId, long OpenCounter, string Servi
         );
     }
 
-    public void Write(IFileSystem files, string path) => files.ReplaceAtomically(path, SealedFile.Seal(Magic, writer =>
-            {
-                writer.Write(StoreId.ToByteArray());
-                writer.Write(OpenCounter);
-                writer.Write(ServiceId);
-                writer.Write(SiloName);
-            }));
+    public void Write(IFileSystem files, string path) => SealedFile.Write(files, path, Magic, writer =>
+        {
+            writer.Write(StoreId.ToByteArray());
+            writer.Write(OpenCounter);
+            writer.Write(ServiceId);
+            writer.Write(SiloName);
+        });
 
     /// <summary>Refuses the directory of another silo or service.</summary>
     public void CheckOwner(string path, string serviceId, string siloName)

@@ -35,8 +35,9 @@ internal static class IndexFile
     }
 
     /// <summary>Reads the index if it is there, whole, and the one that the manifest names.</summary>
-    public static IndexItem[]? TryRead(IFileSystem files, string path, long segment, ulong storeTag, uint checksum)
+    public static IndexItem[]? TryRead(IFileSystem files, WalPaths paths, ManifestEntry listed, Guid storeId)
     {
+        var (path, checksum) = (paths.Index(listed.Segment), listed.IndexChecksum);
         if (checksum == 0 || !files.FileExists(path))
         {
             return null;
@@ -49,8 +50,8 @@ internal static class IndexFile
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != checksum
             || Math.Max(1, Crc32C.Of(bytes[8..])) != checksum
             || BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]) != FormatVersion.Current
-            || BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]) != segment
-            || BinaryPrimitives.ReadUInt64LittleEndian(bytes[24..]) != storeTag
+            || BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]) != listed.Segment
+            || BinaryPrimitives.ReadUInt64LittleEndian(bytes[24..]) != WalLog.TagOf(storeId)
             || BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]) != (bytes.Length - HeadSize) / IndexItem.Size
         )
         {

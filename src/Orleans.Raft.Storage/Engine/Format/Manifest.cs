@@ -29,9 +29,9 @@ internal sealed record Manifest(Guid StoreId, IReadOnlyList<ManifestEntry> Segme
             );
     }
 
-    public static Manifest Read(IFileSystem files, string path)
+    private static Manifest Read(IFileSystem files, string path)
     {
-        using var reader = SealedFile.Open(path, Magic, files.ReadAll(path));
+        using var reader = SealedFile.Open(files, path, Magic);
         var store = new Guid(reader.ReadBytes(16));
         var segments = new ManifestEntry[reader.ReadInt32()];
         for (var i = 0; i < segments.Length; i++)
@@ -57,19 +57,19 @@ internal sealed record Manifest(Guid StoreId, IReadOnlyList<ManifestEntry> Segme
         return new Manifest(store, segments);
     }
 
-    public void Write(IFileSystem files, string path) => files.ReplaceAtomically(path, SealedFile.Seal(Magic, writer =>
+    public void Write(IFileSystem files, string path) => SealedFile.Write(files, path, Magic, writer =>
+        {
+            writer.Write(StoreId.ToByteArray());
+            writer.Write(Segments.Count);
+            foreach (var segment in Segments)
             {
-                writer.Write(StoreId.ToByteArray());
-                writer.Write(Segments.Count);
-                foreach (var segment in Segments)
-                {
-                    writer.Write(segment.Segment);
-                    writer.Write(segment.FirstSequence);
-                    writer.Write(segment.LastSequence);
-                    writer.Write(segment.DataEnd);
-                    writer.Write(segment.IndexChecksum);
-                }
-            }));
+                writer.Write(segment.Segment);
+                writer.Write(segment.FirstSequence);
+                writer.Write(segment.LastSequence);
+                writer.Write(segment.DataEnd);
+                writer.Write(segment.IndexChecksum);
+            }
+        });
 }
 
 /// <summary>A segment in the manifest.</summary>

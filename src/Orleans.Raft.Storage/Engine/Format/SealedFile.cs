@@ -11,7 +11,7 @@ internal static class SealedFile
 {
     private const int HeadSize = 16;
 
-    public static byte[] Seal(uint magic, Action<BinaryWriter> write)
+    public static void Write(IFileSystem files, string path, uint magic, Action<BinaryWriter> write)
     {
         using var stream = new MemoryStream();
         stream.SetLength(HeadSize);
@@ -26,11 +26,12 @@ internal static class SealedFile
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), FormatVersion.Current);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(12), bytes.Length - HeadSize);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(4), Crc32C.Of(bytes.AsSpan(8)));
-        return bytes;
+        files.ReplaceAtomically(path, bytes);
     }
 
-    public static BinaryReader Open(string path, uint magic, byte[] bytes)
+    public static BinaryReader Open(IFileSystem files, string path, uint magic)
     {
+        var bytes = files.ReadAll(path);
         if (bytes.Length < HeadSize)
         {
             throw new CorruptionException(path, 0, $"at least {HeadSize} bytes", $"{bytes.Length} bytes");

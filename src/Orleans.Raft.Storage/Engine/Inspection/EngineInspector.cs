@@ -41,7 +41,7 @@ public static class EngineInspector
     private static EngineReport Inspect(WalPaths paths, Findings findings)
     {
         using var log = new LogInspection(paths);
-        var report = log.Describe(new EngineReport { Directory = paths.Directory }, findings);
+        var report = log.Describe(findings);
         if (!Directory.Exists(paths.StateDirectory))
         {
             var begun = report

@@ -26,24 +26,25 @@ internal sealed class LogInspection : IDisposable
     {
         var files = new SegmentFiles(Files, _paths);
         files.OpenListed(_manifest, _segments, readOnly: true);
-        files.RefuseIfUsed(_manifest, _identity.StoreId);
+        files.RefuseIfUsed(_manifest);
         var recovery = new WalRecovery(Files, _paths, _manifest, _segments, new WalReplay(this));
         recovery.Run(useIndexes: false);
         _recovery = recovery;
     }
 
-    /// <summary>Adds all findings about the log.</summary>
-    public EngineReport Describe(EngineReport report, Findings findings)
+    /// <summary>Describes the log, and adds all findings about it.</summary>
+    public EngineReport Describe(Findings findings)
     {
-        report = report with
+        findings.Try(Recover);
+        var report = new EngineReport
         {
+            Directory = _paths.Directory,
             StoreId = _identity.StoreId,
             OpenCounter = _identity.OpenCounter,
             ServiceId = _identity.ServiceId,
             SiloName = _identity.SiloName,
+            Segments = [.. _manifest.Segments.Select(listed => Describe(listed, findings))],
         };
-        findings.Try(Recover);
-        report = report with { Segments = [.. _manifest.Segments.Select(listed => Describe(listed, findings))] };
         if (_recovery is not { } recovery)
         {
             return report;
@@ -111,7 +112,8 @@ internal sealed class LogInspection : IDisposable
         string? problem = null;
         try
         {
-            using var segment = Open(path, listed.Segment);
+            using var file = Files.Open(path, readOnly: true);
+            var segment = new Segment(file, listed.Segment, file.Length);
             var reader = new SegmentReader(segment, _identity.StoreId);
             var first = reader.FindAtLeast(0);
             var next = first?.Sequence ?? 0;
@@ -148,12 +150,6 @@ internal sealed class LogInspection : IDisposable
         };
     }
 
-    private static Segment Open(string path, long id)
-    {
-        var file = Files.Open(path, readOnly: true);
-        return new Segment(file, id, file.Length);
-    }
-
     private string DescribeIndex(ManifestEntry listed, Findings findings)
     {
         var path = _paths.Index(listed.Segment);
@@ -168,10 +164,7 @@ internal sealed class LogInspection : IDisposable
             return "missing";
         }
 
-        if (
-            IndexFile.TryRead(Files, path, listed.Segment, WalLog.TagOf(_identity.StoreId), listed.IndexChecksum)
-            is not { } items
-        )
+        if (IndexFile.TryRead(Files, _paths, listed, _identity.StoreId) is not { } items)
         {
             findings.Notes.Add($"{path}: damaged; the next opening reads the whole segment and makes it again.");
             return "damaged";
@@ -188,7 +181,7 @@ internal sealed class LogInspection : IDisposable
 
         findings.Add(
             EngineCondition.Corrupt,
-            $"{path}: does not match the segment. Delete the file: the next opening makes " + $"it again."
+            $"{path}: does not match the segment. Delete the file: the next opening makes it again."
         );
         return "wrong";
     }

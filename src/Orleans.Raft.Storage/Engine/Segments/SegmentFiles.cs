@@ -106,17 +106,42 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     /// At the opening: a segment beyond the manifest's last one that was written to means that the manifest is an old
     /// copy.
     /// </summary>
-    public void RefuseIfUsed(Manifest manifest, Guid storeId)
+    public void RefuseIfUsed(Manifest manifest)
     {
+        var last = manifest.Segments[^1].Segment;
         foreach (var name in files.ListFiles(paths.LogDirectory))
         {
-            RefuseIfUsed(manifest, storeId, name, paths.InLog(name));
+            if (
+                !name.EndsWith(".wal", StringComparison.Ordinal)
+                || !long.TryParse(Path.GetFileNameWithoutExtension(name), out var id)
+                || id <= last
+            )
+            {
+                continue;
+            }
+
+            var path = paths.InLog(name);
+            using var file = files.Open(path, readOnly: true);
+            var bytes = new byte[BatchHeader.Size];
+            if (
+                file.Read(SegmentHeader.Size, bytes) == bytes.Length
+                && BatchHeader.TryRead(bytes, out var batch)
+                && batch.Segment == id
+                && batch.Store == WalLog.TagOf(manifest.StoreId)
+            )
+            {
+                throw new CorruptionException(
+                    paths.Manifest,
+                    0,
+                    $"segment {id} in the list, because {path} holds batch {batch.Sequence}",
+                    $"a list that ends with segment {last}"
+                );
+            }
         }
     }
 
     /// <summary>
-    /// At the opening, after <see cref="RefuseIfUsed(Manifest, Guid)"/>: takes in or deletes what the manifest does not
-    /// list.
+    /// At the opening, after <see cref="RefuseIfUsed"/>: takes in or deletes what the manifest does not list.
     /// </summary>
     public void CleanUp(Manifest manifest, long segmentBytes)
     {
@@ -208,34 +233,5 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     {
         using var file = files.Open(path, readOnly: true);
         return file.Length;
-    }
-
-    private void RefuseIfUsed(Manifest manifest, Guid storeId, string name, string path)
-    {
-        if (
-            !name.EndsWith(".wal", StringComparison.Ordinal)
-            || !long.TryParse(Path.GetFileNameWithoutExtension(name), out var id)
-            || id <= manifest.Segments[^1].Segment
-        )
-        {
-            return;
-        }
-
-        using var file = files.Open(path, readOnly: true);
-        var bytes = new byte[BatchHeader.Size];
-        if (
-            file.Read(SegmentHeader.Size, bytes) == bytes.Length
-            && BatchHeader.TryRead(bytes, out var batch)
-            && batch.Segment == id
-            && batch.Store == WalLog.TagOf(storeId)
-        )
-        {
-            throw new CorruptionException(
-                paths.Manifest,
-                0,
-                $"segment {id} in the list, because {path} holds batch {batch.Sequence}",
-                $"a list that ends with segment {manifest.Segments[^1].Segment}"
-            );
-        }
     }
 }

@@ -138,8 +138,8 @@ internal sealed partial class SegmentStore
         }
     }
 
-    private bool IsOldestUnused_NeedsLock() =>
-        _segments[0] != Active && _segments[0].LiveBytes == 0 && _segments[1].FirstSequence != 0;
+    private bool IsUnused_NeedsLock(int i) =>
+        i + 1 < _segments.Count && _segments[i].LiveBytes == 0 && _segments[i + 1].FirstSequence != 0;
 
     /// <summary>
     /// True if the next roll could not be had within the budget, counting what others write until a whole segment is

@@ -161,11 +161,7 @@ internal sealed partial class SegmentStore
         lock (_lock)
         {
             var unused = 0;
-            while (
-                unused + 1 < _segments.Count
-                && _segments[unused].LiveBytes == 0
-                && _segments[unused + 1].FirstSequence != 0
-            )
+            while (IsUnused_NeedsLock(unused))
             {
                 unused++;
             }

@@ -47,26 +47,19 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     /// <summary>The segment being written. Writer only.</summary>
     public Segment Active { get; private set; } = null!;
 
-    /// <summary>Takes over what recovery found.</summary>
-    /// <param name="segments">Segments, oldest first; the last one is written on.</param>
-    /// <param name="ready">An empty one that follows, if there is.</param>
-    /// <param name="items">What full readings found in segments that have no index file yet.</param>
-    public void Adopt(
-        IReadOnlyList<Segment> segments,
-        Segment? ready,
-        IReadOnlyDictionary<Segment, List<IndexItem>> items
-    )
+    /// <summary>Takes over what recovery found; the last of the used segments is written on.</summary>
+    public void Adopt(WalRecovery recovery)
     {
-        _segments.AddRange(segments);
-        _ready = ready;
+        _segments.AddRange(recovery.Used);
+        _ready = recovery.Ready;
         Active = _segments[^1];
         foreach (var segment in _segments)
         {
             if (segment == Active)
             {
-                _items = items.GetValueOrDefault(segment) ?? NewItems(segmentBytes);
+                _items = recovery.Items.GetValueOrDefault(segment) ?? NewItems(segmentBytes);
             }
-            else if (items.TryGetValue(segment, out var found) && segment.FirstSequence != 0)
+            else if (recovery.Items.TryGetValue(segment, out var found) && segment.FirstSequence != 0)
             {
                 _toIndex.Enqueue((segment, found));
             }
@@ -127,7 +120,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
         bool isNeeded;
         lock (_lock)
         {
-            isNeeded = IsOldestUnused_NeedsLock() || ShouldEmptyOldest_NeedsLock();
+            isNeeded = IsUnused_NeedsLock(0) || ShouldEmptyOldest_NeedsLock();
         }
 
         if (isNeeded)

@@ -17,8 +17,6 @@ internal sealed class BatchBuffer
     /// <summary>Bytes of records so far.</summary>
     public int BodyLength => _end - BatchHeader.Size;
 
-    public bool IsEmpty => RecordCount == 0;
-
     public void Clear(int expectedBody)
     {
         _end = BatchHeader.Size;

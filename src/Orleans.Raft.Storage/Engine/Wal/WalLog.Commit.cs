@@ -125,9 +125,7 @@ internal sealed partial class WalLog
 
     private bool CommitMove(MoveRequest move)
     {
-        _oneMove.Clear();
-        _oneMove.Add(new PendingWrite { Move = move, RecordBytes = move.Bytes });
-        Commit(_oneMove);
+        Commit([new PendingWrite { Move = move, RecordBytes = move.Bytes }]);
         return true;
     }
 

@@ -39,7 +39,6 @@ internal sealed partial class WalLog : IDisposable
 
     // For a writer that must make room itself.
     private readonly SegmentMover _mover;
-    private readonly List<PendingWrite> _oneMove = [];
 
     public WalLog(StoreIdentity identity, SegmentStore segments, long cacheBytes)
     {
@@ -111,26 +110,21 @@ internal sealed partial class WalLog : IDisposable
     public long NewGeneration() => Interlocked.Increment(ref _lastGeneration);
 
     /// <summary>Takes over what recovery found.</summary>
-    public void Adopt(
-        IEnumerable<WalGroup> groups,
-        Dictionary<RaftGroupId, List<ReplicaId>> removed,
-        uint lastGroupNumber,
-        long sequence
-    )
+    public void Adopt(WalRecovery recovery)
     {
-        foreach (var group in groups)
+        foreach (var group in recovery.Replay.Groups)
         {
             group.Planned = new LogRange(group.FirstIndex, group.LastIndex);
             _groups.Add(group.Id, group);
         }
 
-        foreach (var (group, replicas) in removed)
+        foreach (var (group, replicas) in recovery.Replay.Removed)
         {
             _removed.Add(group, replicas);
         }
 
-        _lastGroupNumber = lastGroupNumber;
-        _sequence = sequence;
+        _lastGroupNumber = recovery.Replay.LastGroupNumber;
+        _sequence = recovery.LastSequence;
     }
 
     public void Dispose() => _segments.Dispose();

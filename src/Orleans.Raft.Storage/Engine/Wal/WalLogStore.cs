@@ -22,7 +22,7 @@ internal sealed partial class WalLogStore : ILogStore
     // marked as durable.
     private readonly List<PendingWrite> _gathered = [];
     private int _answered;
-    private bool _isMarked = true;
+    private bool _isMarked;
 
     private readonly AutoResetEvent _wakeKeeper = new(initialState: true);
     private volatile bool _isStopping;
@@ -31,28 +31,24 @@ internal sealed partial class WalLogStore : ILogStore
 
     private LogStoreException? _failure;
 
-    private WalLogStore(
-        WalLog log,
-        IDisposable directoryLock,
-        RaftEngineOptions options,
-        TimeProvider time,
-        string? cutTail,
-        RoomWatch room
-    )
+    private WalLogStore(IFileSystem files, LogStoreSettings settings, RaftEngineOptions options, TimeProvider time)
     {
-        _log = log;
-        _directoryLock = directoryLock;
         _options = options;
-        _cutTail = cutTail;
-        _room = room;
+        var opener = new WalOpener(files, settings.Directory, options);
+        (_log, _directoryLock) = opener.Open(settings.ServiceId, settings.SiloName);
+        _cutTail = opener.CutTail;
+        // Callers rely on what recovery found from now on, so a mark follows as after any write.
+        _isMarked = opener.IsMarked;
+        _room = new RoomWatch(files, settings.Directory, options.ReserveBytes);
+        _room.Look();
         // What doesn't fit a segment's end leaves it unused, so sync batches are small beside segments.
         var maxBatch = (int)Math.Min(options.MaxBatchBytes, options.SegmentBytes / 4);
-        _queue = new WriteQueue(options.MaxQueuedBytes, maxBatch, log.Segments.ChunkBytes, time);
+        _queue = new WriteQueue(options.MaxQueuedBytes, maxBatch, _log.Segments.ChunkBytes, time);
         _writer = new Thread(Write) { IsBackground = true, Name = "raft-log-writer" };
         _keeper = new Thread(Keep) { IsBackground = true, Name = "raft-log-keeper" };
-        _mover = new SegmentMover(log, Move);
-        log.Segments.MaintenanceNeeded += () => _wakeKeeper.Set();
-        log.Segments.WaitForRoom = WaitForRoom;
+        _mover = new SegmentMover(_log, Move);
+        _log.Segments.MaintenanceNeeded += () => _wakeKeeper.Set();
+        _log.Segments.WaitForRoom = WaitForRoom;
     }
 
     public event Action<LogStoreException>? Failed;
@@ -75,15 +71,7 @@ internal sealed partial class WalLogStore : ILogStore
     )
     {
         options.Validate();
-        var opener = new WalOpener(files, settings.Directory, options);
-        var (log, directoryLock) = opener.Open(settings.ServiceId, settings.SiloName);
-        // Callers rely on what recovery found from now on, so a mark follows as after any write.
-        var room = new RoomWatch(files, settings.Directory, options.ReserveBytes);
-        room.Look();
-        var store = new WalLogStore(log, directoryLock, options, time, opener.CutTail, room)
-        {
-            _isMarked = opener.IsMarked,
-        };
+        var store = new WalLogStore(files, settings, options, time);
         // The keeper first: a writer that fails at once waits for it to end.
         store._keeper.Start();
         store._writer.Start();

@@ -51,14 +51,9 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
     /// <summary>A directory without identity is new, or its making was interrupted: then it holds no batch.</summary>
     private void RefuseWhatHoldsData()
     {
-        foreach (var name in files.ListFiles(_paths.LogDirectory))
+        var names = files.ListFiles(_paths.LogDirectory).Where(name => name.EndsWith(".wal", StringComparison.Ordinal));
+        foreach (var path in names.Select(_paths.InLog))
         {
-            if (!name.EndsWith(".wal", StringComparison.Ordinal))
-            {
-                continue;
-            }
-
-            var path = _paths.InLog(name);
             var bytes = files.ReadAll(path);
             if (
                 bytes.Length > SegmentHeader.Size
@@ -142,19 +137,14 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
         var log = new WalLog(new StoreIdentity(identity.StoreId, identity.OpenCounter), store, options.CacheBytes);
         var recovery = new WalRecovery(files, _paths, manifest, segments, new WalReplay(log));
         recovery.Run(useIndexes: true);
-        segmentFiles.RefuseIfUsed(manifest, identity.StoreId);
+        segmentFiles.RefuseIfUsed(manifest);
         segmentFiles.CleanUp(manifest, options.SegmentBytes);
         CutTail = recovery.CutTail;
 
         MakeDurable(recovery, manifest);
         IsMarked = recovery.IsMarked;
-        store.Adopt(recovery.Used, recovery.Ready, recovery.Items);
-        log.Adopt(
-            recovery.Replay.Groups,
-            recovery.Replay.Removed,
-            recovery.Replay.LastGroupNumber,
-            recovery.LastSequence
-        );
+        store.Adopt(recovery);
+        log.Adopt(recovery);
         return log;
     }
 }

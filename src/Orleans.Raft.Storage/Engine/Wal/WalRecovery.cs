@@ -158,14 +158,7 @@ internal sealed class WalRecovery(
         if (
             !listed.IsSealed
             || (next != 0 && listed.FirstSequence != next)
-            || IndexFile.TryRead(
-                files,
-                paths.Index(segment.Id),
-                segment.Id,
-                WalLog.TagOf(_storeId),
-                listed.IndexChecksum
-            )
-                is not { } items
+            || IndexFile.TryRead(files, paths, listed, _storeId) is not { } items
             || !SegmentReader.TryReadFirst(segment, _storeId, out var header, out var body)
             || header.Sequence != listed.FirstSequence
         )
