@@ -109,6 +109,37 @@ public sealed class LeaseSceneTests : IDisposable
     }
 
     [Fact]
+    public async Task An_observer_in_a_silo_is_called_without_a_lease()
+    {
+        var (gate, observer) = (new GatedReads(), new Observer());
+        using var host = Build(gate.AddTo);
+        await host.StartAsync();
+        var reference = host.Services.GetRequiredService<IGrainFactory>().CreateObjectReference<IDoubling>(observer);
+
+        gate.EndLease();
+        Assert.Equal(42, await reference.Double(21));
+        GC.KeepAlive(observer);
+        await host.StopAsync();
+    }
+
+    [Fact]
+    public async Task A_question_that_a_frozen_voter_never_answers_is_given_up_and_asked_again()
+    {
+        var gate = new GatedReads();
+        using var host = Build(gate.AddTo);
+        await host.StartAsync();
+        var lease = host.Services.GetRequiredService<SiloLease>();
+
+        await gate.LoseNextAsync();
+        gate.EndLease();
+        Assert.False(lease.IsValid);
+        gate.IsShut = false;
+
+        await Until.AsyncTrue(() => Task.FromResult(lease.IsValid), static isValid => isValid);
+        await host.StopAsync();
+    }
+
+    [Fact]
     public async Task A_late_removal_that_names_no_activation_leaves_the_entry()
     {
         using var host = Build(static silo => silo.UseRaftSingleActivation());
@@ -234,6 +265,7 @@ public sealed class LeaseSceneTests : IDisposable
     {
         private volatile bool _isShut;
         private long _skipped;
+        private TaskCompletionSource? _lost;
 
         public IMembershipReads? Reads { get; set; }
 
@@ -262,11 +294,32 @@ public sealed class LeaseSceneTests : IDisposable
             Interlocked.Add(ref _skipped, 60 * TimestampFrequency);
         }
 
+        /// <summary>Completes when a question was asked that gets no answer.</summary>
+        public Task LoseNextAsync()
+        {
+            var lost = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            Volatile.Write(ref _lost, lost);
+            return lost.Task;
+        }
+
         public override long GetTimestamp() => Interlocked.Read(ref _skipped);
 
-        public Task<IReadOnlyList<SiloStanding>> ReadAsync(CancellationToken cancellationToken) =>
-            IsShut
+        public Task<IReadOnlyList<SiloStanding>> ReadAsync(CancellationToken cancellationToken)
+        {
+            if (Interlocked.Exchange(ref _lost, null) is { } lost)
+            {
+                lost.SetResult();
+                return new TaskCompletionSource<IReadOnlyList<SiloStanding>>().Task.WaitAsync(cancellationToken);
+            }
+
+            return IsShut
                 ? Task.FromException<IReadOnlyList<SiloStanding>>(new TimeoutException("the gate is shut"))
                 : Reads!.ReadAsync(cancellationToken);
+        }
+    }
+
+    private sealed class Observer : IDoubling
+    {
+        public Task<int> Double(int number) => Task.FromResult(2 * number);
     }
 }
