@@ -17,28 +17,23 @@ public sealed class RaftStateRecord
     /// <param name="payload">Its <see cref="Payload"/>. It is taken for what the importing provider's own serializer
     /// writes.</param>
     public RaftStateRecord(GrainId grainId, string stateName, ReadOnlyMemory<byte> payload)
+        : this(grainId, stateName, mark: default, payload)
     {
         ArgumentException.ThrowIfNullOrEmpty(stateName);
-        (GrainId, StateName, ETag, Payload) = (grainId, stateName, "", payload);
     }
 
+    // Takes any name: the provider stores states with an empty one, so backups have them.
     internal RaftStateRecord(
         GrainId grainId,
         string stateName,
-        string etag,
+        SerializerMark mark,
         ReadOnlyMemory<byte> payload,
-        StateSerializers serializers,
-        SerializerMark mark
+        string etag = "",
+        StateSerializers? serializers = null
     )
     {
         (GrainId, StateName, ETag, Payload) = (grainId, stateName, etag, payload);
         (_serializers, Mark) = (serializers, mark);
-    }
-
-    internal RaftStateRecord(GrainId grainId, string stateName, SerializerMark mark, ReadOnlyMemory<byte> payload)
-        : this(grainId, stateName, payload)
-    {
-        Mark = mark;
     }
 
     /// <summary>Whose state it is.</summary>

@@ -251,6 +251,6 @@ internal sealed class RaftStorageCatalog(
             mark = (await serializers.OfUnmarkedAsync(location, record.Payload, options, cancellationToken)).Mark;
         }
 
-        return new RaftStateRecord(grainId, stateName, record.Version.ToString(), record.Payload, serializers, mark);
+        return new RaftStateRecord(grainId, stateName, mark, record.Payload, record.Version.ToString(), serializers);
     }
 }

@@ -37,6 +37,22 @@ public sealed class BackupTests
     }
 
     [Fact]
+    public async Task A_state_with_an_empty_name_comes_back()
+    {
+        await using var from = _groups.Services();
+        await from.GetRequiredKeyedService<IGrainStorage>("raft")
+            .WriteStateAsync("", Grains[0], new GrainState<Cart>(new Cart("nameless")));
+        using var backup = new MemoryStream();
+        await Catalog(from).BackupAsync(backup, null, CancellationToken.None);
+
+        await using var to = new FakeRaftGroups().Services();
+        Assert.Equal(1, (await RestoreAsync(to, new MemoryStream(backup.ToArray()))).Written);
+        var state = new GrainState<Cart>();
+        await to.GetRequiredKeyedService<IGrainStorage>("raft").ReadStateAsync("", Grains[0], state);
+        Assert.Equal("nameless", state.State!.Text);
+    }
+
+    [Fact]
     public async Task A_backup_that_was_cut_off_anywhere_goes_on_and_is_whole()
     {
         var (backup, done) = await BackUpAsync();
