@@ -79,7 +79,7 @@ internal sealed class FamilyNotes(GroupRouter router)
     {
         var payload = new byte[sizeof(uint)];
         BinaryPrimitives.WriteUInt32LittleEndian(payload, mark.Value);
-        var command = GrainCommand.FirstWrite(place, OperationIds.Next(), payload);
+        var command = GrainCommand.Write(place, OperationIds.Next(), Expectation.Absent, payload);
         var answer = await router.ProposeAsync(place, command, cancellationToken);
         return answer.Verdict is GrainVerdict.Written
             ? mark

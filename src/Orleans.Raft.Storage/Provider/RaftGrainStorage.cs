@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
-using Orleans.Runtime;
 using Orleans.Serialization;
 using Orleans.Serialization.Serializers;
 using Orleans.Storage;
@@ -13,30 +12,17 @@ namespace Orleans.Raft.Storage.Provider;
 /// disk; a read sees every write acknowledged before it. ETags are decided by the group when the command is applied, so
 /// what this class knows of a state is only ever a proposal.
 /// </summary>
-internal sealed partial class RaftGrainStorage : IGrainStorage
+internal sealed partial class RaftGrainStorage(
+    string name,
+    RaftGrainStorageOptions options,
+    GroupRouter router,
+    StateSerializers serializers,
+    IActivatorProvider activators,
+    ILogger<RaftGrainStorage> logger
+) : IGrainStorage
 {
-    private readonly string _name;
-    private readonly RaftGrainStorageOptions _options;
-    private readonly GroupRouter _router;
-    private readonly StateSerializers _serializers;
-    private readonly IActivatorProvider _activators;
-    private readonly ILogger _logger;
-
     // States whose last operation was lost, and that were not read since.
     private readonly ConditionalWeakTable<object, object> _doubtful = [];
-
-    public RaftGrainStorage(
-        string name,
-        RaftGrainStorageOptions options,
-        GroupRouter router,
-        StateSerializers serializers,
-        IActivatorProvider activators,
-        ILogger<RaftGrainStorage> logger
-    )
-    {
-        (_name, _options, _router, _serializers) = (name, options, router, serializers);
-        (_activators, _logger) = (activators, logger);
-    }
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -58,16 +44,17 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
         CancellationToken cancellationToken
     )
     {
-        var location = await _router.LocateAsync(grainId, stateName, cancellationToken);
+        var id = new StateId(stateName, grainId);
+        var location = await router.LocateAsync(grainId, stateName, cancellationToken);
         var expectation = Expectation.Parse(grainState.ETag);
-        var found = await _router.ReadAsync(location, _options.ReadMode, cancellationToken);
+        var found = await router.ReadAsync(location, options.ReadMode, cancellationToken);
         if (expectation.Operations.IsEmpty && _doubtful.TryGetValue(grainState, out _))
         {
-            found = await SettleAsync(found, location, stateName, grainId, cancellationToken);
+            found = await SettleAsync(found, location, id, cancellationToken);
         }
 
         var state = found is { Exists: true } record
-            ? await DeserializeAsync<T>(record, location, stateName, grainId, cancellationToken)
+            ? await DeserializeAsync<T>(record, location, id, cancellationToken)
             : CreateState<T>();
 
         // All three together and only now: a read that fails leaves the caller's state as it was.
@@ -85,31 +72,28 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
         CancellationToken cancellationToken
     )
     {
-        // The state object is the grain's own and may change while this waits, so it becomes bytes before the first
-        // await.
-        var (serializer, payload) = _serializers.Writer is { } writer
-            ? (writer.Mark, Serialize(writer, stateName, grainId, grainState.State))
-            : await ChooseAndSerializeAsync(stateName, grainId, grainState.State, cancellationToken);
+        var id = new StateId(stateName, grainId);
+        BinaryData data;
+        StateSerializer writer;
+        try
+        {
+            // The state object is the grain's own and may change while this waits, so it becomes bytes before the first
+            // await.
+            (writer, data) = serializers.Writer is { } known
+                ? (known, known.Serializer.Serialize(grainState.State))
+                : await serializers.ChooseAndSerializeAsync(grainState.State, cancellationToken);
+        }
+        catch (CodecNotFoundException exception)
+        {
+            throw WithRemedy<T>(exception, id);
+        }
+
+        var payload = Limited(data, id);
         var expectation = Expectation.Parse(grainState.ETag);
-        var location = await _router.LocateAsync(grainId, stateName, cancellationToken);
-        var command = new GrainCommand(
-            GrainCommandKind.Write,
-            location.Slot,
-            location.Groups,
-            OperationIds.Next(serializer),
-            expectation,
-            location.Key,
-            GrainCommand.ChecksumOf(payload.Span),
-            payload
-        );
-        var answer = await DecideAsync(command, location, stateName, grainId, grainState, cancellationToken);
-        RequireVerdict(
-            answer is { Verdict: GrainVerdict.Written, Record: not null },
-            answer,
-            location,
-            stateName,
-            grainId
-        );
+        var location = await router.LocateAsync(grainId, stateName, cancellationToken);
+        var command = GrainCommand.Write(location, OperationIds.Next(writer.Mark), expectation, payload);
+        var answer = await DecideAsync(command, location, id, grainState, cancellationToken);
+        RequireVerdict(answer is { Verdict: GrainVerdict.Written, Record: not null }, answer, location, id);
         grainState.ETag = answer.Record?.Version.ToString();
         grainState.RecordExists = true;
     }
@@ -122,22 +106,16 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
         CancellationToken cancellationToken
     )
     {
+        var id = new StateId(stateName, grainId);
+
         // Made first: what fails here must fail before the state is cleared.
         var cleared = CreateState<T>();
         var expectation = Expectation.Parse(grainState.ETag);
-        var location = await _router.LocateAsync(grainId, stateName, cancellationToken);
-        var command = new GrainCommand(
-            _options.DeleteStateOnClear ? GrainCommandKind.Delete : GrainCommandKind.Clear,
-            location.Slot,
-            location.Groups,
-            OperationIds.Next(),
-            expectation,
-            location.Key,
-            Checksum: 0,
-            Payload: default
-        );
-        var answer = await DecideAsync(command, location, stateName, grainId, grainState, cancellationToken);
-        RequireVerdict(answer.Verdict is GrainVerdict.Cleared, answer, location, stateName, grainId);
+        var location = await router.LocateAsync(grainId, stateName, cancellationToken);
+        var kind = options.DeleteStateOnClear ? GrainCommandKind.Delete : GrainCommandKind.Clear;
+        var command = new GrainCommand(kind, location, OperationIds.Next(), expectation);
+        var answer = await DecideAsync(command, location, id, grainState, cancellationToken);
+        RequireVerdict(answer.Verdict is GrainVerdict.Cleared, answer, location, id);
         grainState.State = cleared;
 
         // Where a clear leaves nothing, a lost creation may still come after it; the next write accepts that, too.
@@ -153,8 +131,7 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
     private async Task<GrainRecord?> SettleAsync(
         GrainRecord? found,
         StateLocation location,
-        string stateName,
-        GrainId grainId,
+        StateId id,
         CancellationToken cancellationToken
     )
     {
@@ -162,22 +139,20 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
         {
             var command = new GrainCommand(
                 found is { Exists: true } ? GrainCommandKind.Write : GrainCommandKind.Clear,
-                location.Slot,
-                location.Groups,
+                location,
                 OperationIds.Next(found?.Operation.Serializer ?? default),
                 found is { } present ? Expectation.Exactly(present.Version) : Expectation.Absent,
-                location.Key,
                 found?.Checksum ?? 0,
                 found?.Payload ?? default
             );
-            var answer = await _router.ProposeAsync(location, command, cancellationToken);
+            var answer = await router.ProposeAsync(location, command, cancellationToken);
             if (answer is { Verdict: GrainVerdict.Written or GrainVerdict.Cleared, Record: { } settled })
             {
                 return settled with { Checksum = command.Checksum, Payload = command.Payload };
             }
 
-            RequireVerdict(answer.Verdict is GrainVerdict.Conflict, answer, location, stateName, grainId);
-            found = await _router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
+            RequireVerdict(answer.Verdict is GrainVerdict.Conflict, answer, location, id);
+            found = await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
         }
     }
 
@@ -188,8 +163,7 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
     private async Task<GrainAnswer> DecideAsync<T>(
         GrainCommand command,
         StateLocation location,
-        string stateName,
-        GrainId grainId,
+        StateId id,
         IGrainState<T> grainState,
         CancellationToken cancellationToken,
         int moves = 0
@@ -214,20 +188,11 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
             grainState.ETag = command
                 .Expectation.OrWrittenBy(command.Operation, command.Kind is GrainCommandKind.Delete)
                 .ToETag();
-            LogOutcomeUnknown(
-                _logger,
-                exception,
-                location.Group.Id,
-                stateName,
-                grainId,
-                command.Kind,
-                command.Operation
-            );
+            LogOutcomeUnknown(exception, location.Group.Id, id.Name, id.Grain, command.Kind, command.Operation);
             if (isAnswered)
             {
                 throw new OutcomeUnknownException(
-                    $"{command.Kind} of state '{stateName}' of grain {grainId} was decided, and the answer can't be "
-                        + $"read: {exception.Message}",
+                    $"{command.Kind} of state {id} was decided, and the answer can't be read: {exception.Message}",
                     exception
                 );
             }
@@ -237,14 +202,14 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
 
         if (answer.Verdict is GrainVerdict.NotOwned)
         {
-            var owner = await _router.FollowAsync(location, answer.Verdict, moves, cancellationToken);
-            return await DecideAsync(command, owner, stateName, grainId, grainState, cancellationToken, moves + 1);
+            var owner = await router.FollowAsync(location, answer.Verdict, moves, cancellationToken);
+            return await DecideAsync(command, owner, id, grainState, cancellationToken, moves + 1);
         }
 
         _doubtful.Remove(grainState);
         return answer.Verdict is GrainVerdict.Conflict
             ? throw new InconsistentStateException(
-                $"{command.Kind} of state '{stateName}' of grain {grainId} in group {location.Group.Id}: expected "
+                $"{command.Kind} of state {id} in group {location.Group.Id}: expected "
                     + $"{command.Expectation.ToETag() ?? "no record"}, found "
                     + $"{answer.Record?.ToString() ?? "no record"}. Somebody else changed the state; read it again.",
                 answer.Record?.Version.ToString(),
@@ -253,50 +218,17 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
             : answer;
     }
 
-    private ReadOnlyMemory<byte> Serialize<T>(StateSerializer serializer, string stateName, GrainId grainId, T state)
-    {
-        try
-        {
-            return Limited(serializer.Serializer.Serialize(state), stateName, grainId);
-        }
-        catch (CodecNotFoundException exception)
-        {
-            throw WithRemedy<T>(exception, stateName, grainId);
-        }
-    }
-
-    // Only a provider's first write in a silo comes here, and only where the silo's serializer was chosen.
-    private async Task<(SerializerMark Serializer, ReadOnlyMemory<byte> Payload)> ChooseAndSerializeAsync<T>(
-        string stateName,
-        GrainId grainId,
-        T state,
-        CancellationToken cancellationToken
-    )
-    {
-        var draft = _serializers.Draft(state);
-        var writer = await _serializers.ChooseAsync(cancellationToken);
-        try
-        {
-            return (writer.Mark, Limited(draft(writer), stateName, grainId));
-        }
-        catch (CodecNotFoundException exception)
-        {
-            throw WithRemedy<T>(exception, stateName, grainId);
-        }
-    }
-
-    private ReadOnlyMemory<byte> Limited(BinaryData payload, string stateName, GrainId grainId) =>
-        payload.ToMemory() is var bytes && bytes.Length <= _options.MaxStateSize
+    private ReadOnlyMemory<byte> Limited(BinaryData payload, StateId id) =>
+        payload.ToMemory() is var bytes && bytes.Length <= options.MaxStateSize
             ? bytes
             : throw new RaftException(
-                $"State '{stateName}' of grain {grainId} is {bytes.Length} bytes serialized; provider '{_name}' "
-                    + $"takes up to "
-                    + $"{nameof(RaftGrainStorageOptions.MaxStateSize)} = {_options.MaxStateSize}. Nothing was written."
+                $"State {id} is {bytes.Length} bytes serialized; provider '{name}' takes up to "
+                    + $"{nameof(RaftGrainStorageOptions.MaxStateSize)} = {options.MaxStateSize}. Nothing was written."
             );
 
-    private CodecNotFoundException WithRemedy<T>(CodecNotFoundException exception, string stateName, GrainId grainId) =>
+    private CodecNotFoundException WithRemedy<T>(CodecNotFoundException exception, StateId id) =>
         new(
-            $"State '{stateName}' of grain {grainId} can't be stored by provider '{_name}': {exception.Message} Put "
+            $"State {id} can't be stored by provider '{name}': {exception.Message} Put "
                 + $"[GenerateSerializer] on {typeof(T)} and on the types of its members, and [Id(…)] on the members; or let "
                 + $"the provider write JSON, by {nameof(RaftGrainStorageOptions)}."
                 + $"{nameof(RaftGrainStorageOptions.GrainStorageSerializer)}. Nothing was written."
@@ -305,46 +237,39 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
     private async ValueTask<T> DeserializeAsync<T>(
         GrainRecord record,
         StateLocation location,
-        string stateName,
-        GrainId grainId,
+        StateId id,
         CancellationToken cancellationToken
     )
     {
         if (record.Damage is { } damage)
         {
             throw new RaftException(
-                $"State '{stateName}' of grain {grainId} in group {location.Group.Id}, version {record.Version}, "
+                $"State {id} in group {location.Group.Id}, version {record.Version}, "
                     + $"{record.Payload.Length} bytes: {damage}."
             );
         }
 
         var mark = record.Operation.Serializer;
         var serializer = mark.IsNone
-            ? await _serializers.OfUnmarkedAsync(location, record.Payload, _options.ReadMode, cancellationToken)
-            : _serializers.Of(mark);
+            ? await serializers.OfUnmarkedAsync(location, record.Payload, options.ReadMode, cancellationToken)
+            : serializers.Of(mark);
         var state = serializer.Serializer.Deserialize<T>(new BinaryData(record.Payload)) ?? CreateState<T>();
         if (mark.IsNone)
         {
-            _serializers.Confirm(serializer, location);
+            serializers.Confirm(serializer, location);
         }
 
         return state;
     }
 
-    private T CreateState<T>() => _activators.GetActivator<T>().Create();
+    private T CreateState<T>() => activators.GetActivator<T>().Create();
 
-    private static void RequireVerdict(
-        bool isExpected,
-        in GrainAnswer answer,
-        StateLocation location,
-        string stateName,
-        GrainId grainId
-    )
+    private static void RequireVerdict(bool isExpected, in GrainAnswer answer, StateLocation location, StateId id)
     {
         if (!isExpected)
         {
             throw new RaftException(
-                $"State '{stateName}' of grain {grainId}: group {location.Group.Id} answered {answer.Verdict}. "
+                $"State {id}: group {location.Group.Id} answered {answer.Verdict}. "
                     + "Do all silos run the same release, and is the group this provider's?"
             );
         }
@@ -356,8 +281,7 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
         Message = "{Group}: the outcome of {Kind} {Operation} of state '{State}' of grain {Grain} is unknown; its "
             + "next write accepts either predecessor"
     )]
-    private static partial void LogOutcomeUnknown(
-        ILogger logger,
+    private partial void LogOutcomeUnknown(
         Exception exception,
         RaftGroupId group,
         string state,
@@ -365,4 +289,10 @@ internal sealed partial class RaftGrainStorage : IGrainStorage
         GrainCommandKind kind,
         OperationId operation
     );
+
+    /// <summary>A grain's state as errors name it.</summary>
+    private readonly record struct StateId(string Name, GrainId Grain)
+    {
+        public override string ToString() => $"'{Name}' of grain {Grain}";
+    }
 }

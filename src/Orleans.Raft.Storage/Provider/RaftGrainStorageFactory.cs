@@ -12,43 +12,31 @@ internal static class RaftGrainStorageFactory
     /// <summary>Creates the provider.</summary>
     public static RaftGrainStorage Create(IServiceProvider services, string name)
     {
-        var (options, router, logger) = PartsOf(services, name);
-        return new RaftGrainStorage(
-            name,
-            options,
-            router,
-            new StateSerializers(name, options, router, services, logger),
-            services.GetRequiredService<IActivatorProvider>(),
-            logger
-        );
+        var (options, router, serializers) = PartsOf(services, name);
+        var activators = services.GetRequiredService<IActivatorProvider>();
+        return new RaftGrainStorage(name, options, router, serializers, activators, LoggerOf(services));
     }
 
     /// <summary>Creates what enumerates the provider's states.</summary>
-    public static IRaftStorageCatalog CreateCatalog(IServiceProvider services, object? name)
+    public static IRaftStorageCatalog CreateCatalog(IServiceProvider services, string name)
     {
-        var providerName = (string)name!;
-        var (options, router, logger) = PartsOf(services, providerName);
-        return new RaftStorageCatalog(
-            providerName,
-            router,
-            new StateSerializers(providerName, options, router, services, logger),
-            new GrainIdTexts(services.GetService<IClusterManifestProvider>()),
-            options.MaxStateSize,
-            services.GetRequiredService<TimeProvider>()
-        );
+        var (options, router, serializers) = PartsOf(services, name);
+        var texts = new GrainIdTexts(services.GetService<IClusterManifestProvider>());
+        var time = services.GetRequiredService<TimeProvider>();
+        return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time);
     }
 
-    private static (RaftGrainStorageOptions, GroupRouter, ILogger<RaftGrainStorage>) PartsOf(
+    private static (RaftGrainStorageOptions, GroupRouter, StateSerializers) PartsOf(
         IServiceProvider services,
         string name
-    ) =>
-        (
-            services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name),
-            new GroupRouter(
-                services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
-                name,
-                services.GetRequiredService<IRaftGroupFactory>()
-            ),
-            services.GetRequiredService<ILogger<RaftGrainStorage>>()
-        );
+    )
+    {
+        var options = services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
+        var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        var router = new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>());
+        return (options, router, new StateSerializers(name, options, router, services, LoggerOf(services)));
+    }
+
+    private static ILogger<RaftGrainStorage> LoggerOf(IServiceProvider services) =>
+        services.GetRequiredService<ILogger<RaftGrainStorage>>();
 }

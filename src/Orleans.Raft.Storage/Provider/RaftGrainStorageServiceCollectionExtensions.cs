@@ -55,7 +55,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
             >()
         );
         services.ConfigureNamedOptionForLogging<RaftGrainStorageOptions>(name);
-        services.TryAddKeyedSingleton<IRaftStorageCatalog>(name, RaftGrainStorageFactory.CreateCatalog);
+        services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
         services.AddRaftGroups(name);
         return services.AddGrainStorage(name, RaftGrainStorageFactory.Create);
     }

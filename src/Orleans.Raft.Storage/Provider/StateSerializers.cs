@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
@@ -67,13 +68,20 @@ internal sealed partial class StateSerializers
             : new ValueTask<StateSerializer>(AskAsync(cancellationToken));
 
     /// <summary>
-    /// A state as each serializer writes it that may turn out to be the writer. It has to become bytes before the first
-    /// wait, since it is the grain's own and may change meanwhile.
+    /// The serializer that writes, and a state as it writes it; for a provider's first write in a silo, where the silo's
+    /// serializer was chosen. The state is the grain's own and may change during the wait, so each serializer that may
+    /// turn out to be the writer has it before.
     /// </summary>
-    public Func<StateSerializer, BinaryData> Draft<T>(T state)
+    public async Task<(StateSerializer Writer, BinaryData Payload)> ChooseAndSerializeAsync<T>(
+        T state,
+        CancellationToken cancellationToken
+    )
     {
-        var drafts = _registered.Value.ToDictionary(serializer => serializer, serializer => Try(serializer, state));
-        return writer => drafts[writer]();
+        var drafts = _registered.Value.ToDictionary(serializer => serializer, serializer => Draft(serializer, state));
+        var writer = await ChooseAsync(cancellationToken);
+        var (payload, failure) = drafts[writer];
+        failure?.Throw();
+        return (writer, payload!);
     }
 
     /// <summary>
@@ -200,22 +208,16 @@ internal sealed partial class StateSerializers
     private static string Describe(StateSerializer serializer) =>
         $"{SerializerMark.NameOf(serializer.Serializer)} ({serializer.Mark.Value:x5})";
 
-    private static Func<BinaryData> Try<T>(StateSerializer serializer, T state)
+    private static (BinaryData? Payload, ExceptionDispatchInfo? Failure) Draft<T>(StateSerializer serializer, T state)
     {
         try
         {
-            var draft = serializer.Serializer.Serialize(state);
-            return () => draft;
+            return (serializer.Serializer.Serialize(state), null);
         }
         catch (Exception exception)
         {
             // Counts only if this serializer turns out to be the one that writes.
-            var failure = System.Runtime.ExceptionServices.ExceptionDispatchInfo.Capture(exception);
-            return () =>
-            {
-                failure.Throw();
-                return null;
-            };
+            return (null, ExceptionDispatchInfo.Capture(exception));
         }
     }
 

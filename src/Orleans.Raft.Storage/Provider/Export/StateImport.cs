@@ -15,7 +15,7 @@ internal sealed class StateImport(GroupRouter router, int maxStateSize, RaftImpo
         }
 
         var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
-        var command = GrainCommand.FirstWrite(location, OperationIds.Next(state.Mark), state.Payload);
+        var command = GrainCommand.Write(location, OperationIds.Next(state.Mark), Expectation.Absent, state.Payload);
         var wasCleared = false;
         for (var attempt = 1; ; attempt++)
         {

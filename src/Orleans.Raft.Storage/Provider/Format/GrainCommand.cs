@@ -58,21 +58,27 @@ internal readonly record struct GrainCommand(
     private const int OperationsShift = 4;
     private const int FixedSize = 2 + (2 * sizeof(ushort)) + OperationId.Size + 1 + sizeof(int);
 
+    /// <summary>A command for the state at a location.</summary>
+    public GrainCommand(
+        GrainCommandKind kind,
+        StateLocation at,
+        OperationId operation,
+        Expectation expectation,
+        ulong checksum = 0,
+        ReadOnlyMemory<byte> payload = default
+    )
+        : this(kind, at.Slot, at.Groups, operation, expectation, at.Key, checksum, payload) { }
+
     /// <summary>XXH64 of a payload.</summary>
     public static ulong ChecksumOf(ReadOnlySpan<byte> payload) => XxHash64.HashToUInt64(payload);
 
-    /// <summary>A write that expects no record.</summary>
-    public static GrainCommand FirstWrite(StateLocation at, OperationId id, ReadOnlyMemory<byte> payload) =>
-        new(
-            GrainCommandKind.Write,
-            at.Slot,
-            at.Groups,
-            id,
-            Expectation.Absent,
-            at.Key,
-            ChecksumOf(payload.Span),
-            payload
-        );
+    /// <summary>A write of a payload, with its checksum.</summary>
+    public static GrainCommand Write(
+        StateLocation at,
+        OperationId operation,
+        Expectation expectation,
+        ReadOnlyMemory<byte> payload
+    ) => new(GrainCommandKind.Write, at, operation, expectation, ChecksumOf(payload.Span), payload);
 
     /// <summary>Encodes the command.</summary>
     public byte[] Encode()
