@@ -43,38 +43,31 @@ internal sealed partial class BackedStateMachine
                 ? await HoldViewAsync(place).ConfigureAwait(false)
                 : place.Rows.Views.Find(query.View);
         var facts = ExportPage.Read(view, query);
-        var records = new List<KeyedRecord>();
-        long bytes = 0;
-
-        for (var next = 0; next < facts.Page.Records.Count; )
+        var page = new PageBuilder(query.PageBytes);
+        while (page.Records.Count < facts.Page.Records.Count)
         {
-            var chunk = facts
-                .Page.Records.Skip(next)
-                .Take(CountThatFits(records.Count, bytes, query.PageBytes))
-                .Select(async item =>
-                    item with
-                    {
-                        Record = await FillAsOfViewAsync(place, item).ConfigureAwait(false),
-                    }
-                );
-            var filled = await Task.WhenAll(chunk).ConfigureAwait(false);
-            next += filled.Length;
-            foreach (var item in filled)
+            var chunk = facts.Page.Records.Skip(page.Records.Count).Take(page.CountThatFits(Parallelism));
+            foreach (var item in await Task.WhenAll(chunk.Select(WithPayloadAsync)).ConfigureAwait(false))
             {
-                if (records.Count > 0 && bytes + item.Record.Payload.Length > query.PageBytes)
+                if (!page.TryAdd(item))
                 {
-                    return new ExportPage(view.Id, view.Index, records[^1].Key, new GrainPage(records, IsLast: false));
+                    return new ExportPage(
+                        view.Id,
+                        view.Index,
+                        page.Records[^1].Key,
+                        new GrainPage(page.Records, IsLast: false)
+                    );
                 }
-
-                records.Add(item);
-                bytes += item.Key.Length + item.Record.Payload.Length;
             }
         }
 
         return facts with
         {
-            Page = facts.Page with { Records = records },
+            Page = new GrainPage(page.Records, facts.Page.IsLast),
         };
+
+        async Task<KeyedRecord> WithPayloadAsync(KeyedRecord item) =>
+            new(item.Key, await FillAsOfViewAsync(place, item).ConfigureAwait(false));
     }
 
     // A batch under way may overwrite without keeping, if it began before the announcement; so the view is opened when
@@ -114,7 +107,7 @@ internal sealed partial class BackedStateMachine
     }
 
     private static bool IsVisible(ReplicaPlace place, byte[] rowKey, in GrainRecord? decided) =>
-        RecordAt(place, rowKey) is { } stored
+        RecordRow.Find(place.Rows, rowKey) is { } stored
             ? decided is { } record && !record.Version.IsAfter(stored.Version)
             : decided is null;
 

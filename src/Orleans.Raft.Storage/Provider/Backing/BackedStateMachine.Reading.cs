@@ -37,41 +37,25 @@ internal sealed partial class BackedStateMachine
 
     private async Task<GrainPage> ListAsync(ReplicaPlace place, GrainQuery query)
     {
-        var page = new List<KeyedRecord>();
-        long bytes = 0;
-        var passed = 0;
+        var builder = new PageBuilder(query.PageBytes);
 
         // Several at once: a page of small states has thousands, and one after the other they would take longer than a
         // read may.
-        using var all = RecordsFrom(place, RecordRow.KeyOf(query.Key.Span)).GetEnumerator();
-        while (Next(all, CountThatFits(page.Count, bytes, query.PageBytes)) is { Count: > 0 } rows)
+        using var all = RecordRow.Scan(place.Rows, RecordRow.KeyOf(query.Key.Span)).GetEnumerator();
+        while (Next(all, builder.CountThatFits(Parallelism)) is { Count: > 0 } rows)
         {
             var records = await Task.WhenAll(rows.Select(row => FindListedAsync(place, row, query.Key)))
                 .ConfigureAwait(false);
             foreach (var (row, found) in rows.Zip(records))
             {
-                var key = RecordRow.RecordKeyOf(row.Key);
-                if (found is not { } record)
+                if (builder.Take(RecordRow.RecordKeyOf(row.Key), found) is { } page)
                 {
-                    if (++passed == GrainPage.MaxRows)
-                    {
-                        return new GrainPage(page, IsLast: false, key);
-                    }
-
-                    continue;
+                    return page;
                 }
-
-                if (page.Count > 0 && bytes + record.Payload.Length > query.PageBytes)
-                {
-                    return new GrainPage(page, IsLast: false);
-                }
-
-                page.Add(new KeyedRecord(key, record));
-                bytes += key.Length + record.Payload.Length;
             }
         }
 
-        return new GrainPage(page, IsLast: true);
+        return new GrainPage(builder.Records, IsLast: true);
     }
 
     private static List<StateRow> Next(IEnumerator<StateRow> all, int count)
@@ -85,15 +69,9 @@ internal sealed partial class BackedStateMachine
         return rows;
     }
 
-    // How large payloads are is known when they are here. What does not fit the page any more is fetched once more for
-    // the next one; so it is guessed by those before.
-    private static int CountThatFits(int count, long bytes, int pageBytes) =>
-        count == 0 ? 1 : (int)Math.Clamp((pageBytes - bytes) * count / Math.Max(1, bytes), 1, Parallelism);
-
-    // Null where nothing is to be listed: a cleared state, or the one after which the page begins.
+    // Null where nothing is to be listed, also for a state that was cleared meanwhile.
     private async Task<GrainRecord?> FindListedAsync(ReplicaPlace place, StateRow row, ReadOnlyMemory<byte> after) =>
-        RecordRow.Decode(row.Value) is { Exists: true } facts
-        && !RecordRow.RecordKeyOf(row.Key).Span.SequenceEqual(after.Span)
+        RecordRow.Listed(row, after) is { } facts
         && await FillAsync(place, row.Key, facts).ConfigureAwait(false) is { Exists: true } record
             ? record
             : null;
@@ -125,7 +103,7 @@ internal sealed partial class BackedStateMachine
 
             // Was it overtaken between the two reads? The engine's row is looked at before the batch under way, which
             // precedes it.
-            var now = RecordAt(place, rowKey);
+            var now = RecordRow.Find(place.Rows, rowKey);
             if (now is not { Exists: true } present)
             {
                 return _place == place ? now : throw Replaced();

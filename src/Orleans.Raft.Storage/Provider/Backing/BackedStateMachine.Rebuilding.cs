@@ -141,7 +141,8 @@ internal sealed partial class BackedStateMachine
     // whatever is looked for.
     private async Task<bool> IsStillThereAsync(ReplicaPlace place)
     {
-        var some = RecordsFrom(place, RecordRow.KeyOf(default))
+        var some = RecordRow
+            .Scan(place.Rows, RecordRow.KeyOf(default))
             .Take(GrainPage.MaxRows)
             .Where(row => RecordRow.Decode(row.Value) is { Exists: true } record && !IsKeptHere(record))
             .Take(Parallelism)
@@ -181,7 +182,7 @@ internal sealed partial class BackedStateMachine
 
         // Read after the storage: what was overtaken meanwhile is there by its own entry.
         return
-            RecordAt(place, rowKey) is not { Exists: true } record
+            RecordRow.Find(place.Rows, rowKey) is not { Exists: true } record
             || IsKeptHere(record)
             || (stored is not null && (stored.Matches(record) || stored.IsNewerThan(record.Version)))
             ? null
@@ -190,11 +191,13 @@ internal sealed partial class BackedStateMachine
 
     // Once the batch under way is applied.
     private bool IsThere(ReplicaPlace place, byte[] rowKey) =>
-        (_decided.TryGet(place, rowKey, out var decided) ? decided : RecordAt(place, rowKey)) is { Exists: true };
+        (_decided.TryGet(place, rowKey, out var decided) ? decided : RecordRow.Find(place.Rows, rowKey))
+            is { Exists: true };
 
     private static byte[][] RowsAfter(ReplicaPlace place, byte[] after) =>
         [
-            .. RecordsFrom(place, after)
+            .. RecordRow
+                .Scan(place.Rows, after)
                 .Select(row => row.Key)
                 .Where(key => !key.AsSpan().SequenceEqual(after))
                 .Take(RowsAtOnce),
@@ -293,7 +296,7 @@ internal sealed partial class BackedStateMachine
             else
             {
                 // The others are ahead, and what makes this row superfluous comes by the log; or they lack it as well.
-                return RecordAt(place, rowKey)?.Version == written.Version ? Found.Nowhere : Found.There;
+                return RecordRow.Find(place.Rows, rowKey)?.Version == written.Version ? Found.Nowhere : Found.There;
             }
 
             if (!IsThere(place, rowKey))

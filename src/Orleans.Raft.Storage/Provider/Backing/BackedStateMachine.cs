@@ -188,12 +188,6 @@ internal sealed partial class BackedStateMachine(
     private bool IsKeptHere(in GrainRecord record) =>
         (!_keepsPayloads || record.Payload.Length > _largest) && !record.Payload.IsEmpty && record.IsComplete;
 
-    private static IEnumerable<StateRow> RecordsFrom(ReplicaPlace place, byte[] rowKey) =>
-        place.Rows.Scan(rowKey).TakeWhile(row => RecordRow.IsRecord(row.Key));
-
-    private static GrainRecord? RecordAt(ReplicaPlace place, byte[] rowKey) =>
-        place.Rows.Get(rowKey) is { } row ? RecordRow.Decode(row) : null;
-
     private GrainId KeyOf(ReplicaPlace place, byte[] rowKey) =>
         BackingRows.KeyOf(place, _group, RecordRow.RecordKeyOf(rowKey).Span);
 

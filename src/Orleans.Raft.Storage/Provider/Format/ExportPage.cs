@@ -18,12 +18,11 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
     /// <summary>Reads a page of a view; payloads that are kept elsewhere are filled in afterwards.</summary>
     public static ExportPage Read(QueryView view, in GrainQuery query)
     {
-        var records = new List<KeyedRecord>();
-        var (after, limit) = (query.Key, query.PageBytes);
+        var page = new PageBuilder(query.PageBytes);
+        var after = query.Key;
         var next = after;
         var isLast = true;
         var rows = 0;
-        long bytes = 0;
         view.Scan(RecordRow.KeyOf(after.Span), row =>
         {
             if (!RecordRow.IsRecord(row.Key))
@@ -38,25 +37,16 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
             }
 
             var record = RecordRow.Decode(row.Value);
-            if (
-                rows++ == GrainPage.MaxRows
-                || (record.Exists && records.Count > 0 && bytes + record.Payload.Length > limit)
-            )
+            if (rows++ == GrainPage.MaxRows || (record.Exists && !page.TryAdd(new KeyedRecord(key, record))))
             {
                 isLast = false;
                 return false;
             }
 
             next = key;
-            if (record.Exists)
-            {
-                records.Add(new KeyedRecord(key, record));
-                bytes += key.Length + record.Payload.Length;
-            }
-
             return true;
         });
-        return new ExportPage(view.Id, view.Index, next, new GrainPage(records, isLast));
+        return new ExportPage(view.Id, view.Index, next, new GrainPage(page.Records, isLast));
     }
 
     /// <summary>What a query that closes a view is answered.</summary>

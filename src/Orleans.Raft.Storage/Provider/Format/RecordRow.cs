@@ -21,6 +21,22 @@ internal static class RecordRow
     /// <summary>Whether a row is a record's.</summary>
     public static bool IsRecord(ReadOnlySpan<byte> rowKey) => rowKey[0] == RecordPrefix;
 
+    /// <summary>The rows of records, from a row's key on.</summary>
+    public static IEnumerable<StateRow> Scan(IStateReader rows, byte[] from) =>
+        rows.Scan(from).TakeWhile(static row => IsRecord(row.Key));
+
+    /// <summary>The record of a row's key; null where there is none.</summary>
+    public static GrainRecord? Find(IStateReader rows, byte[] rowKey) =>
+        rows.Get(rowKey) is { } row ? Decode(row) : null;
+
+    /// <summary>
+    /// The record of a row as a listing has it; null for a cleared state, and for the one after which the page begins.
+    /// </summary>
+    public static GrainRecord? Listed(StateRow row, ReadOnlyMemory<byte> after) =>
+        Decode(row.Value) is { Exists: true } record && !RecordKeyOf(row.Key).Span.SequenceEqual(after.Span)
+            ? record
+            : null;
+
     /// <summary>The record's key in its row's key.</summary>
     public static ReadOnlyMemory<byte> RecordKeyOf(byte[] rowKey) => rowKey.AsMemory(1);
 

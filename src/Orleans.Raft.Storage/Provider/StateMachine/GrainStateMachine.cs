@@ -48,16 +48,9 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
     public GrainAnswer Get(IStateReader rows, in GrainQuery query)
     {
         var facts = _facts.Of(rows);
-        if (!facts.Owns(query.Slot))
-        {
-            return new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);
-        }
-
-        return new GrainAnswer(
-            GrainVerdict.Read,
-            facts.Groups,
-            rows.Get(RecordRow.KeyOf(query.Key.Span)) is { } row ? RecordRow.Decode(row) : null
-        );
+        return facts.Owns(query.Slot)
+            ? new GrainAnswer(GrainVerdict.Read, facts.Groups, RecordRow.Find(rows, RecordRow.KeyOf(query.Key.Span)))
+            : new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);
     }
 
     private GrainAnswer Decide(IStateRows rows, CommandPosition position, in GrainCommand command)
@@ -107,36 +100,15 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
 
     private static GrainPage List(IStateReader rows, in GrainQuery query)
     {
-        var page = new List<KeyedRecord>();
-        long bytes = 0;
-        var passed = 0;
-        foreach (var row in rows.Scan(RecordRow.KeyOf(query.Key.Span)))
+        var builder = new PageBuilder(query.PageBytes);
+        foreach (var row in RecordRow.Scan(rows, RecordRow.KeyOf(query.Key.Span)))
         {
-            if (!RecordRow.IsRecord(row.Key))
+            if (builder.Take(RecordRow.RecordKeyOf(row.Key), RecordRow.Listed(row, query.Key)) is { } page)
             {
-                break;
+                return page;
             }
-
-            var key = RecordRow.RecordKeyOf(row.Key);
-            if (RecordRow.Decode(row.Value) is not { Exists: true } record || key.Span.SequenceEqual(query.Key.Span))
-            {
-                if (++passed == GrainPage.MaxRows)
-                {
-                    return new GrainPage(page, IsLast: false, key);
-                }
-
-                continue;
-            }
-
-            if (page.Count > 0 && bytes + record.Payload.Length > query.PageBytes)
-            {
-                return new GrainPage(page, IsLast: false);
-            }
-
-            page.Add(new KeyedRecord(key, record));
-            bytes += key.Length + record.Payload.Length;
         }
 
-        return new GrainPage(page, IsLast: true);
+        return new GrainPage(builder.Records, IsLast: true);
     }
 }

@@ -1,0 +1,44 @@
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Gathers the records of a <see cref="GrainPage"/>: as many as fit, and one at least.</summary>
+internal sealed class PageBuilder(int pageBytes)
+{
+    private long _bytes;
+    private int _passed;
+
+    /// <summary>The records so far.</summary>
+    public List<KeyedRecord> Records { get; } = [];
+
+    /// <summary>Adds a record; false where the page is full without it.</summary>
+    public bool TryAdd(in KeyedRecord item)
+    {
+        if (Records.Count > 0 && _bytes + item.Record.Payload.Length > pageBytes)
+        {
+            return false;
+        }
+
+        Records.Add(item);
+        _bytes += item.Key.Length + item.Record.Payload.Length;
+        return true;
+    }
+
+    /// <summary>Takes the next row of a listing, and returns the page if it ends there.</summary>
+    /// <param name="key">The record's key.</param>
+    /// <param name="listed">The record; null for a row that is passed over.</param>
+    public GrainPage? Take(ReadOnlyMemory<byte> key, GrainRecord? listed)
+    {
+        if (listed is { } record)
+        {
+            return TryAdd(new KeyedRecord(key, record)) ? null : new GrainPage(Records, IsLast: false);
+        }
+
+        return ++_passed == GrainPage.MaxRows ? new GrainPage(Records, IsLast: false, key) : null;
+    }
+
+    /// <summary>
+    /// How many more records may fit, 1 to <paramref name="most"/>. How large payloads are is known when they are here,
+    /// and what does not fit the page any more is fetched once more for the next one; so it is guessed by those before.
+    /// </summary>
+    public int CountThatFits(int most) =>
+        Records.Count == 0 ? 1 : (int)Math.Clamp((pageBytes - _bytes) * Records.Count / Math.Max(1, _bytes), 1, most);
+}
