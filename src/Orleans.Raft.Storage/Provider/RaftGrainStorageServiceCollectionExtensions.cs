@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
@@ -5,6 +6,7 @@ using Orleans.Configuration;
 using Orleans.Providers;
 using Orleans.Raft;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime.Hosting;
 using Orleans.Runtime.Placement;
@@ -68,9 +70,17 @@ public static class RaftGrainStorageServiceCollectionExtensions
     {
         services.AddRaft();
         services.AddRaftEngine();
-        BackingFactory.Register(services);
+
+        // What all providers of a silo share.
         if (!services.Any(service => service.ServiceType == typeof(RaftPlacementDirector)))
         {
+            services.AddSingleton<BackingGate>();
+            services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
+                provider.GetRequiredService<BackingGate>()
+            );
+            services.AddSingleton(provider => new BackingMetrics(
+                provider.GetRequiredService<IMeterFactory>().Create(RaftMetrics.Name)
+            ));
             services.AddSingleton<RaftPlacementDirector>();
             services.AddSingleton<IPlacementStrategyResolver, RaftPlacementResolver>();
             services.AddPlacementDirector<RaftPlacement>(provider =>

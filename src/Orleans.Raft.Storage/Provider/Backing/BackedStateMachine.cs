@@ -24,7 +24,7 @@ internal sealed partial class BackedStateMachine(
     /// <summary>Rows of one replica that are on their way to the storage at once.</summary>
     private const int Parallelism = 16;
 
-    private readonly GrainStateMachine _machine = new GrainStateMachine(origin);
+    private readonly GrainStateMachine _machine = new(origin);
     private readonly RaftGroupId _group = origin.Id;
 
     // For a storage whose rows are lost with any silo the engine keeps the payloads as well; else every silo's loss

@@ -1,4 +1,3 @@
-using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -50,20 +49,5 @@ internal static class BackingFactory
             keepsPayloads: BackingRegistration.IsInMemory(services, backing),
             options.MaxBackedStateSize ?? int.MaxValue
         );
-    }
-
-    /// <summary>Registers what all backed groups of a silo share.</summary>
-    public static void Register(IServiceCollection services)
-    {
-        if (services.Any(service => service.ServiceType == typeof(BackingGate)))
-        {
-            return;
-        }
-
-        services.AddSingleton<BackingGate>();
-        services.AddSingleton<ILifecycleParticipant<Orleans.Runtime.ISiloLifecycle>>(provider =>
-            provider.GetRequiredService<BackingGate>()
-        );
-        services.AddSingleton(provider => new BackingMetrics(provider.GetService<IMeterFactory>()));
     }
 }

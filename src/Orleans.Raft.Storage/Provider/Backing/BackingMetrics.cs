@@ -4,37 +4,28 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Figures of named backing storages, in the meter <c>Orleans.Raft</c>.</summary>
-internal sealed class BackingMetrics
+internal sealed class BackingMetrics(Meter meter)
 {
-    private readonly Histogram<double> _writes;
-    private readonly Counter<long> _failures;
-    private readonly Counter<long> _mismatches;
-    private readonly Counter<long> _rebuilt;
-
-    public BackingMetrics(IMeterFactory? factory)
-    {
-        var meter = factory?.Create(RaftMetrics.Name) ?? new Meter(RaftMetrics.Name);
-        _writes = RaftMetrics.Latency(
-            meter,
-            "orleans-raft-backing-write-latency",
-            "From a decided row to its acknowledgement by the backing storage, failures included."
-        );
-        _failures = meter.CreateCounter<long>(
-            "orleans-raft-backing-failures",
-            "{failure}",
-            "Times that a backing storage did not take a row; it is tried again."
-        );
-        _mismatches = meter.CreateCounter<long>(
-            "orleans-raft-backing-mismatches",
-            "{row}",
-            "Rows that were missing or other than the engine knows them; read elsewhere and rebuilt."
-        );
-        _rebuilt = meter.CreateCounter<long>(
-            "orleans-raft-backing-rebuilt",
-            "{row}",
-            "Rows fetched from other replicas and stored again."
-        );
-    }
+    private readonly Histogram<double> _writes = RaftMetrics.Latency(
+        meter,
+        "orleans-raft-backing-write-latency",
+        "From a decided row to its acknowledgement by the backing storage, failures included."
+    );
+    private readonly Counter<long> _failures = meter.CreateCounter<long>(
+        "orleans-raft-backing-failures",
+        "{failure}",
+        "Times that a backing storage did not take a row; it is tried again."
+    );
+    private readonly Counter<long> _mismatches = meter.CreateCounter<long>(
+        "orleans-raft-backing-mismatches",
+        "{row}",
+        "Rows that were missing or other than the engine knows them; read elsewhere and rebuilt."
+    );
+    private readonly Counter<long> _rebuilt = meter.CreateCounter<long>(
+        "orleans-raft-backing-rebuilt",
+        "{row}",
+        "Rows fetched from other replicas and stored again."
+    );
 
     /// <summary>A row was acknowledged.</summary>
     public void Persisted(string backing, TimeSpan took) =>

@@ -74,15 +74,8 @@ internal sealed partial class BackingRows(
         PersistAsync(
             key,
             payload,
-            async state =>
-            {
-                if (!state.RecordExists || !(state.State!.Matches(record) || state.State.IsNewerThan(record.Version)))
-                {
-                    await KeepAsync(state, keep).ConfigureAwait(false);
-                    state.State = payload;
-                    await LimitAsync(storage.WriteStateAsync(StateName, key, state, stopping)).ConfigureAwait(false);
-                }
-            },
+            stored => stored.Matches(record) || stored.IsNewerThan(record.Version),
+            keep,
             stopping
         );
 
@@ -98,31 +91,21 @@ internal sealed partial class BackingRows(
         PersistAsync(
             key,
             null,
-            async state =>
-            {
-                if (state.RecordExists && !(unlessNewerThan is { } version && state.State!.IsNewerThan(version)))
-                {
-                    await KeepAsync(state, keep).ConfigureAwait(false);
-                    await LimitAsync(storage.ClearStateAsync(StateName, key, state, stopping)).ConfigureAwait(false);
-                }
-            },
+            stored => unlessNewerThan is { } version && stored.IsNewerThan(version),
+            keep,
             stopping
         );
 
     // What a call that was given up still writes is handled like all late writes.
     private Task LimitAsync(Task call) => call.WaitAsync(CallLimit, time);
 
-    private static Task KeepAsync(GrainState<BackedPayload> state, Func<BackedPayload, Task>? keep) =>
-        keep is not null && state is { RecordExists: true, State: { } overwritten }
-            ? keep(overwritten)
-            : Task.CompletedTask;
-
-    // Each round reads the row first: what is there decides, and its ETag keeps a killed process's late write from
-    // landing on top.
+    // Writes the payload, or without one removes the row, unless what is there stays. Each round reads the row first:
+    // what is there decides, and its ETag keeps a killed process's late write from landing on top.
     private async Task PersistAsync(
         GrainId key,
         BackedPayload? payload,
-        Func<GrainState<BackedPayload>, Task> change,
+        Func<BackedPayload, bool> stays,
+        Func<BackedPayload, Task>? keep,
         CancellationToken stopping
     )
     {
@@ -136,7 +119,20 @@ internal sealed partial class BackingRows(
             {
                 var state = new GrainState<BackedPayload>();
                 await LimitAsync(storage.ReadStateAsync(StateName, key, state, stopping)).ConfigureAwait(false);
-                await change(state).ConfigureAwait(false);
+                if (state.RecordExists ? !stays(state.State!) : payload is not null)
+                {
+                    if (keep is not null && state is { RecordExists: true, State: { } overwritten })
+                    {
+                        await keep(overwritten).ConfigureAwait(false);
+                    }
+
+                    state.State = payload ?? state.State;
+                    var change = payload is null
+                        ? storage.ClearStateAsync(StateName, key, state, stopping)
+                        : storage.WriteStateAsync(StateName, key, state, stopping);
+                    await LimitAsync(change).ConfigureAwait(false);
+                }
+
                 metrics.Persisted(backing, time.GetElapsedTime(started));
                 if (_refused?.Key == key)
                 {

@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
@@ -40,7 +41,7 @@ internal sealed class BackedReplica
         _store = store;
         var gate = new BackingGate();
         gate.Open();
-        var metrics = new BackingMetrics(null);
+        var metrics = new BackingMetrics(new Meter(RaftMetrics.Name));
         var rows = new BackingRows(
             "fake",
             backing,
