@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Reminders;
@@ -75,7 +76,7 @@ internal static class ReminderKey
 
         var bytes = new byte[HashEnd + (2 * sizeof(ushort)) + type.Length + key.Length];
         WriteHash(bytes, grain.GetUniformHashCode());
-        WritePart(WritePart(bytes.AsSpan(HashEnd), type), key);
+        RecordKey.WritePart(RecordKey.WritePart(bytes.AsSpan(HashEnd), type), key);
         return bytes;
     }
 
@@ -125,7 +126,7 @@ internal static class ReminderKey
         if (rest.Length > HashEnd && rest[0] == Prefix)
         {
             rest = rest[HashEnd..];
-            if (TryReadPart(ref rest, out var type) && TryReadPart(ref rest, out var grain))
+            if (RecordKey.TryReadPart(ref rest, out var type) && RecordKey.TryReadPart(ref rest, out var grain))
             {
                 return (
                     GrainId.Create(new GrainType(type.ToArray()), new IdSpan(grain.ToArray())),
@@ -141,32 +142,5 @@ internal static class ReminderKey
     {
         key[0] = Prefix;
         BinaryPrimitives.WriteUInt32BigEndian(key[1..], hash);
-    }
-
-    private static Span<byte> WritePart(Span<byte> destination, ReadOnlySpan<byte> part)
-    {
-        BinaryPrimitives.WriteUInt16BigEndian(destination, (ushort)part.Length);
-        part.CopyTo(destination[sizeof(ushort)..]);
-        return destination[(sizeof(ushort) + part.Length)..];
-    }
-
-    private static bool TryReadPart(ref ReadOnlySpan<byte> source, out ReadOnlySpan<byte> part)
-    {
-        part = default;
-        if (source.Length < sizeof(ushort))
-        {
-            return false;
-        }
-
-        var length = BinaryPrimitives.ReadUInt16BigEndian(source);
-        source = source[sizeof(ushort)..];
-        if (source.Length < length)
-        {
-            return false;
-        }
-
-        part = source[..length];
-        source = source[length..];
-        return true;
     }
 }

@@ -158,9 +158,9 @@ public sealed class StateSerializersTests
         var mark = SerializerMark.Of(new Sealed());
         var operation = new OperationId(7, 12, mark);
         var bytes = new byte[OperationId.Size];
-        operation.WriteTo(bytes);
+        new ByteWriter(bytes).Operation(operation);
         Assert.Equal(16, OperationId.Size);
-        Assert.Equal(mark, OperationId.ReadFrom(bytes).Serializer);
+        Assert.Equal(mark, new ByteReader(bytes).Operation().Serializer);
         Assert.True(OperationId.TryParse(operation.ToString(), out var parsed));
         Assert.Equal(operation, parsed);
         Assert.True(new OperationId(7, 12).Serializer.IsNone);

@@ -25,8 +25,9 @@ internal sealed partial class BackedStateMachine
     {
         var prefix = KeptKeys(period);
         var key = new byte[prefix.Length + RecordVersion.Size];
-        prefix.CopyTo(key, 0);
-        version.WriteTo(key.AsSpan(prefix.Length));
+        var writer = new ByteWriter(key);
+        writer.Rest(prefix);
+        writer.Version(version);
         return key;
     }
 

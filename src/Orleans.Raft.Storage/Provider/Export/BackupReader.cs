@@ -8,13 +8,12 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed class BackupReader(Stream source)
 {
     private readonly long _start = source.CanSeek ? source.Position : 0;
-    private ulong _checksum;
 
     /// <summary>Bytes read up to the end of the last whole block.</summary>
     public long Position { get; private set; }
 
     /// <summary>Checksum of the last whole block.</summary>
-    public ulong Checksum => _checksum;
+    public ulong Checksum { get; private set; }
 
     /// <summary>True where everything was right and the end is missing.</summary>
     public bool IsCutOff { get; private set; }
@@ -62,7 +61,7 @@ internal sealed class BackupReader(Stream source)
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        (Position, _checksum) = (0, 0);
+        (Position, Checksum) = (0, 0);
         var magic = new byte[BackupFormat.Magic.Length];
         if (await source.ReadAtLeastAsync(magic, magic.Length, false, cancellationToken) < magic.Length)
         {
@@ -92,13 +91,13 @@ internal sealed class BackupReader(Stream source)
         var block = new byte[prefix.Length + length + sizeof(ulong)];
         prefix.CopyTo(block, 0);
         await FillAsync(block.AsMemory(prefix.Length), cancellationToken);
-        var checksum = BackupFormat.ChecksumOf(block.AsSpan(..^sizeof(ulong)), _checksum);
+        var checksum = BackupFormat.ChecksumOf(block.AsSpan(..^sizeof(ulong)), Checksum);
         if (checksum != BinaryPrimitives.ReadUInt64LittleEndian(block.AsSpan(^sizeof(ulong)..)))
         {
             throw Wrong("a block is damaged, or others are missing before it");
         }
 
-        _checksum = checksum;
+        Checksum = checksum;
         Position += block.Length;
         return new BackupBlock((BackupBlockKind)block[0], block[prefix.Length..^sizeof(ulong)]);
     }

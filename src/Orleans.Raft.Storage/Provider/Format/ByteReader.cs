@@ -16,37 +16,33 @@ internal struct ByteReader(ReadOnlyMemory<byte> source)
     /// <summary>True when nothing is left and nothing was missing.</summary>
     public readonly bool IsAtEnd => !IsBroken && _rest.IsEmpty;
 
-    public byte Byte() => Take(1) is { IsEmpty: false } taken ? taken.Span[0] : (byte)0;
+    public byte Byte() => Bytes(1) is { IsEmpty: false } taken ? taken.Span[0] : (byte)0;
 
     public ushort UInt16() =>
-        Take(sizeof(ushort)) is { IsEmpty: false } taken
+        Bytes(sizeof(ushort)) is { IsEmpty: false } taken
             ? BinaryPrimitives.ReadUInt16LittleEndian(taken.Span)
             : (ushort)0;
 
     public int Int32() =>
-        Take(sizeof(int)) is { IsEmpty: false } taken ? BinaryPrimitives.ReadInt32LittleEndian(taken.Span) : 0;
+        Bytes(sizeof(int)) is { IsEmpty: false } taken ? BinaryPrimitives.ReadInt32LittleEndian(taken.Span) : 0;
 
     public ulong UInt64() =>
-        Take(sizeof(ulong)) is { IsEmpty: false } taken ? BinaryPrimitives.ReadUInt64LittleEndian(taken.Span) : 0;
+        Bytes(sizeof(ulong)) is { IsEmpty: false } taken ? BinaryPrimitives.ReadUInt64LittleEndian(taken.Span) : 0;
 
-    public Guid Guid() => Take(16) is { IsEmpty: false } taken ? new Guid(taken.Span) : default;
+    public Guid Guid() => Bytes(16) is { IsEmpty: false } taken ? new Guid(taken.Span) : default;
 
-    public RecordVersion Version() =>
-        Take(RecordVersion.Size) is { IsEmpty: false } taken ? RecordVersion.ReadFrom(taken.Span) : default;
+    public RecordVersion Version() => new(UInt64(), unchecked((long)UInt64()), Int32());
 
-    public OperationId Operation() =>
-        Take(OperationId.Size) is { IsEmpty: false } taken ? OperationId.ReadFrom(taken.Span) : default;
+    public OperationId Operation() => new(UInt64(), UInt64());
 
     /// <summary>Everything that is left; a slice of the source.</summary>
-    public ReadOnlyMemory<byte> Rest() => Take(_rest.Length);
+    public ReadOnlyMemory<byte> Rest() => Bytes(_rest.Length);
 
     /// <summary>A four-byte length, then that many bytes; a slice of the source.</summary>
-    public ReadOnlyMemory<byte> Bytes() => Take(Int32());
+    public ReadOnlyMemory<byte> Bytes() => Bytes(Int32());
 
     /// <summary>As many bytes; a slice of the source.</summary>
-    public ReadOnlyMemory<byte> Bytes(int count) => Take(count);
-
-    private ReadOnlyMemory<byte> Take(int count)
+    public ReadOnlyMemory<byte> Bytes(int count)
     {
         if (IsBroken || count < 0 || count > _rest.Length)
         {

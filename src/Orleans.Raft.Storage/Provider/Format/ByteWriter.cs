@@ -19,9 +19,18 @@ internal ref struct ByteWriter(Span<byte> destination)
 
     public void Guid(Guid value) => value.TryWriteBytes(Take(16));
 
-    public void Version(RecordVersion value) => value.WriteTo(Take(RecordVersion.Size));
+    public void Version(RecordVersion value)
+    {
+        UInt64(value.Incarnation);
+        UInt64(unchecked((ulong)value.Index));
+        Int32(value.Offset);
+    }
 
-    public void Operation(OperationId value) => value.WriteTo(Take(OperationId.Size));
+    public void Operation(OperationId value)
+    {
+        UInt64(value.Process);
+        UInt64(value.Number);
+    }
 
     /// <summary>Writes the bytes without their length; the last field of a message needs none.</summary>
     public void Rest(ReadOnlySpan<byte> value) => value.CopyTo(Take(value.Length));

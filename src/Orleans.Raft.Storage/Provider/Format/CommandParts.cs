@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
@@ -14,32 +12,29 @@ internal static class CommandParts
     /// <summary>The first number of parts that have to be known.</summary>
     public const byte FirstNeeded = 128;
 
-    private const int HeaderSize = 1 + sizeof(ushort);
-
     /// <summary>Whether the bytes are parts and nothing else.</summary>
     /// <exception cref="NotSupportedException">One of them has to be known, and is not.</exception>
     public static bool AreWhole(ReadOnlyMemory<byte> parts)
     {
-        var rest = parts.Span;
-        while (rest.Length >= HeaderSize)
+        var reader = new ByteReader(parts);
+        while (!reader.IsAtEnd)
         {
-            var length = BinaryPrimitives.ReadUInt16LittleEndian(rest[1..]);
-            if (length > rest.Length - HeaderSize)
+            var number = reader.Byte();
+            reader.Bytes(reader.UInt16());
+            if (reader.IsBroken)
             {
                 return false;
             }
 
-            if (rest[0] >= FirstNeeded)
+            if (number >= FirstNeeded)
             {
                 throw new NotSupportedException(
-                    $"The command has part {rest[0]}, without which it can't be decided, and this release does not know "
+                    $"The command has part {number}, without which it can't be decided, and this release does not know "
                         + "it. Upgrade this silo."
                 );
             }
-
-            rest = rest[(HeaderSize + length)..];
         }
 
-        return rest.IsEmpty;
+        return true;
     }
 }

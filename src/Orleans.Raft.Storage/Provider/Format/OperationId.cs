@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Globalization;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -15,7 +14,7 @@ internal readonly record struct OperationId(ulong Process, ulong Number)
 {
     private const int CounterBits = 64 - SerializerMark.Bits;
 
-    /// <summary>Bytes of <see cref="WriteTo"/>.</summary>
+    /// <summary>Bytes of <see cref="ByteWriter.Operation"/>.</summary>
     public const int Size = 2 * sizeof(ulong);
 
     /// <summary>Names an operation whose payload a serializer wrote.</summary>
@@ -50,15 +49,4 @@ internal readonly record struct OperationId(ulong Process, ulong Number)
         operation = new OperationId(process, number);
         return true;
     }
-
-    /// <summary>Writes <see cref="Size"/> bytes, little-endian.</summary>
-    public void WriteTo(Span<byte> destination)
-    {
-        BinaryPrimitives.WriteUInt64LittleEndian(destination, Process);
-        BinaryPrimitives.WriteUInt64LittleEndian(destination[8..], Number);
-    }
-
-    /// <summary>Reads what <see cref="WriteTo"/> wrote.</summary>
-    public static OperationId ReadFrom(ReadOnlySpan<byte> source) =>
-        new(BinaryPrimitives.ReadUInt64LittleEndian(source), BinaryPrimitives.ReadUInt64LittleEndian(source[8..]));
 }

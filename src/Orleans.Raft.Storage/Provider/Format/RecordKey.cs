@@ -53,16 +53,16 @@ internal static class RecordKey
         return true;
     }
 
-    private static string Shortened(string text) => text.Length <= 100 ? text : $"{text.AsSpan(0, 100)}…";
-
-    private static Span<byte> WritePart(Span<byte> destination, ReadOnlySpan<byte> part)
+    /// <summary>Writes a part of a key behind its two-byte length, and returns the room that follows.</summary>
+    public static Span<byte> WritePart(Span<byte> destination, ReadOnlySpan<byte> part)
     {
         BinaryPrimitives.WriteUInt16BigEndian(destination, (ushort)part.Length);
         part.CopyTo(destination[2..]);
         return destination[(2 + part.Length)..];
     }
 
-    private static bool TryReadPart(ref ReadOnlySpan<byte> source, out ReadOnlySpan<byte> part)
+    /// <summary>Takes what <see cref="WritePart"/> wrote off the front; false where it is not whole.</summary>
+    public static bool TryReadPart(ref ReadOnlySpan<byte> source, out ReadOnlySpan<byte> part)
     {
         part = default;
         if (source.Length < 2 || source.Length - 2 < BinaryPrimitives.ReadUInt16BigEndian(source))
@@ -75,4 +75,6 @@ internal static class RecordKey
         source = source[(2 + length)..];
         return true;
     }
+
+    private static string Shortened(string text) => text.Length <= 100 ? text : $"{text.AsSpan(0, 100)}…";
 }

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using System.Globalization;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -15,7 +14,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// <param name="Offset">Number of the command within the entry.</param>
 internal readonly record struct RecordVersion(ulong Incarnation, long Index, int Offset)
 {
-    /// <summary>Bytes of <see cref="WriteTo"/>.</summary>
+    /// <summary>Bytes of <see cref="ByteWriter.Version"/>.</summary>
     public const int Size = sizeof(ulong) + sizeof(long) + sizeof(int);
 
     private static readonly SearchValues<char> Characters = SearchValues.Create("0123456789abcdef.-");
@@ -57,20 +56,4 @@ internal readonly record struct RecordVersion(ulong Incarnation, long Index, int
             && (text[dot + 1] != '0' || dash == dot + 2)
             && !text.ContainsAnyExcept(Characters);
     }
-
-    /// <summary>Writes <see cref="Size"/> bytes, little-endian.</summary>
-    public void WriteTo(Span<byte> destination)
-    {
-        BinaryPrimitives.WriteUInt64LittleEndian(destination, Incarnation);
-        BinaryPrimitives.WriteInt64LittleEndian(destination[8..], Index);
-        BinaryPrimitives.WriteInt32LittleEndian(destination[16..], Offset);
-    }
-
-    /// <summary>Reads what <see cref="WriteTo"/> wrote.</summary>
-    public static RecordVersion ReadFrom(ReadOnlySpan<byte> source) =>
-        new(
-            BinaryPrimitives.ReadUInt64LittleEndian(source),
-            BinaryPrimitives.ReadInt64LittleEndian(source[8..]),
-            BinaryPrimitives.ReadInt32LittleEndian(source[16..])
-        );
 }
