@@ -13,6 +13,10 @@ internal sealed record GroupFamily(IRaftGroup[] Groups, SlotRule Rule)
     /// </summary>
     public bool HasSlotsOfRing => Rule is not SlotRule.State;
 
+    /// <summary>The owner of each slot when the family was created; an array of the caller's own.</summary>
+    public IRaftGroup[] FirstOwners() =>
+        [.. Enumerable.Range(0, GrainSlot.Count).Select(slot => Groups[SlotMap.GroupOf((ushort)slot, Groups.Length)])];
+
     /// <summary>Waits, within the request budget, until the catalog has the family.</summary>
     /// <exception cref="RaftException">It was not there in time.</exception>
     public static async Task<GroupFamily> FindAsync(

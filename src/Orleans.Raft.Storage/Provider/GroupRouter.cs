@@ -1,6 +1,5 @@
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
-using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -144,15 +143,10 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
 
     private async Task<Family> AskAsync(CancellationToken cancellationToken)
     {
-        var (groups, rule) = await GroupFamily.FindAsync(factory, providerName, cancellationToken);
-        var owners = new IRaftGroup[GrainSlot.Count];
-        for (var slot = 0; slot < owners.Length; slot++)
-        {
-            owners[slot] = groups[SlotMap.GroupOf((ushort)slot, groups.Length)];
-        }
-
+        var found = await GroupFamily.FindAsync(factory, providerName, cancellationToken);
         var hasParts = factory is IFamilyCatalog { FeatureLevel: >= FeatureLevels.SlotsOfGrains };
-        return _family = new Family(groups, owners, rule, hasParts ? (ushort)0 : (ushort)groups.Length);
+        var namedGroups = (ushort)(hasParts ? 0 : found.Groups.Length);
+        return _family = new Family(found.Groups, found.FirstOwners(), found.Rule, namedGroups);
     }
 
     /// <summary>The provider's groups.</summary>

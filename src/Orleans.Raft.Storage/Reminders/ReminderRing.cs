@@ -12,30 +12,17 @@ internal readonly record struct RingPart(IRaftGroup Group, KeyRange[] Ranges);
 /// share of the ring is in few groups. In families that place reminders by slots the parts begin where slots do, and each
 /// group's own state says which slots it owns by now.
 /// </summary>
-internal sealed class ReminderRing
+internal sealed class ReminderRing(GroupFamily family)
 {
     /// <summary>A slot is the highest 12 bits of a hash.</summary>
     public const int SlotShift = 20;
 
     private const int Parallelism = 16;
 
-    private readonly IRaftGroup[] _groups;
+    private readonly IRaftGroup[] _groups = family.Groups;
 
     // The owner of each slot, as last heard; null in families that have none.
-    private readonly IRaftGroup[]? _owners;
-
-    public ReminderRing(GroupFamily family)
-    {
-        _groups = family.Groups;
-        _owners = family.HasSlotsOfRing
-            ?
-            [
-                .. Enumerable
-                    .Range(0, GrainSlot.Count)
-                    .Select(slot => _groups[SlotMap.GroupOf((ushort)slot, _groups.Length)]),
-            ]
-            : null;
-    }
+    private readonly IRaftGroup[]? _owners = family.HasSlotsOfRing ? family.FirstOwners() : null;
 
     /// <summary>All groups.</summary>
     public IRaftGroup[] Groups => _groups;
