@@ -28,9 +28,9 @@ internal sealed class RaftOptionsValidator(
         Range(value.MaxInflightBytes, value.MaxEntryBytes, value.LaneWindowBytes);
         Range(value.MaxWaitingRequests, 1, 10_000_000);
         ValidateReadMode(value);
-        Range(value.CompactionEntries, 10, 10_000_000);
-        Range(value.CompactionBytes ?? 1L << 32, 64L << 20, 16L << 40, option: nameof(value.CompactionBytes));
-        Range(value.CompactionTailEntries, 0, 10_000_000);
+        Range(value.CompactionEntries, 10L, 10_000_000);
+        Range(value.CompactionBytes, 64L << 20, 16L << 40);
+        Range(value.CompactionTailEntries, 0L, 10_000_000);
         Range(value.ReplacementDelay, TimeSpan.Zero, TimeSpan.FromDays(1));
         Range(value.LeaderBalancingInterval, TimeSpan.FromMilliseconds(100), TimeSpan.FromHours(1));
         ValidateNames(value);
@@ -80,10 +80,8 @@ internal sealed class RaftOptionsValidator(
 
     private void ValidateNames(RaftOptions value)
     {
-        var duplicate = value
-            .InitialSilos.GroupBy(name => name, StringComparer.Ordinal)
-            .FirstOrDefault(names => names.Count() > 1);
-        if (duplicate is not null || value.InitialSilos.Any(string.IsNullOrWhiteSpace))
+        var hasDuplicate = value.InitialSilos.Distinct(StringComparer.Ordinal).Count() < value.InitialSilos.Count;
+        if (hasDuplicate || value.InitialSilos.Any(string.IsNullOrWhiteSpace))
         {
             throw new OrleansConfigurationException(
                 $"RaftOptions.InitialSilos is [{string.Join(", ", value.InitialSilos)}]; every name must be there "
@@ -134,17 +132,7 @@ internal sealed class RaftOptionsValidator(
             var group = $"RaftGroupOptions of {family.Name}: ";
             Range(family.Options.Groups, 1, 65_536, group);
             Range(family.Options.ReplicationFactor, 1, 9, group);
-            if (family.Options.RequestTimeout is { } timeout)
-            {
-                Range(
-                    timeout,
-                    TimeSpan.FromSeconds(1),
-                    TimeSpan.FromMinutes(5),
-                    group,
-                    nameof(family.Options.RequestTimeout)
-                );
-            }
-
+            Range(family.Options.RequestTimeout, TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5), group);
             if (
                 family.Name.Length is 0 or > 100
                 || family.Name.Any(character => character is '/' or '@' or '$' || char.IsControl(character))
@@ -168,17 +156,17 @@ internal sealed class RaftOptionsValidator(
         }
     }
 
-    // The error names the option by the last part of the expression that reads it.
+    // An option that is not set passes. The error names the option by the last part of the expression that reads it.
     private static void Range<T>(
-        T value,
+        T? value,
         T low,
         T high,
         string owner = "RaftOptions.",
         [CallerArgumentExpression(nameof(value))] string option = ""
     )
-        where T : IComparable<T>
+        where T : struct, IComparable<T>
     {
-        if (value.CompareTo(low) < 0 || value.CompareTo(high) > 0)
+        if (value?.CompareTo(low) < 0 || value?.CompareTo(high) > 0)
         {
             var name = owner + option.Split('.')[^1];
             throw new OrleansConfigurationException($"{name} is {value}; allowed is {low} to {high}.");

@@ -23,7 +23,7 @@ internal sealed partial class RaftSectionValidator(
     /// <summary>The section of <see cref="RaftOptions"/>.</summary>
     public const string RaftSection = "Orleans:Raft";
 
-    private ILogger Logger => field ??= services.GetRequiredService<ILogger<RaftHost>>();
+    private readonly ILogger _logger = services.GetRequiredService<ILogger<RaftHost>>();
 
     /// <summary>Checks the section of <see cref="RaftOptions"/>, if the silo has a configuration.</summary>
     public static RaftSectionValidator OfRaft(IServiceProvider services) =>
@@ -64,7 +64,7 @@ internal sealed partial class RaftSectionValidator(
         {
             if (!names.Concat(others).Contains(key, StringComparer.OrdinalIgnoreCase))
             {
-                LogUnknown(Logger, $"{section.Path}:{key}", options.Name, string.Join(", ", names));
+                LogUnknown($"{section.Path}:{key}", options.Name, string.Join(", ", names));
             }
         }
 
@@ -111,7 +111,7 @@ internal sealed partial class RaftSectionValidator(
                 && !string.Equals(found, asked, StringComparison.OrdinalIgnoreCase)
             )
             {
-                LogUnbound(Logger, $"{configured.Path}:{name}", asked, name, found, configured.Path);
+                LogUnbound($"{configured.Path}:{name}", asked, name, found, configured.Path);
             }
         }
     }
@@ -124,7 +124,7 @@ internal sealed partial class RaftSectionValidator(
         Level = LogLevel.Warning,
         Message = "The configuration key {Key} names no option of {Options} and has no effect. Options are: {Names}."
     )]
-    private static partial void LogUnknown(ILogger logger, string key, string options, string names);
+    private partial void LogUnknown(string key, string options, string names);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.UnreadSetting,
@@ -133,12 +133,5 @@ internal sealed partial class RaftSectionValidator(
             + "does not read the section, because its Raft provider is added in code. Call "
             + "silo.Services.Configure<RaftOptions>(configuration.GetSection(\"{Section}\")), or remove the key."
     )]
-    private static partial void LogUnbound(
-        ILogger logger,
-        string key,
-        string asked,
-        string name,
-        string found,
-        string section
-    );
+    private partial void LogUnbound(string key, string asked, string name, string found, string section);
 }

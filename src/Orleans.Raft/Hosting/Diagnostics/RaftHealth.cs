@@ -56,45 +56,19 @@ internal sealed record RaftHealth
     /// <summary>One line.</summary>
     public string Describe()
     {
-        var wrongs = new List<string>();
-        if (StoreFailure is not null)
-        {
-            wrongs.Add($"its store has failed: {StoreFailure}");
-        }
-
-        if (Shortage is not null)
-        {
-            wrongs.Add($"it takes no commands until there is more room: {Shortage}");
-        }
-
-        if (IsStalled)
-        {
-            wrongs.Add($"its disk hangs: a write to the log waits for {OldestWrite.TotalMilliseconds:0} ms");
-        }
-
-        if (Faulted.Count > 0)
-        {
-            wrongs.Add($"{Faulted.Count} replicas have faulted: {string.Join(", ", Faulted.Keys.Take(5))}");
-        }
-
-        if (Waits is not null)
-        {
-            wrongs.Add($"it waits: {Waits}");
-        }
-
-        if (NotReady.Count > 0)
-        {
-            wrongs.Add(
-                $"{NotReady.Count} replicas are not caught up: "
-                    + $"{string.Join(", ", NotReady.Take(5).Select(replica => $"{replica.Key} {replica.Value}"))}"
-            );
-        }
-
-        if (FewCopies is not null)
-        {
-            wrongs.Add(FewCopies);
-        }
-
-        return wrongs.Count == 0 ? $"Raft on {Silo} is well." : $"Raft on {Silo}: {string.Join("; ", wrongs)}.";
+        var faulted = string.Join(", ", Faulted.Keys.Take(5));
+        var behind = string.Join(", ", NotReady.Take(5).Select(replica => $"{replica.Key} {replica.Value}"));
+        string?[] findings =
+        [
+            StoreFailure is null ? null : $"its store has failed: {StoreFailure}",
+            Shortage is null ? null : $"it takes no commands until there is more room: {Shortage}",
+            !IsStalled ? null : $"its disk hangs: a write to the log waits for {OldestWrite.TotalMilliseconds:0} ms",
+            Faulted.Count == 0 ? null : $"{Faulted.Count} replicas have faulted: {faulted}",
+            Waits is null ? null : $"it waits: {Waits}",
+            NotReady.Count == 0 ? null : $"{NotReady.Count} replicas are not caught up: {behind}",
+            FewCopies,
+        ];
+        var wrongs = findings.OfType<string>().ToArray();
+        return wrongs.Length == 0 ? $"Raft on {Silo} is well." : $"Raft on {Silo}: {string.Join("; ", wrongs)}.";
     }
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
@@ -7,7 +8,6 @@ namespace Orleans.Raft.Hosting;
 /// <inheritdoc cref="IRaftGroup"/>
 internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IReplicaReads
 {
-    private readonly RaftHost _host = host;
     private GroupRuntime? _runtime;
 
     /// <inheritdoc/>
@@ -43,12 +43,12 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
     )
     {
         // Handles are handed out before the host is open and before the group is made.
-        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
+        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
         if (options == RaftReadOptions.Local && _runtime.Replica is { Fault: null } replica)
         {
             try
             {
-                return await replica.QueryAsync(query).WaitAsync(_host.TimeoutOf(Id.Name), cancellationToken);
+                return await replica.QueryAsync(query).WaitAsync(host.TimeoutOf(Id.Name), cancellationToken);
             }
             catch (Exception exception)
                 when (exception is StateElsewhereException or CorruptionException or RaftException)
@@ -58,7 +58,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
             catch (TimeoutException exception)
             {
                 throw new RaftUnavailableException(
-                    $"{Id}: this silo's replica did not answer the local read within " + $"{_host.TimeoutOf(Id.Name)}.",
+                    $"{Id}: this silo's replica did not answer the local read within {host.TimeoutOf(Id.Name)}.",
                     exception
                 );
             }
@@ -75,7 +75,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
+        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
         return await _runtime.Client.ReadAsync(query, isElsewhere: true, cancellationToken);
     }
 
@@ -86,23 +86,23 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
+        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
         return await _runtime.Client.ReadOnAsync(query, replica, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task<RaftGroupStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
-        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
-        return await _host.Management.GetStatusAsync(_runtime, cancellationToken);
+        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
+        return await host.Management.GetStatusAsync(_runtime, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task TransferLeadershipAsync(string silo, CancellationToken cancellationToken)
     {
         ArgumentException.ThrowIfNullOrEmpty(silo);
-        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
-        await _host.Management.TransferAsync(_runtime, silo, cancellationToken);
+        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
+        await host.Management.TransferAsync(_runtime, silo, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -133,8 +133,8 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime ??= await _host.Finder.FindAsync(Id, cancellationToken);
-        await _host.Management.MoveAsync(change, _runtime, progress, cancellationToken);
+        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
+        await host.Management.MoveAsync(change, _runtime, progress, cancellationToken);
     }
 
     // Async, so that the span is the current one only in here. Left to the caller it would be the parent of the next
@@ -154,7 +154,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime = await _host.Finder.FindAsync(Id, cancellationToken);
+        _runtime = await host.Finder.FindAsync(Id, cancellationToken);
         return await _runtime.Client.ProposeAsync(command, cancellationToken);
     }
 }
@@ -162,25 +162,24 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
 /// <inheritdoc cref="IRaftGroupFactory"/>
 internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFamilyCatalog
 {
-    private readonly RaftHost _host = host;
-    private readonly System.Collections.Concurrent.ConcurrentDictionary<RaftGroupId, RaftGroup> _groups = new();
+    private readonly ConcurrentDictionary<RaftGroupId, RaftGroup> _groups = new();
 
     /// <inheritdoc/>
     public IRaftGroup GetGroup(string name, int index)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         ArgumentOutOfRangeException.ThrowIfNegative(index);
-        return _groups.GetOrAdd(new RaftGroupId(name, index), static (id, host) => new RaftGroup(id, host), _host);
+        return _groups.GetOrAdd(new RaftGroupId(name, index), static (id, owner) => new RaftGroup(id, owner), host);
     }
 
     /// <inheritdoc/>
-    public int FeatureLevel => _host.Opened.Catalog.Current?.FeatureLevel ?? 0;
+    public int FeatureLevel => host.Opened.Catalog.Current?.FeatureLevel ?? 0;
 
     /// <inheritdoc/>
     public ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken) =>
-        _host.Finder.CountAsync(name, cancellationToken);
+        host.Finder.CountAsync(name, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<CatalogFamily> FindFamilyAsync(string name, CancellationToken cancellationToken) =>
-        _host.Finder.FindFamilyAsync(name, cancellationToken);
+        host.Finder.FindFamilyAsync(name, cancellationToken);
 }

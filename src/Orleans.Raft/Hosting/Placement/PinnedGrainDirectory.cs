@@ -17,14 +17,11 @@ internal sealed class PinnedGrainDirectory(SiloDirectory silos) : IGrainDirector
     /// <inheritdoc/>
     public Task<GrainAddress?> Register(GrainAddress address, GrainAddress? previousAddress)
     {
+        // On the wrong silo Orleans treats the activation as a duplicate and forwards its calls to the right one.
         var right = Find(address.GrainId);
-        if (right is null || right.Equals(address.SiloAddress))
-        {
-            return Task.FromResult<GrainAddress?>(address);
-        }
-
-        // On the wrong silo: Orleans treats the activation as a duplicate and forwards its calls to the right one.
-        return Task.FromResult<GrainAddress?>(AddressOn(address.GrainId, right));
+        return Task.FromResult(
+            right is null || right.Equals(address.SiloAddress) ? address : AddressOn(address.GrainId, right)
+        );
     }
 
     /// <inheritdoc/>

@@ -24,31 +24,28 @@ internal interface IReplicaGrain : IGrainWithStringKey
 [GrainDirectory(PinnedGrainDirectory.Name)]
 internal sealed class ReplicaGrain(RaftHost host) : Grain, IReplicaGrain
 {
+    private RaftGroupId _group;
     private GrainScheduler? _scheduler;
 
     /// <inheritdoc/>
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
         var key = this.GetPrimaryKeyString();
-        if (
-            !ReplicaKey.TryParse(key, out var group, out var silo)
-            || !string.Equals(silo, host.Silo, StringComparison.Ordinal)
-        )
+        if (!ReplicaKey.TryParse(key, out _group, out var silo) || silo != host.Silo)
         {
             throw new ReplicaNotPlacedException($"The replica \"{key}\" does not belong on the silo {host.Silo}.");
         }
 
         _scheduler = new GrainScheduler(GrainContext.Scheduler);
-        host.Adoption.Adopt(group, _scheduler);
-        return Task.CompletedTask;
+        return AdoptAsync();
     }
 
     /// <inheritdoc/>
     public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
     {
-        if (_scheduler is not null && ReplicaKey.TryParse(this.GetPrimaryKeyString(), out var group, out _))
+        if (_scheduler is not null)
         {
-            host.Adoption.GiveBack(group, _scheduler);
+            host.Adoption.GiveBack(_group, _scheduler);
         }
 
         return Task.CompletedTask;
@@ -58,11 +55,7 @@ internal sealed class ReplicaGrain(RaftHost host) : Grain, IReplicaGrain
     public Task AdoptAsync()
     {
         // The replica may be another one than at the activation: removed, and made anew under another number.
-        if (ReplicaKey.TryParse(this.GetPrimaryKeyString(), out var group, out _))
-        {
-            host.Adoption.Adopt(group, _scheduler!);
-        }
-
+        host.Adoption.Adopt(_group, _scheduler!);
         return Task.CompletedTask;
     }
 }
