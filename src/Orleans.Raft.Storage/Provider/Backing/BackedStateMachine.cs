@@ -24,7 +24,7 @@ internal sealed partial class BackedStateMachine(
     /// <summary>Rows of one replica that are on their way to the storage at once.</summary>
     private const int Parallelism = 16;
 
-    private readonly GrainStateMachine _machine = new GrainStateMachine(origin);
+    private readonly GrainStateMachine _machine = new(origin);
     private readonly RaftGroupId _group = origin.Id;
 
     // For a storage whose rows are lost with any silo the engine keeps the payloads as well; else every silo's loss
@@ -187,12 +187,6 @@ internal sealed partial class BackedStateMachine(
     // Whatever the limit is now: the engine's row has a flag for a payload in the storage.
     private bool IsKeptHere(in GrainRecord record) =>
         (!_keepsPayloads || record.Payload.Length > _largest) && !record.Payload.IsEmpty && record.IsComplete;
-
-    private static IEnumerable<StateRow> RecordsFrom(ReplicaPlace place, byte[] rowKey) =>
-        place.Rows.Scan(rowKey).TakeWhile(row => RecordRow.IsRecord(row.Key));
-
-    private static GrainRecord? RecordAt(ReplicaPlace place, byte[] rowKey) =>
-        place.Rows.Get(rowKey) is { } row ? RecordRow.Decode(row) : null;
 
     private GrainId KeyOf(ReplicaPlace place, byte[] rowKey) =>
         BackingRows.KeyOf(place, _group, RecordRow.RecordKeyOf(rowKey).Span);
