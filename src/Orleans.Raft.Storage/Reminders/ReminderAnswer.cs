@@ -70,7 +70,7 @@ internal readonly record struct ReminderAnswer(
     {
         var reader = new ByteReader(bytes);
         var (format, verdict) = (reader.Byte(), (ReminderVerdict)reader.Byte());
-        var (view, index) = (reader.Guid(), (long)reader.UInt64());
+        var (view, index) = (reader.Guid(), unchecked((long)reader.UInt64()));
         var rows = new List<KeyValuePair<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>>();
         while (!reader.IsBroken && !reader.IsAtEnd)
         {

@@ -73,7 +73,7 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
     {
         var reader = new ByteReader(bytes);
         var (format, verdict) = (reader.Byte(), (GrainVerdict)reader.Byte());
-        var (view, index, next) = (reader.Guid(), (long)reader.UInt64(), reader.Bytes());
+        var (view, index, next) = (reader.Guid(), unchecked((long)reader.UInt64()), reader.Bytes());
         var rest = reader.Rest();
         return reader.IsAtEnd && format == GrainCommand.Format && verdict is GrainVerdict.Read
             ? new ExportPage(view, index, next, GrainPage.Decode(group, rest))
