@@ -43,6 +43,11 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     /// <exception cref="InvalidDataException">It has something else.</exception>
     private async Task<RaftExportProgress> BeginAsync(CancellationToken cancellationToken)
     {
+        if (destination is { CanSeek: true, CanRead: true } && destination.Position == destination.Length)
+        {
+            destination.Position = await FindCutOffAsync(cancellationToken) ?? destination.Length;
+        }
+
         if (destination.CanSeek && destination.Length > destination.Position)
         {
             return destination.CanRead
@@ -59,6 +64,29 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         writer.Rest(name);
         await WriteAsync(BackupBlockKind.Header, content, cancellationToken);
         return default;
+    }
+
+    /// <summary>
+    /// Where a backup begins that the stream's end cuts off, behind whole ones or none. A call that is repeated with
+    /// the same stream finds it at that end, and a backup that began there could not be restored.
+    /// </summary>
+    private async Task<long?> FindCutOffAsync(CancellationToken cancellationToken)
+    {
+        for (destination.Position = 0; destination.Position < destination.Length; )
+        {
+            var start = destination.Position;
+            var reader = new BackupReader(destination);
+            try
+            {
+                await foreach (var _ in reader.ReadBlocksAsync(cancellationToken)) { }
+            }
+            catch (InvalidDataException)
+            {
+                return reader.IsCutOff ? start : null;
+            }
+        }
+
+        return null;
     }
 
     /// <summary>Adds a part of an export.</summary>

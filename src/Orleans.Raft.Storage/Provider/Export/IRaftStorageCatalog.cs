@@ -99,7 +99,7 @@ public interface IRaftStorageCatalog
     /// <summary>
     /// Writes all existing states to a stream, each group's as of one index, as <see cref="ExportAsync"/> has them. What
     /// a backup that was cut off has written is not written again: open its file for reading and writing and pass it
-    /// once more, and it goes on after the last group that is whole.
+    /// once more, or pass the same such stream again, and it goes on after the last group that is whole.
     /// </summary>
     /// <param name="destination">Takes the backup. It is not closed.</param>
     /// <param name="progress">Reported to after each page; may be null.</param>

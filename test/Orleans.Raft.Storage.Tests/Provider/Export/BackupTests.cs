@@ -69,6 +69,46 @@ public sealed class BackupTests
         }
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task A_backup_that_is_repeated_with_the_same_stream_goes_on(int earlierBackups)
+    {
+        var (_, done) = await BackUpAsync();
+        await using var services = _groups.Services();
+        using var stream = new MemoryStream();
+        for (var i = 0; i < earlierBackups; i++)
+        {
+            await Catalog(services).BackupAsync(stream, null, CancellationToken.None);
+        }
+
+        var start = stream.Position;
+        await Assert.ThrowsAsync<RaftException>(() =>
+            Catalog(services).BackupAsync(stream, new FailsHalfway(), CancellationToken.None)
+        );
+        Assert.Equal(done, await Catalog(services).BackupAsync(stream, null, CancellationToken.None));
+
+        stream.Position = start;
+        await using var to = new FakeRaftGroups().Services();
+        Assert.Equal(Grains.Length, (await RestoreAsync(to, stream)).Written);
+        Assert.Equal(stream.Length, stream.Position);
+    }
+
+    [Fact]
+    public async Task A_backup_behind_other_content_leaves_that_alone()
+    {
+        await BackUpAsync();
+        await using var services = _groups.Services();
+        var letters = "last month's letters"u8.ToArray();
+        using var stream = new MemoryStream();
+        stream.Write(letters);
+        await Catalog(services).BackupAsync(stream, null, CancellationToken.None);
+
+        Assert.Equal(letters, stream.ToArray()[..letters.Length]);
+        stream.Position = letters.Length;
+        Assert.Equal(Grains.Length, (await RestoreAsync(services, stream)).Read);
+    }
+
     [Fact]
     public async Task Of_a_damaged_backup_nothing_is_written_and_the_message_says_where()
     {
@@ -171,5 +211,16 @@ public sealed class BackupTests
     private sealed class OneWay(byte[] content) : MemoryStream(content)
     {
         public override bool CanSeek => false;
+    }
+
+    private sealed class FailsHalfway : IProgress<RaftExportProgress>
+    {
+        public void Report(RaftExportProgress value)
+        {
+            if (value.GroupsDone == 8)
+            {
+                throw new RaftException("The next group could not answer.");
+            }
+        }
     }
 }
