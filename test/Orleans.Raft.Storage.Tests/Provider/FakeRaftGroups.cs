@@ -21,6 +21,9 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
     /// <summary>What happens to the next proposal of any group; then back to normal.</summary>
     public Fate NextProposal { get; set; }
 
+    /// <summary>The groups are slower than any cancellation: a proposal that can be cancelled waits for that.</summary>
+    public bool AreSlow { get; init; }
+
     /// <summary>Number of commands that reached a state machine.</summary>
     public int Applied { get; private set; }
 
@@ -122,6 +125,11 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
             CancellationToken cancellationToken
         )
         {
+            if (owner.AreSlow && cancellationToken.CanBeCanceled)
+            {
+                return new(new TaskCompletionSource<ReadOnlyMemory<byte>>().Task.WaitAsync(cancellationToken));
+            }
+
             lock (owner._groups)
             {
                 var fate = owner.NextProposal;

@@ -40,9 +40,10 @@ internal static class ImportRun
         await Parallel.ForEachAsync(
             items,
             new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = cancellationToken },
-            async (item, stopping) =>
+            async (item, _) =>
             {
-                var outcome = await write(item, stopping);
+                // Not the loop's token, which a failure cancels: what was read before a damaged place is written.
+                var outcome = await write(item, cancellationToken);
                 lock (gate)
                 {
                     counts = Add(counts with { Read = counts.Read + 1 }, outcome);

@@ -140,6 +140,21 @@ public sealed class BackupTests
     }
 
     [Fact]
+    public async Task A_state_that_waits_for_its_group_is_written_although_the_stream_is_cut_off_behind_it()
+    {
+        await using var from = _groups.Services();
+        await from.GetRequiredKeyedService<IGrainStorage>("raft")
+            .WriteStateAsync("s", Grains[0], new GrainState<Cart>(new Cart("last")));
+        using var backup = new MemoryStream();
+        await Catalog(from).BackupAsync(backup, null, CancellationToken.None);
+        var into = new FakeRaftGroups { AreSlow = true };
+        await using var to = into.Services();
+
+        await Assert.ThrowsAsync<InvalidDataException>(() => RestoreAsync(to, new OneWay(backup.ToArray()[..^1])));
+        Assert.Equal(1, into.Applied);
+    }
+
+    [Fact]
     public async Task What_is_no_beginning_of_this_backup_is_refused_and_left_alone()
     {
         var (backup, _) = await BackUpAsync();
