@@ -1,4 +1,5 @@
 using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
@@ -21,6 +22,9 @@ internal sealed class AppendQueue(ReplicaContext context)
 
     /// <summary>True when nothing is on its way to the disk.</summary>
     public bool IsEmpty => _first is null;
+
+    /// <summary>Up to here the log may hold a change of members, writes that are on their way included.</summary>
+    public long LastChangeOfMembers { get; private set; } = context.Settings.Log.Reader.LastIndex;
 
     /// <summary>Writes that are done and kept to be used again.</summary>
     public int SpareCount
@@ -50,14 +54,24 @@ internal sealed class AppendQueue(ReplicaContext context)
         return append;
     }
 
-    /// <summary>Adds the node's term, vote and commit index.</summary>
+    /// <summary>Adds the entries of the node's message, and its term, vote and commit index.</summary>
     /// <remarks>
     /// A change of only the commit index causes no write: it goes with the next entries, or by itself when none come.
     /// After a crash it is found again, at the latest by the next leader's first commit; what was applied counts as
     /// committed then.
     /// </remarks>
-    public void Add(PendingAppend append, in HardState state)
+    public void Add(PendingAppend append, Message message)
     {
+        append.Batch.Append(context.Settings.Log, message.Entries);
+        foreach (var entry in message.Entries.AsSpan())
+        {
+            if (entry.Type != EntryType.EntryNormal)
+            {
+                LastChangeOfMembers = Math.Max(LastChangeOfMembers, entry.Index);
+            }
+        }
+
+        var state = new HardState(message.Term, message.Vote, message.Commit);
         if (state == default)
         {
             // Nothing has changed since the node last told it, which is so with most entries of a leader.

@@ -15,7 +15,7 @@ internal sealed partial class Replica
     private bool MayApplyLater =>
         Node.Role == RaftRole.Follower
         && Node.LastIndex > Node.Committed
-        && _applied >= _lastChange
+        && _applied >= _appends.LastChangeOfMembers
         && _tasks is not { Reads.IsEmpty: false }
         && _context.Settings.Node.DeferCommitNews
         && !_state.IsProjected;

@@ -186,11 +186,6 @@ internal sealed partial class Replica
             return;
         }
 
-        foreach (var entry in message.Entries.AsSpan())
-        {
-            _lastChange = entry.Type == EntryType.EntryNormal ? _lastChange : Math.Max(_lastChange, entry.Index);
-        }
-
         Node.Step(message, _context.Now);
         Node.Recycle(message);
     }
@@ -205,14 +200,13 @@ internal sealed partial class Replica
             append.Batch.ResetTo(log, snapshot.Id, snapshot.ConfState, append.Install.Generation);
         }
 
-        append.Batch.Append(log, message.Entries);
         if (message.Entries.Count > 0)
         {
             // What they replace was never committed.
             _lastAtStart = Math.Min(_lastAtStart, message.Entries[0].Index - 1);
         }
 
-        _appends.Add(append, new HardState(message.Term, message.Vote, message.Commit));
+        _appends.Add(append, message);
         foreach (var response in message.Responses.AsSpan())
         {
             append.Responses.Add(new HeldMessage(response, IncarnationFor(response)));

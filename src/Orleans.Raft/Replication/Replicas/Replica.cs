@@ -43,9 +43,6 @@ internal sealed partial class Replica : IReplicaLoop
     // Up to here the log is as the last start found it: any of it may have been applied before.
     private long _lastAtStart;
 
-    // Up to here the log may hold a change of members.
-    private long _lastChange;
-
     // Committed entries that are on their way to the state store; the rest waits.
     private Message? _applying;
     private TimeSpan _applyingSince;
@@ -89,7 +86,7 @@ internal sealed partial class Replica : IReplicaLoop
         var config = settings.Node with { Applied = _applied, IsTraced = logger.IsEnabled(LogLevel.Trace) };
         _context = new ReplicaContext(settings with { Node = config }, this, outlet, clock, client, logger);
         _context.Node = new RaftNode(config, new ReplicaLogReader(settings.Log.Reader, _confState, this));
-        _lastBeforeConfiguration = _lastAtStart = _lastChange = Node.LastIndex;
+        _lastBeforeConfiguration = _lastAtStart = Node.LastIndex;
         _appends = new AppendQueue(_context);
         _compaction = new LogCompaction(_context, _state);
         _handOver = new HandOver(_context);

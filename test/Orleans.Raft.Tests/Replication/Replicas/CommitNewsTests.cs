@@ -68,6 +68,27 @@ public sealed class CommitNewsTests
     }
 
     [Fact]
+    public void A_former_leader_applies_its_own_change_of_members_at_once_and_can_take_over_again()
+    {
+        var cluster = NewCluster();
+        Assert.Equal(1, cluster.Finish(cluster.AddAsync(1, 1)));
+        var former = cluster.Leader!.Value;
+        var (next, leaves) = ((former % 3) + 1, ((former + 1) % 3) + 1);
+
+        // It hears of no acknowledgement, and of commits only with entries.
+        cluster.Passes = (_, to, item) =>
+            to != former
+            || item.Kind != ChannelItemKind.Message
+            || item.ReadMessage() is not { Type: MessageType.MsgAppResp or MessageType.MsgApp, Entries.Count: 0 };
+        Assert.True(cluster.Ask(former, node => node.ProposeConfChange(Removal(leaves), default)).IsAccepted);
+        cluster.Ask(next, node => node.Step(Message.TimeoutNow(new(former), node.Id, node.Term), default));
+        Assert.Equal(2, AtOnce(cluster, cluster.AddAsync(next, 1)));
+
+        Assert.True(cluster.Ask(next, node => node.TransferLeadership(new ReplicaId(former), default)).IsAccepted);
+        Assert.Equal(RaftRole.Leader, cluster.Ask(former, node => node.Role));
+    }
+
+    [Fact]
     public void The_next_entries_take_the_commit_index_to_the_leaders_disk()
     {
         var cluster = NewCluster();
