@@ -52,21 +52,30 @@ internal static class RangeReading
     )
     {
         var (query, replica) = (new ReminderQuery(ranges, PageBytes, isExport), default(ReplicaId));
-        var isLast = false;
-        while (!isLast)
+        try
         {
-            var answer = await AskAsync(group, query, replica, cancellationToken);
-            var page = Decode(group.Id, answer.Answer);
-            if (!page.IsLast && page.Rows.Count == 0)
+            do
             {
-                throw Unreadable(group.Id, answer.Answer);
-            }
+                var answer = await AskAsync(group, query, replica, cancellationToken);
+                var page = Decode(group.Id, answer.Answer);
+                if (!page.IsLast && page.Rows.Count == 0)
+                {
+                    throw Unreadable(group.Id, answer.Answer);
+                }
 
-            yield return page;
-            isLast = page.IsLast;
-            if (!isLast)
+                query = query with { View = page.View, After = page.IsLast ? default : page.Rows[^1].Key };
+                replica = answer.By;
+                yield return page;
+            } while (query.View != Guid.Empty);
+        }
+        finally
+        {
+            if (query.View != Guid.Empty)
             {
-                (query, replica) = (query with { View = page.View, After = page.Rows[^1].Key }, answer.By);
+                // A page of no ranges is the last one, which closes the view. Not awaited, since the replica may be
+                // gone: a view that can't be closed now closes itself.
+                var last = new ReminderQuery([], PageBytes, View: query.View);
+                AskAsync(group, last, replica, CancellationToken.None).Ignore();
             }
         }
     }

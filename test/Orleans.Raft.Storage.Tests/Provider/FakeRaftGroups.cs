@@ -111,7 +111,15 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
     {
         private readonly LocalGroup _machine =
             id.Name == RaftReminderTable.Family
-                ? new LocalGroup(new ReminderStateMachine(OriginOf(id, owner) with { SlotRule = owner.SlotRule }))
+                ? new LocalGroup(
+                    new ReminderStateMachine(
+                        OriginOf(id, owner) with
+                        {
+                            SlotRule = owner.SlotRule,
+                        },
+                        TimeProvider.System
+                    )
+                )
                 : new LocalGroup(OriginOf(id, owner));
         private long _index;
 

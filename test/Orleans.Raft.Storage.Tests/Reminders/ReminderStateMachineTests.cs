@@ -2,6 +2,7 @@ using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.Tests.Provider;
+using Orleans.Raft.Storage.Tests.SingleActivation;
 using Orleans.Runtime;
 using Xunit;
 
@@ -15,8 +16,11 @@ public sealed class ReminderStateMachineTests
         new DateTime(0x0102030405060708, DateTimeKind.Utc),
         TimeSpan.FromMinutes(1)
     );
-    private readonly LocalGroup _machine = new(new ReminderStateMachine(LocalGroup.Single));
+    private readonly HandClock _time = new();
+    private readonly LocalGroup _machine;
     private long _index;
+
+    public ReminderStateMachineTests() => _machine = new(new ReminderStateMachine(LocalGroup.Single, _time.AtRate(1)));
 
     [Fact]
     public void The_formats_on_disk_are_these()
@@ -95,12 +99,62 @@ public sealed class ReminderStateMachineTests
     [Fact]
     public async Task A_read_whose_replica_is_lost_between_two_pages_fails_and_gives_no_half()
     {
-        Assert.All(Enumerable.Range(0, 20), number => Upsert($"{number}" + new string('n', 30_000), Row.Encode()));
+        FillThreePages();
         var group = new Reads(_machine, () => throw new RaftException("it has stopped"));
         await Assert.ThrowsAsync<RaftUnavailableException>(() =>
             RangeReading.ReadAsync(group, KeyRange.Of(0, 0), CancellationToken.None)
         );
     }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_read_that_is_left_or_cancelled_between_two_pages_gives_its_view_back(bool isCancelled)
+    {
+        FillThreePages();
+        for (var time = 0; time <= OpenViews.MaxViews; time++)
+        {
+            using var stop = new CancellationTokenSource();
+            await using var pages = RangeReading
+                .ReadPagesAsync(new Reads(_machine, () => { }), KeyRange.Of(0, 0), isExport: true, stop.Token)
+                .GetAsyncEnumerator();
+            Assert.True(await pages.MoveNextAsync());
+            if (isCancelled)
+            {
+                await stop.CancelAsync();
+                await Assert.ThrowsAsync<OperationCanceledException>(async () => await pages.MoveNextAsync());
+            }
+        }
+    }
+
+    [Fact]
+    public void Views_whose_first_page_reached_nobody_make_room_after_5_s_and_those_of_readers_and_exports_stay()
+    {
+        FillThreePages();
+        var first = new ReminderQuery(KeyRange.Of(0, 0), RangeReading.PageBytes);
+        var (export, reader) = (Ask(first with { IsExport = true }), Ask(first));
+        for (var view = 2; view < OpenViews.MaxViews; view++)
+        {
+            Ask(first);
+        }
+
+        _time.Advance(TimeSpan.FromSeconds(4));
+        reader = Next(reader, isExport: false);
+        Assert.Throws<StateElsewhereException>(() => Ask(first));
+
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.False(Ask(first).IsLast);
+        Assert.True(Next(reader, isExport: false).IsLast);
+        Assert.False(Next(export, isExport: true).IsLast);
+
+        ReminderAnswer Ask(ReminderQuery query) => Decoded(_machine.Query(query.Encode()));
+
+        ReminderAnswer Next(ReminderAnswer page, bool isExport) =>
+            Ask(first with { IsExport = isExport, View = page.View, After = page.Rows[^1].Key });
+    }
+
+    private void FillThreePages() =>
+        Assert.All(Enumerable.Range(0, 20), number => Upsert($"{number}" + new string('n', 30_000), Row.Encode()));
 
     private ReminderAnswer Upsert(string name, byte[] row) =>
         Apply(new ReminderCommand(ReminderCommandKind.Upsert, ReminderKey.Create(Grain, name), row).Encode());
@@ -139,6 +193,7 @@ public sealed class ReminderStateMachineTests
             CancellationToken cancellationToken
         )
         {
+            cancellationToken.ThrowIfCancellationRequested();
             if (!replica.IsNone)
             {
                 Assert.Equal(Replica, replica);
