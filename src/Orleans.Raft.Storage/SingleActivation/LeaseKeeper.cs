@@ -65,7 +65,8 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     {
         lifecycle.Subscribe(nameof(LeaseKeeper), ServiceLifecycleStage.AfterRuntimeGrainServices, Start, StopAsync);
 
-        // The silo becomes a member that serves with a lease, and not before.
+        // The silo becomes a member that serves with a lease, and not before. It must have seen its row by then, or it
+        // would take a table from which it was removed for one that it has yet to join.
         lifecycle.Subscribe(
             nameof(LeaseKeeper),
             ServiceLifecycleStage.BecomeActive - 1,
@@ -135,7 +136,15 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         else
         {
             _lease.Confirm(asked);
-            _confirmed.TrySetResult();
+            if (_isMember)
+            {
+                _confirmed.TrySetResult();
+            }
+            else
+            {
+                // The start waits for the next answer.
+                pause /= QuestionsInLease;
+            }
         }
 
         if (_lease.IsOver)
@@ -173,6 +182,12 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
                 .Where(static silo => silo.Status is not SiloStatus.Dead)
                 .Select(static silo => SiloAddress.FromParsableString(silo.Silo)),
         ]);
+        if (silos.Any(HasEndedUnnoticed))
+        {
+            // Not awaited: Orleans' read may hang on a frozen voter for longer than the lease.
+            _membership.Refresh(default, _stopping.Token).AsTask().Ignore();
+        }
+
         foreach (var (silo, mark) in declared)
         {
             _declarations.Note(silo, mark);
@@ -189,6 +204,12 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
 
         return pause;
     }
+
+    // Orleans ends the process of a silo that writes its own death before that tells the others.
+    private bool HasEndedUnnoticed(SiloStanding silo) =>
+        silo is { Mark.IsDeclaredDead: true, Status: SiloStatus.Dead }
+        && _membership.CurrentSnapshot.GetSiloStatus(SiloAddress.FromParsableString(silo.Silo))
+            is not (SiloStatus.Dead or SiloStatus.None);
 
     [LoggerMessage(
         EventId = 1,
