@@ -41,16 +41,22 @@ internal static class EarlierTable
         var saved = await store.OpenAsync(StateGroup, cancellationToken).ConfigureAwait(false);
         var batch = new WriteBatch();
         var note = Schema.VoterMetadata.Parser.ParseFrom(former.Metadata.Span);
+        var control = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken).ConfigureAwait(false);
 
-        // A voter that was added and has received nothing yet joins anew, with the place that it was given.
+        // A voter that was added and has received nothing yet joins anew, with the place that it was given. It may have
+        // voted all the same, so every voter keeps its term and vote.
         if (ReadState(saved.Reader) is { } state)
         {
             var catalog = CatalogOf(state.Table, former.Reader.InitialState.ConfState);
-            var control = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken).ConfigureAwait(false);
             await SaveAsync(states, control, former.Reader, state, catalog, cluster, cancellationToken)
                 .ConfigureAwait(false);
             CopyLog(batch, former.Reader, control);
             batch.SetMetadata(control, MetaCodec.Encode(RecordOf(catalog, note)));
+        }
+
+        if (former.Reader.InitialState.HardState != default)
+        {
+            batch.SetHardState(control, former.Reader.InitialState.HardState);
         }
 
         batch.RemoveGroup(former);
@@ -137,10 +143,6 @@ internal static class EarlierTable
         }
 
         batch.Append(control, Read(LogGroup, former, former.FirstIndex).ConvertAll(Convert));
-        if (initial.HardState != default)
-        {
-            batch.SetHardState(control, initial.HardState);
-        }
     }
 
     // An entry that is left out would be a decision that this voter has acknowledged and forgets.

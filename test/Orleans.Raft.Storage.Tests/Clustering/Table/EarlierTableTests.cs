@@ -113,6 +113,56 @@ public sealed class EarlierTableTests
     }
 
     [Fact]
+    public async Task A_newcomer_under_the_name_of_a_lost_voter_is_refused_and_votes_once_its_directory_is_emptied()
+    {
+        await using var cluster = new VoterCluster(3) { ReplacementDelay = TimeSpan.Zero };
+        var stores = await Task.WhenAll(cluster.Names.Select(name => OpenAsync(cluster, name)));
+        VoterBinding[] voters =
+        [
+            Binding(cluster, 1, "s1", stores[0].Identity.StoreId),
+            Binding(cluster, 2, "s2", stores[1].Identity.StoreId),
+            Binding(cluster, 3, "s3", Guid.NewGuid()),
+            Binding(cluster, 4, "s3", stores[2].Identity.StoreId),
+        ];
+        var members = ConfState.Of([new(1), new(2), new(3)]) with { Learners = [new(4)] };
+        await Task.WhenAll(stores.Select(store => WriteAsync(store, voters, members)));
+
+        await cluster.StartAllAsync();
+        await Until.TrueAsync(
+            () => cluster["s3"].Voter!.Trouble.Contains("empty the directory", StringComparison.Ordinal),
+            "the newcomer says what to do"
+        );
+        await cluster.StopAsync("s3");
+        cluster.Stores.Wipe("s3");
+        await cluster.StartAsync("s3");
+        await cluster.SeesAsync("s3", static table => table.Voters.Keys.SequenceEqual([1, 2, 5]), "s3 votes");
+        Assert.Equal(2, (await cluster["s3"].Client.ReadAsync(true, default)).Rows.Count);
+    }
+
+    // That release promoted a newcomer of a young group before it had the state.
+    [Fact]
+    public async Task A_voter_that_has_voted_and_received_nothing_keeps_its_vote_and_joins()
+    {
+        await using var cluster = new VoterCluster(2);
+        var (first, added) = (await OpenAsync(cluster, "s1"), await OpenAsync(cluster, "s2"));
+        await WriteAsync(
+            first,
+            [Binding(cluster, 1, "s1", first.Identity.StoreId), Binding(cluster, 2, "s2", added.Identity.StoreId)],
+            ConfState.Of([new(1), new(2)])
+        );
+        var (log, vote) = (await added.OpenAsync(EarlierTable.LogGroup, default), new HardState(7, new(1), 0));
+        var batch = new WriteBatch();
+        batch.SetMetadata(log, new Schema.VoterMetadata { Incarnation = Group.ToBytes(), Replica = 2 }.ToByteArray());
+        batch.SetHardState(log, vote);
+        await added.WriteAsync(batch);
+
+        await EarlierTable.ConvertAsync(added, new MemoryStateStore(), "test", default);
+        Assert.Equal(vote, (await added.OpenAsync(CatalogGroups.MetaId, default)).Reader.InitialState.HardState);
+        await cluster.StartAllAsync();
+        await cluster.HaveRowsAsync(2, "s2");
+    }
+
+    [Fact]
     public async Task A_voter_stops_at_a_command_of_a_later_release()
     {
         var (_, machine) = await ConvertAsync([new() { Replica = new(1), Name = "s1" }], ConfState.Of([new(1)]));
@@ -188,6 +238,9 @@ public sealed class EarlierTableTests
             Address = cluster.AddressOrNowhere(name),
         };
 
+    private static Task<ILogStore> OpenAsync(VoterCluster cluster, string name) =>
+        cluster.Stores.OpenAsync(new LogStoreSettings("", "", name), default).AsTask();
+
     // The only voter's directory.
     private static async Task WriteAsync(VoterCluster cluster)
     {
@@ -217,7 +270,8 @@ public sealed class EarlierTableTests
             Rows = { new SiloRow { Silo = "127.0.0.1:1@1", ETag = 2 }.ToSchema() },
             Voters = { voters.Select(static voter => voter.ToSchema()) },
         };
-        var note = new Schema.VoterMetadata { Incarnation = Group.ToBytes(), Replica = 1 };
+        var own = voters.FirstOrDefault(voter => voter.Store == store.Identity.StoreId) ?? voters[0];
+        var note = new Schema.VoterMetadata { Incarnation = Group.ToBytes(), Replica = (ulong)own.Replica.Value };
         var insert = new TableCommand
         {
             Kind = TableCommandKind.Insert,
