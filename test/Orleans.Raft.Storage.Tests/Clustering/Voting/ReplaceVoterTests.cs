@@ -1,8 +1,10 @@
+using Google.Protobuf;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans.Hosting;
 using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Wire;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -266,12 +268,14 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_voter_that_was_replaced_can_take_a_place_again()
+    public async Task A_voter_that_was_replaced_is_retired_until_it_takes_a_place_again()
     {
         _cluster.Add("s4");
         await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
         await ReplaceAsync("s3", "s1", "s4");
+        Assert.Equal(["s1"], await RetiredAsync());
         await ReplaceAsync("s3", "s4", "s1");
+        Assert.Equal(["s4"], await RetiredAsync());
         Assert.Equal(["s1", "s2", "s3"], (await VotersAsync("s3")).Select(voter => voter.Name).Order());
     }
 
@@ -321,6 +325,17 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
 
     private async Task<string> RefusedAsync(string name, string by) =>
         (await Assert.ThrowsAsync<TableUnavailableException>(() => ReplaceAsync("s3", name, by))).Message;
+
+    // Retired silos don't hold the group's feature level down.
+    private async Task<IEnumerable<string>> RetiredAsync()
+    {
+        var voters = (await ReadAsync("s3")).Voters.Keys;
+        await AreVotersAsync([.. voters]);
+        var request = new PeerRequest { Protocol = ChannelCodec.ProtocolVersion, Catalog = -1 };
+        var answer = await _cluster["s3"].Voter!.AskAsync(FrameKind.Peer, request.ToByteArray(), _limit.Token);
+        var catalog = MetaCodec.ReadCatalog(SchemaBytes.Read<PeerAnswer>(answer.Body).Catalog.Catalog.Memory);
+        return catalog.Silos.Where(static silo => silo.IsRetired).Select(static silo => silo.Silo);
+    }
 
     private Dictionary<string, string> Known(params string[] names) =>
         names.ToDictionary(name => name, _cluster.AddressOf);
