@@ -18,6 +18,9 @@ internal sealed class ClientConnection(FrameStream stream, PeerIdentity peer, Ti
     /// <summary>Sends a frame, or drops it when too much waits.</summary>
     public bool TrySend(in Frame frame) => _frames.TrySend(frame);
 
+    /// <summary>Ends the connection once what waits has been sent.</summary>
+    public void Close() => _frames.Close();
+
     /// <summary>Asks and waits for the answer.</summary>
     /// <exception cref="TransportException">The connection ended before the answer, or too much waits.</exception>
     public async Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken)

@@ -32,7 +32,10 @@ internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
         return _queue.Writer.TryWrite(bytes);
     }
 
-    /// <summary>Sends and receives until the other end closes the connection; throws where it fails.</summary>
+    /// <summary>Takes no more frames, and ends the connection once those that wait have been sent.</summary>
+    public void Close() => _queue.Writer.TryComplete();
+
+    /// <summary>Sends and receives until either end closes the connection; throws where it fails.</summary>
     /// <param name="onFrame">Takes each frame, with a token that is cancelled when the connection ends.</param>
     /// <param name="silent">What the error says of an end that sends nothing.</param>
     /// <param name="cancellationToken">Ends the connection.</param>
@@ -46,7 +49,7 @@ internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
         Task[] halves = [SendAsync(ending.Token), ReceiveAsync(onFrame, silent, ending.Token)];
         var first = await Task.WhenAny(halves).ConfigureAwait(false);
         await ending.CancelAsync().ConfigureAwait(false);
-        _queue.Writer.TryComplete();
+        Close();
 
         // The half that ended second ended because of the first.
         await Task.WhenAll(halves).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -32,6 +32,7 @@ internal sealed partial class Link(
     private readonly StartLogPolicy _startLogs = new();
     private readonly long _createdAt = time.GetTimestamp();
     private volatile string? _otherProtocol;
+    private string? _nextAddress;
 
     /// <inheritdoc/>
     public string Name { get; } = name;
@@ -75,6 +76,13 @@ internal sealed partial class Link(
 
     /// <summary>Dials at once if no connection stands.</summary>
     public void DialNow() => _dialNow.TrySetResult();
+
+    /// <summary>Ends the connection that stands; the next dialing tries this address first.</summary>
+    public void MoveTo(string address)
+    {
+        Volatile.Write(ref _nextAddress, address);
+        Current?.Close();
+    }
 
     /// <summary>Sends a message of the group if a connection stands; else it is lost, as on any network.</summary>
     public bool TrySend(ReadOnlyMemory<byte> body) => Current?.TrySend(new Frame(FrameKind.Message, 0, body)) ?? false;
@@ -139,7 +147,8 @@ internal sealed partial class Link(
         string? refusal = null;
         var stood = false;
         var isTrouble = false;
-        foreach (var address in addresses(Name))
+        string[] first = Interlocked.Exchange(ref _nextAddress, null) is { } next ? [next] : [];
+        foreach (var address in first.Union(addresses(Name)))
         {
             try
             {

@@ -36,7 +36,6 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     private readonly Listener _listener;
     private readonly CancellationTokenSource _stopping = new();
     private volatile TableMachine? _machine;
-    private Task _starting = Task.CompletedTask;
     private int _queued;
 
     private Voter(
@@ -110,6 +109,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
     /// <summary>Connections of other processes that are open.</summary>
     public int ConnectionCount => _listener.ConnectionCount;
+
+    /// <summary>Ends when the table has judged this start, the directory is refused, or the voter stops.</summary>
+    public Task Announcing { get; private set; } = Task.CompletedTask;
 
     /// <summary>How a process opens its voter; null where it has none.</summary>
     /// <param name="settings">The voter's settings; null in a silo that does not vote.</param>
@@ -194,14 +196,14 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         _silo.StartReplicas(_channels);
         _silo.Start();
         _silo.IsInService = true;
-        _starting = Task.Run(AnnounceAsync);
+        Announcing = Task.Run(AnnounceAsync);
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
-        await _starting.ConfigureAwait(false);
+        await Announcing.ConfigureAwait(false);
         await _silo.Exit.HandOverAsync(CancellationToken.None).ConfigureAwait(false);
         try
         {
@@ -268,9 +270,16 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             throw new TransportException($"{peer} has no store, and sends a message of the group.");
         }
 
-        // A second process under the name of a voter that runs. Its handshakes would break the channel to the first.
-        if (_voters.LinkTo(peer.Silo)?.Peer is { } live && live.Store != peer.Store)
+        // Two processes have one name. Handshakes of the one would break the channel to the other.
+        if (_voters.LinkTo(peer.Silo) is { Peer: { } live } link && live.Store != peer.Store)
         {
+            // The link has reached the other process while the voter was away, and would stay there.
+            var bound = _silo.Catalog.Current?.BindingOf(peer.Silo.ToLowerInvariant());
+            if (bound?.Store == peer.Store && peer.Address != live.Address)
+            {
+                link.MoveTo(peer.Address);
+            }
+
             return;
         }
 
@@ -505,6 +514,13 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             if (!_silo.Introduction.IsDone || !_silo.Groups.TryFind(CatalogGroups.MetaId, out var group))
             {
                 return false;
+            }
+
+            if (_silo.Progress.Refusal is not null)
+            {
+                // The table judges by the counter alone. It would take an earlier copy that was started often enough
+                // for the voter's latest opening, end the original's silo, and refuse the original from then on.
+                return true;
             }
 
             // A conflict is final: the name has another store by now, or this store a later opening.

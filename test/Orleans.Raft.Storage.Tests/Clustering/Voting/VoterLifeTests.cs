@@ -1,4 +1,6 @@
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Wire;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -88,6 +90,76 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task An_earlier_copy_that_was_started_often_enough_is_refused_and_leaves_no_start_in_the_table()
+    {
+        await _cluster.SeesAsync("s1", static view => view.Voters[3].OpenCounter == 1, "the start is logged");
+        await _cluster.StopAsync("s3");
+        await PutBackAsync("s3", introduced: 0, opened: 5);
+        var copy = (Voter)(await _cluster.StartAsync("s3")).Voter!;
+        await Until.TrueAsync(
+            () => copy.Trouble.Contains("an earlier copy", StringComparison.Ordinal),
+            "it is refused"
+        );
+        await copy.Announcing.WaitAsync(Until.Limit);
+        await _cluster.StopAsync("s3");
+        Assert.Equal(1, (await _cluster["s1"].Client.ReadAsync(true, default)).Voters[3].OpenCounter);
+
+        // The channels of running voters remember the copy's opening.
+        await Task.WhenAll(_cluster.StopAsync("s1"), _cluster.StopAsync("s2"));
+        await PutBackAsync("s3", introduced: 1, opened: 1);
+        await _cluster.StartAllAsync();
+        await _cluster.SeesAsync("s3", static view => view.Voters[3].OpenCounter == 2, "the original takes part");
+    }
+
+    [Fact]
+    public async Task A_voter_that_restarts_beside_a_second_process_of_its_name_votes_again()
+    {
+        string[] others = ["s1", "s2"];
+        await using var elsewhere = new VoterCluster(3);
+        var voters = others.ToDictionary(name => name, _cluster.AddressOf);
+        voters["s3"] = elsewhere.AddressOf("s3");
+        await _cluster.SeesAsync("s1", static view => view.Voters[3].OpenCounter == 1, "the start is logged");
+        await _cluster.StopAsync("s3");
+        var second = (await elsewhere.StartAsync("s3", voters)).Voter!.Self.Store;
+        await Until.TrueAsync(
+            () => others.All(name => _cluster[name].Links.LinkTo("s3")!.Peer?.Store == second),
+            "the links lead to the second process"
+        );
+
+        await _cluster.StartAsync("s3");
+        await _cluster.SeesAsync("s3", static view => view.Voters[3].OpenCounter == 2, "the voter takes part");
+    }
+
+    [Fact]
+    public async Task Batches_of_a_second_process_under_the_name_of_a_live_voter_are_dropped()
+    {
+        var (voter, live) = ((Voter)_cluster["s1"].Voter!, _cluster["s2"].Voter!.Self);
+        await Until.TrueAsync(() => _cluster["s1"].Links.LinkTo("s2")!.Peer is not null, "s2 is connected");
+
+        // Batches are taken in their order, and one of another cluster costs a line with its sender.
+        voter.OnBatch(live with { Store = Guid.NewGuid() }, BatchFrom("the-second"));
+        voter.OnBatch(live, BatchFrom("the-first"));
+        await Until.TrueAsync(() => $"{_cluster.Log}".Contains("the-first", StringComparison.Ordinal), "it is taken");
+        Assert.DoesNotContain("the-second", $"{_cluster.Log}", StringComparison.Ordinal);
+
+        static byte[] BatchFrom(string silo) =>
+            ChannelCodec.Encode(
+                new ChannelHeader(
+                    ChannelCodec.ProtocolVersion,
+                    Guid.NewGuid(),
+                    silo,
+                    Guid.NewGuid(),
+                    1,
+                    default,
+                    0,
+                    1,
+                    1
+                ),
+                []
+            );
+    }
+
+    [Fact]
     public async Task A_start_ends_the_row_of_the_last_life_also_where_Orleans_draws_a_new_name_each_time()
     {
         var follower = _cluster.Names.First(name => name != _cluster.Leader.Name);
@@ -120,5 +192,15 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.SeesAsync(follower, static view => view.Rows.Count == 1, "it has the row");
         await StartAgainAsync("127.0.0.1:1@2");
         Assert.Equal(SiloRow.Dead, _cluster[follower].Voter!.Table!.Rows["127.0.0.1:1@1"].Status);
+    }
+
+    // What a copy of the directory remembers of its openings.
+    private async Task PutBackAsync(string name, long introduced, long opened)
+    {
+        await using var store = await _cluster.Stores.OpenAsync(new LogStoreSettings("", "", name), default);
+        var record = new SiloRecord(name, store);
+        await record.OpenAsync(default);
+        await record.WriteAsync(record.Value with { Introduced = introduced });
+        _cluster.Stores.TurnBack(name, opened);
     }
 }
