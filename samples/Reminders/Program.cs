@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Orleans.Hosting;
 using Reminders;
 using Samples;
@@ -8,9 +9,12 @@ using Samples;
 const int Ticks = 3;
 var data = args.Length > 0 ? args[0] : "reminder-data";
 var port = args.Length > 1 ? int.Parse(args[1]) : 12411;
+var done = false;
 
 await using var silos = new ThreeSilos(data, port, silo =>
     silo.UseRaftReminderService()
+        // A silo that stops cancels its reads of the table, and Orleans logs each of them as an error.
+        .ConfigureLogging(log => log.AddFilter("Orleans.Runtime.Reminder", level => level >= LogLevel.Error && !done))
         .ConfigureServices(services =>
             services.Configure<ReminderOptions>(options =>
                 options.MinimumReminderPeriod = TimeSpan.FromSeconds(1) // a minute without this
@@ -29,3 +33,5 @@ for (var tick = 1; tick <= Ticks; tick++)
         $"Tick {tick}: due at {status.CurrentTickTime:T}, the first one ever at {status.FirstTickTime:T}."
     );
 }
+
+done = true;
