@@ -1,6 +1,6 @@
 using Orleans.Raft.Tool;
 
-// What `orleans-raft inspect` does, under the name that it had before there was a tool.
+// What `orleans-raft inspect` does, without installing the tool.
 if (Inspection.TryRun(args, Console.Out, Console.Error) is { } code)
 {
     return code;

@@ -1,7 +1,7 @@
 using Orleans.Raft;
 using Orleans.Raft.Tool;
 
-// What `orleans-raft recover` does, under the name that it had before there was a tool.
+// What `orleans-raft recover` does, without installing the tool.
 if (args is not ["--from-survivor", var directory, "--service", var service, "--silo", var silo])
 {
     Console.Error.WriteLine(

@@ -22,8 +22,8 @@ internal sealed partial class HttpApi
                 }));
 
     /// <summary>
-    /// A node that came back with an empty folder does not vote by itself: only its operator knows that the old folder
-    /// will not turn up again.
+    /// A node that came back with an empty folder gets its vote back after <c>ReplacementDelay</c>; an operator who
+    /// knows that the old folder will not turn up again need not wait.
     /// </summary>
     private async Task RestoreVoteAsync(HttpContext context, string name)
     {
