@@ -9,11 +9,12 @@ using Samples;
 const int Ticks = 3;
 var data = args.Length > 0 ? args[0] : "reminder-data";
 var port = args.Length > 1 ? int.Parse(args[1]) : 12411;
+
+// A silo that stops cancels its reads of the table, and Orleans logs each of them as an error.
 var done = false;
 
 await using var silos = new ThreeSilos(data, port, silo =>
     silo.UseRaftReminderService()
-        // A silo that stops cancels its reads of the table, and Orleans logs each of them as an error.
         .ConfigureLogging(log => log.AddFilter("Orleans.Runtime.Reminder", level => level >= LogLevel.Error && !done))
         .ConfigureServices(services =>
             services.Configure<ReminderOptions>(options =>
