@@ -6,6 +6,10 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     private const string SparePrefix = "spare-";
     private const int ZeroChunk = 1 << 20;
 
+    // Linux caches a file in pages as large as the writes that made them, and each small write and fsync later goes
+    // through all blocks of its page.
+    private const int ZeroWrite = 16 << 10;
+
     private readonly List<(string Path, long Size)> _spares = [];
     private byte[]? _zeros;
     private long _spareBytes;
@@ -171,7 +175,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     /// </summary>
     private void Fill(string path, long size, bool areZerosWritten)
     {
-        _zeros ??= new byte[ZeroChunk];
+        _zeros ??= new byte[ZeroWrite];
         using var file = files.Create(path);
 
         // First of all: a disk without room for it fails before anything is written, so that the call can be repeated.
@@ -183,8 +187,12 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
                 return;
             }
 
+            for (var at = offset; at < Math.Min(offset + ZeroChunk, size); at += ZeroWrite)
+            {
+                file.WriteAll(at, _zeros.AsSpan(0, (int)Math.Min(ZeroWrite, size - at)));
+            }
+
             // Synced in pieces: one large flush would stall the writer's small ones behind it.
-            file.WriteAll(offset, _zeros.AsSpan(0, (int)Math.Min(ZeroChunk, size - offset)));
             file.SyncData();
         }
     }
