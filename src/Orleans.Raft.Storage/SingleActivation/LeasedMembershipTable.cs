@@ -249,6 +249,12 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
 
             _declarations.Note(silo, new LeaseMark(row.Item1.FaultZone));
             var remaining = _declarations.Remaining(silo);
+            if (remaining == Timeout.InfiniteTimeSpan)
+            {
+                // The keeper has forgotten it this moment, by an earlier read: the wait begins anew.
+                continue;
+            }
+
             if (remaining > TimeSpan.Zero)
             {
                 await Task.Delay(remaining, _time, cancellationToken).ConfigureAwait(false);
