@@ -180,20 +180,16 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
 
         // First of all: a disk without room for it fails before anything is written, so that the call can be repeated.
         file.Extend(size);
-        for (var offset = 0L; offset < size; offset += ZeroChunk)
+        for (var offset = 0L; offset < size && areZerosWritten && !_isAwaited; offset += ZeroWrite)
         {
-            if (_isAwaited || !areZerosWritten)
-            {
-                return;
-            }
+            file.WriteAll(offset, _zeros.AsSpan(0, (int)Math.Min(ZeroWrite, size - offset)));
 
-            for (var at = offset; at < Math.Min(offset + ZeroChunk, size); at += ZeroWrite)
+            // Synced in pieces: one large flush would stall the writer's small ones behind it. The last piece is synced
+            // with the header.
+            if ((offset + ZeroWrite) % ZeroChunk == 0)
             {
-                file.WriteAll(at, _zeros.AsSpan(0, (int)Math.Min(ZeroWrite, size - at)));
+                file.SyncData();
             }
-
-            // Synced in pieces: one large flush would stall the writer's small ones behind it.
-            file.SyncData();
         }
     }
 
