@@ -128,7 +128,7 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
         );
         raft.Ticked += _parts.Adoption.OnTick;
         raft.Replicas.Started += _parts.Adoption.Request;
-        RaftFigures.Show(_settings.Metrics, _groups, raft.Router, store);
+        RaftFigures.Show(_settings.Metrics, raft, store);
         await RefuseAsync(await raft.OpenAsync(cancellationToken));
     }
 

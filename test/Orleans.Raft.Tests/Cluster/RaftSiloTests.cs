@@ -1,5 +1,7 @@
+using System.Diagnostics.Metrics;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Tests.Shared;
 using Orleans.Raft.Wire;
@@ -85,6 +87,38 @@ public sealed class RaftSiloTests : IAsyncLifetime
         leader.Disk.LetGo();
         leader.Disk.Shortage = null;
         await leader.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+    }
+
+    [Fact]
+    public async Task A_silent_silo_is_shown_as_down_until_it_is_removed()
+    {
+        var (here, gone) = (_nodes["s2"], _nodes["s3"]);
+        using var meter = new Meter(nameof(RaftSiloTests));
+        RaftFigures.Show(new RaftMetrics(meter), here.Silo, here.Disk);
+        var shown = new List<string>();
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (instrument.Meter == meter && instrument.Name == "orleans-raft-lane-up")
+            {
+                listener.EnableMeasurementEvents(instrument);
+            }
+        };
+        listener.SetMeasurementEventCallback<double>((_, up, tags, _) => shown.Add($"{tags[0].Value} {up}"));
+        listener.Start();
+
+        await gone.Silo.Exit.HandOverAsync(CancellationToken.None);
+        await gone.Silo.CloseAsync();
+        await UntilAsync(() => Shows("Learner1 1", "s3 0"));
+        await here.Silo.Requests.RetireAsync(gone.Name, CancellationToken.None);
+        await UntilAsync(() => Shows("Learner1 1"));
+
+        bool Shows(params string[] expected)
+        {
+            shown.Clear();
+            listener.RecordObservableInstruments();
+            return shown.Order(StringComparer.Ordinal).SequenceEqual(expected);
+        }
     }
 
     private Task<GroupOutcome> TransferAsync(Node leader, long replica) =>

@@ -1,3 +1,4 @@
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Hosting;
@@ -6,8 +7,9 @@ namespace Orleans.Raft.Hosting;
 internal static class RaftFigures
 {
     /// <summary>Shows them from now on.</summary>
-    public static void Show(RaftMetrics metrics, GroupRegistry groups, ChannelRouter router, ILogStore store)
+    public static void Show(RaftMetrics metrics, RaftSilo silo, ILogStore store)
     {
+        var groups = silo.Groups;
         metrics.Show("orleans-raft-groups", "{replica}", "Replicas of this silo.", () => groups.Replicas.Count());
         metrics.Show("orleans-raft-leaders", "{replica}", "Replicas of this silo that lead.", () =>
             groups.Replicas.Count(replica => replica.IsLeader)
@@ -53,6 +55,13 @@ internal static class RaftFigures
         );
 
         IEnumerable<KeyValuePair<string, double>> OfChannels(Func<ChannelSender, double> figure) =>
-            router.Senders.Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
+            silo
+                .Router.Senders.Where(channel => channel.Value.SilentSince is null || !HasLeft(channel.Key))
+                .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
+
+        // An alert on a silo that was removed would never end.
+        bool HasLeft(string peer) =>
+            silo.Catalog.Current?.BindingOf(peer) is { IsRetired: true }
+            && groups.All.All(group => group.Descriptor.ReplicaOn(peer).IsNone);
     }
 }
