@@ -182,7 +182,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
     {
         var own =
             _voter is null && _settings.IsSilo
-                ? $"{Name} is none of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote. "
+                ? $"{Name} is none of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote "
+                    + "(a voter's name is its SiloOptions.SiloName). "
             : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
             : "";
         var away = Links

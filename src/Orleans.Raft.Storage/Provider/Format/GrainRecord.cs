@@ -31,6 +31,5 @@ internal readonly record struct GrainRecord(
             + $"is damaged";
 
     /// <inheritdoc/>
-    public override string ToString() =>
-        $"{Version} {(Exists ? "exists" : "cleared")} {Payload.Length} bytes by {Operation}";
+    public override string ToString() => $"{Version} {(Exists ? "exists" : "cleared")} by {Operation}";
 }
