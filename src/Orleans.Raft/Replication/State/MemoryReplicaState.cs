@@ -13,6 +13,7 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
     // With its key and their lengths a row fills four parts of a snapshot.
     private const int PartBytes = (1 << 20) - 64;
 
+    private readonly IStateMachine _machine = machine;
     private long _savedBytes;
 
     /// <inheritdoc/>
@@ -23,16 +24,16 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
 
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command) =>
-        machine.Apply(position, command);
+        _machine.Apply(position, command);
 
     /// <inheritdoc/>
     public override void OnConfigured(CommandPosition position, ConfChangeV2 change, ConfState members) =>
-        (machine as IConfiguredStateMachine)?.OnConfigured(position, change, members);
+        (_machine as IConfiguredStateMachine)?.OnConfigured(position, change, members);
 
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> Query(ReadOnlyMemory<byte> query) =>
         // A copy: the next command may change what the machine has answered from.
-        machine.Query(query).ToArray();
+        _machine.Query(query).ToArray();
 
     /// <inheritdoc/>
     public override ValueTask CommitAsync(EntryId position, ConfState confState)
@@ -44,7 +45,7 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
     /// <inheritdoc/>
     public override async ValueTask<bool> SaveAsync(EntryId position, ConfState confState)
     {
-        if (machine is not ISnapshotStateMachine saved)
+        if (_machine is not ISnapshotStateMachine saved)
         {
             return false;
         }
@@ -84,7 +85,7 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
     /// <inheritdoc/>
     public override Task<byte[]?> HashAsync()
     {
-        if (machine is not ISnapshotStateMachine saved)
+        if (_machine is not ISnapshotStateMachine saved)
         {
             return Task.FromResult<byte[]?>(null);
         }
@@ -98,10 +99,10 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
     /// <inheritdoc/>
     protected override void Load(IStateView view)
     {
-        if (machine is not ISnapshotStateMachine saved)
+        if (_machine is not ISnapshotStateMachine saved)
         {
             throw new InvalidOperationException(
-                $"{machine.GetType()} cannot restore the state saved at {view.Applied.Position}: it is not an "
+                $"{_machine.GetType()} cannot restore the state saved at {view.Applied.Position}: it is not an "
                     + $"ISnapshotStateMachine."
             );
         }
