@@ -338,6 +338,9 @@ internal sealed partial class RaftSilo
             MaxFrameBytes = _settings.MaxFrameBytes,
             WindowBytes = _settings.WindowBytes,
             HasAddress = peer => _members.Find(peer) is not null,
+            IsEarlierCopy = (peer, store, introduced) =>
+                Catalog.Current?.BindingOf(peer) is { } binding
+                && SenderGuard.IsEarlierCopy(binding, store, introduced),
             Metrics = _settings.Metrics,
         };
         Router.Open(settings, _transport, _scheduler, genesis.Silos.Select(binding => binding.Silo));

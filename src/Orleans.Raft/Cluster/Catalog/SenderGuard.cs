@@ -44,9 +44,7 @@ internal static class SenderGuard
 
         if (item.FromIncarnation.OpenCounter > binding.OpenCounter)
         {
-            // With only the counter an earlier copy would pass that was started often enough. What older binaries
-            // introduced meanwhile is not noted in the directory.
-            return source.Introduced < binding.OpenCounter && binding.FeatureLevel >= FeatureLevels.NotedIntroductions
+            return IsEarlierCopy(binding, new StoreIdentity(store, item.FromIncarnation.OpenCounter), source.Introduced)
                 ? $"whose directory last introduced itself in opening {source.Introduced}, and {binding.OpenCounter} "
                     + $"is known: an earlier copy was put back"
                 : null;
@@ -64,4 +62,14 @@ internal static class SenderGuard
                 + $"earlier copy was put back"
             : null;
     }
+
+    /// <summary>
+    /// True for an earlier copy of a silo's directory that was started often enough to pass by its counter: it lacks
+    /// the note of the last introduction. What older binaries introduced is not noted in any directory.
+    /// </summary>
+    public static bool IsEarlierCopy(SiloBinding binding, StoreIdentity incarnation, long? introduced) =>
+        incarnation.StoreId == binding.Store
+        && incarnation.OpenCounter > binding.OpenCounter
+        && introduced < binding.OpenCounter
+        && binding.FeatureLevel >= FeatureLevels.NotedIntroductions;
 }

@@ -63,7 +63,7 @@ internal sealed class ChannelHub(
 
         if (!_receivers.TryGetValue(header.FromSilo, out var receiver))
         {
-            receiver = new ChannelReceiver(header.FromSilo, sink, clock, settings.BeatInterval);
+            receiver = new ChannelReceiver(header.FromSilo, sink, clock, settings);
             _receivers.Add(header.FromSilo, receiver);
         }
 

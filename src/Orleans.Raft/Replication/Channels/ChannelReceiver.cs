@@ -30,13 +30,14 @@ internal readonly record struct PeerProcess(Guid Process, long? Introduced)
 /// is an optimization here, never a wait longer than a tick (docs/safety.md#channels). Runs on the endpoint's
 /// scheduler, one call at a time.
 /// </summary>
-internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaClock clock, TimeSpan gapLimit)
+internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaClock clock, ChannelSettings settings)
 {
     /// <summary>Batches held back at most; a sender has fewer on their way.</summary>
     public const int MaxHeld = 16;
 
     private readonly SortedDictionary<long, ChannelItem[]> _held = [];
     private StoreIdentity _peerIncarnation;
+    private long? _peerIntroduced;
     private Guid _peerProcess;
     private long _session;
     private long _next = 1;
@@ -50,7 +51,12 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
         var from = new StoreIdentity(header.FromStore, header.FromOpenCounter);
         if (from != _peerIncarnation || header.FromProcess != _peerProcess || header.Session > _session)
         {
-            if (from.StoreId == _peerIncarnation.StoreId && from.OpenCounter < _peerIncarnation.OpenCounter)
+            // The opening of a copy that the cluster refuses is no later incarnation of the original.
+            if (
+                from.StoreId == _peerIncarnation.StoreId
+                && from.OpenCounter < _peerIncarnation.OpenCounter
+                && !settings.IsEarlierCopy(peer, _peerIncarnation, _peerIntroduced)
+            )
             {
                 sink.Refused(peer, DropReason.EarlierLife, $"batch of {from}, {_peerIncarnation} has sent since");
                 return false;
@@ -58,7 +64,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
 
             // Nothing held is lost for good: a break of the channel loses messages, and Raft repeats them.
             _held.Clear();
-            _peerIncarnation = from;
+            (_peerIncarnation, _peerIntroduced) = (from, header.FromIntroduced);
             if (header.FromProcess != _peerProcess)
             {
                 _peerProcess = header.FromProcess;
@@ -112,7 +118,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
     /// <summary>Gives a gap up that has lasted for a tick.</summary>
     public void OnTick()
     {
-        if (_held.Count > 0 && clock.Now - _gapSince >= gapLimit)
+        if (_held.Count > 0 && clock.Now - _gapSince >= settings.BeatInterval)
         {
             DeliverHeld(skipGaps: true);
         }

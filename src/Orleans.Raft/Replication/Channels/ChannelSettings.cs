@@ -55,6 +55,12 @@ internal sealed record ChannelSettings
     /// <summary>Whether anything can be sent to a silo of the name; evaluated with every tick.</summary>
     public Func<string, bool> HasAddress { get; init; } = static _ => true;
 
+    /// <summary>
+    /// Whether the cluster refuses an incarnation of a silo as an earlier copy of its directory, given the opening in
+    /// which that directory last introduced itself (docs/safety.md#openings).
+    /// </summary>
+    public Func<string, StoreIdentity, long?, bool> IsEarlierCopy { get; init; } = static (_, _, _) => false;
+
     /// <summary>How far this silo's shutdown has come; each batch carries it.</summary>
     public Func<SiloPhase> Phase { get; init; } = static () => SiloPhase.Running;
 

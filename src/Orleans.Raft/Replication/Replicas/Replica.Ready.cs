@@ -146,10 +146,13 @@ internal sealed partial class Replica
                 ) > 0
             )
             {
+                // Also where the later one was a copy that the catalog did not show yet: its votes and acknowledgements
+                // were counted here, and the original lacks them.
                 _context.Drop(
                     DropReason.EarlierLife,
                     silo,
-                    $"from incarnation {item.FromIncarnation}, {peer.Incarnation} has sent since"
+                    $"from incarnation {item.FromIncarnation}, {peer.Incarnation} has sent since. If that was a copy "
+                        + $"of the directory, stop {silo}, empty its directory and start it again"
                 );
                 return;
             }

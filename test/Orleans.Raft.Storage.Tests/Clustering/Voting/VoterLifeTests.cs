@@ -104,10 +104,9 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StopAsync("s3");
         Assert.Equal(1, (await _cluster["s1"].Client.ReadAsync(true, default)).Voters[3].OpenCounter);
 
-        // The channels of running voters remember the copy's opening.
-        await Task.WhenAll(_cluster.StopAsync("s1"), _cluster.StopAsync("s2"));
+        // The other voters run on, and have heard the copy's higher opening.
         await PutBackAsync("s3", introduced: 1, opened: 1);
-        await _cluster.StartAllAsync();
+        await _cluster.StartAsync("s3");
         await _cluster.SeesAsync("s3", static view => view.Voters[3].OpenCounter == 2, "the original takes part");
     }
 
