@@ -75,17 +75,13 @@ internal static class EarlierTable
         return (last.Term, Schema.State.Parser.ParseFrom(last.Data.Span));
     }
 
-    // A voter that only the outgoing half of a joint configuration has counts as removed, as it does for a voter that
-    // reads the change from its log.
     private static Catalog CatalogOf(Schema.State state, ConfState members) =>
         EarlierVoters.Of(
             state.Incarnation.ToIdentity(),
             state.Applied.ToNumber(),
             state.Voters.Select(VoterBinding.Of).Select(EarlierVoters.Place),
-            members.Learners,
-            state
-                .Removed.Select(static replica => new ReplicaId(replica.ToNumber()))
-                .Union(members.VotersOutgoing.Except(members.Voters))
+            members,
+            state.Removed.Select(static replica => new ReplicaId(replica.ToNumber()))
         );
 
     private static MetaRecord RecordOf(Catalog catalog, Schema.VoterMetadata note) =>

@@ -22,51 +22,49 @@ internal static class EarlierVoters
         new(voter.Replica, voter.Key, voter.Store, IsLeaving: false);
 
     /// <summary>The catalog after a change in the log, which has the binding of a new voter as its context.</summary>
-    public static Catalog Change(Catalog catalog, long index, ConfChangeV2 change)
+    public static Catalog Change(Catalog catalog, long index, ConfChangeV2 change, ConfState members)
     {
         var placement = catalog.PlacementOf(CatalogGroups.MetaId)!;
         var replicas = change.Context.IsEmpty
             ? placement.Replicas
             : placement.Replicas.Add(Place(VoterBinding.Decode(change.Context)));
-        var learners = placement
+
+        // A replica that a joint change removes stays in the outgoing half until the next change.
+        var removed = placement
             .Replicas.Where(static replica => replica.IsLeaving)
             .Select(static replica => replica.Replica)
-            .Union(Named(ConfChangeType.AddLearnerNode))
-            .Except(Named(ConfChangeType.AddNode));
-        return Of(
-            catalog.Cluster,
-            index,
-            replicas,
-            learners,
-            placement.Removed.Union(Named(ConfChangeType.RemoveNode))
-        );
-
-        IEnumerable<ReplicaId> Named(ConfChangeType type) =>
-            change.Changes.Where(single => single.Type == type).Select(static single => single.Replica);
+            .Union(
+                change
+                    .Changes.Where(static single => single.Type == ConfChangeType.RemoveNode)
+                    .Select(static single => single.Replica)
+            )
+            .Except([.. members.Voters, .. members.VotersOutgoing, .. members.Learners]);
+        return Of(catalog.Cluster, index, replicas, members, placement.Removed.Union(removed));
     }
 
     /// <summary>The catalog of a configuration.</summary>
     /// <param name="cluster">The group's incarnation.</param>
     /// <param name="index">Entry as of which it is.</param>
     /// <param name="replicas">The replicas in the order of their numbers; removed ones may be among them.</param>
-    /// <param name="learners">Those that have no vote yet.</param>
+    /// <param name="members">The configuration.</param>
     /// <param name="removed">Numbers that are over.</param>
     public static Catalog Of(
         Guid cluster,
         long index,
         IEnumerable<PlacedReplica> replicas,
-        IEnumerable<ReplicaId> learners,
+        ConfState members,
         IEnumerable<ReplicaId> removed
     )
     {
         var present = replicas.ExceptBy(removed, static replica => replica.Replica).ToArray();
 
         // A newcomer without a vote leaves: which voter it was to replace is not stored, and that one may be back on its
-        // own directory.
+        // own directory. A voter that is being replaced keeps its replica: the outgoing half may need its vote.
+        var leaving = members.Learners.Union(members.VotersOutgoing.Except(members.Voters)).ToArray();
         var placement = new GroupPlacement(
             CatalogGroups.MetaId,
             removed.Append(present[^1].Replica).Max(static replica => replica.Value) + 1,
-            [.. present.Select(replica => replica with { IsLeaving = learners.Contains(replica.Replica) })],
+            [.. present.Select(replica => replica with { IsLeaving = leaving.Contains(replica.Replica) })],
             [.. removed.Order()]
         );
 

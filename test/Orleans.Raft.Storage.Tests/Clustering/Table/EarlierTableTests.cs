@@ -91,6 +91,44 @@ public sealed class EarlierTableTests
         }
     }
 
+    // The outgoing half of the joint configuration has no majority without the voter that is replaced.
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(1, true)]
+    [InlineData(2, false)]
+    public async Task A_replacement_that_was_stopped_in_its_joint_configuration_is_finished(int count, bool isInLog)
+    {
+        await using var cluster = new VoterCluster(count + 1);
+        var stores = await Task.WhenAll(cluster.Names.Select(name => OpenAsync(cluster, name)));
+        var voters = stores
+            .Select((store, i) => Binding(cluster, i + 1, $"s{i + 1}", store.Identity.StoreId))
+            .ToArray();
+        var (gone, added) = (voters[0].Replica, voters[^1].Replica);
+        var before = ConfState.Of(voters[..^1].Select(static voter => voter.Replica));
+        var after = ConfState.Of(voters[1..].Select(static voter => voter.Replica));
+        var change = new ConfChangeV2
+        {
+            Changes = [new(ConfChangeType.AddNode, added), new(ConfChangeType.RemoveNode, gone)],
+        };
+        foreach (var store in stores)
+        {
+            await (
+                isInLog
+                    ? WriteAsync(store, voters, before with { Learners = [added] }, change: change)
+                    : WriteAsync(store, voters, after with { VotersOutgoing = before.Voters, AutoLeave = true })
+            );
+        }
+
+        await cluster.StartAllAsync();
+        await cluster.SeesAsync(
+            "s2",
+            table => !table.Voters.ContainsKey(1) && table.Voters[2].OpenCounter > 0,
+            "s1 left"
+        );
+        await cluster.StopAsync("s1");
+        Assert.Equal(count, (await cluster["s2"].Client.ReadAsync(true, default)).Voters.Count);
+    }
+
     [Fact]
     public async Task A_voter_that_came_back_before_a_newcomer_of_its_name_got_the_vote_keeps_it()
     {
@@ -248,8 +286,14 @@ public sealed class EarlierTableTests
         await WriteAsync(store, [Binding(cluster, 1, "s1", store.Identity.StoreId)], ConfState.Of([new(1)]));
     }
 
-    // One row in the saved state, one in the log behind it.
-    private static async Task WriteAsync(ILogStore store, VoterBinding[] voters, ConfState members, long commit = 3)
+    // One row in the saved state; in the log behind it another one, or a change of voters.
+    private static async Task WriteAsync(
+        ILogStore store,
+        VoterBinding[] voters,
+        ConfState members,
+        long commit = 3,
+        ConfChangeV2? change = null
+    )
     {
         var state = new Schema.State
         {
@@ -288,7 +332,14 @@ public sealed class EarlierTableTests
         batch.SetMetadata(log, note.ToByteArray());
         batch.Append(saved, [new Entry(1, 1, EntryType.EntryNormal, state.ToByteArray())]);
         batch.ResetTo(log, new EntryId(1, 2), members);
-        batch.Append(log, [new Entry(1, 3, EntryType.EntryNormal, insert.Encode())]);
+        batch.Append(
+            log,
+            [
+                change is null
+                    ? new Entry(1, 3, EntryType.EntryNormal, insert.Encode())
+                    : new Entry(1, 3, EntryType.EntryConfChangeV2, ConfChangeCodec.Encode(change)),
+            ]
+        );
         batch.SetHardState(log, new HardState(1, new ReplicaId(1), commit));
         await store.WriteAsync(batch);
     }
