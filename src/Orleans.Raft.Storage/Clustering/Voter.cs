@@ -471,6 +471,13 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         var (isDecided, refusal) = await _silo
             .Control.TryProposeAsync(command, cancellationToken)
             .ConfigureAwait(false);
+        if (refusal is not null && isSameName)
+        {
+            // The newcomer may have introduced itself since the catalog was read, which begins the same replacement.
+            catalog = await _silo.Control.ReadAsync(cancellationToken).ConfigureAwait(false);
+            refusal = catalog.BindingOf(newcomer)?.Store == store ? null : refusal;
+        }
+
         return refusal is not null ? Answer.Refused(refusal)
             : isDecided ? Answer.Busy("the voter is being replaced")
             : Answer.Busy("the group has not answered in time");

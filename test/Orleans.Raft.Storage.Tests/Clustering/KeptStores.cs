@@ -39,6 +39,10 @@ internal sealed class KeptStores : ILogStoreFactory, IStateStoreFactory
     /// <summary>The disk is slow: from now on each write takes that long, one after the other.</summary>
     public void Slow(string silo, TimeSpan write) => _kept[silo].WriteTime = write;
 
+    /// <summary>Writes wait from now on, and are done in their order when the gate has completed.</summary>
+    public void Hold(string silo, Task gate) =>
+        (_kept[silo].LastWrite, _kept[silo].WriteTime) = (gate, TimeSpan.FromMilliseconds(1));
+
     /// <summary>True once a write waits for a disk that hangs.</summary>
     public bool IsWaiting(string silo) => _kept[silo].WaitsSince != 0;
 

@@ -1,7 +1,9 @@
+using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans.Hosting;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Wire;
@@ -60,6 +62,41 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StartAsync("s2");
         await Assert.ThrowsAsync<TableUnavailableException>(() => ReplaceAsync("s2", "s1", "s1"));
         Assert.Equal([2, 3, 4], (await VotersAsync("s3")).Select(voter => voter.Replica));
+    }
+
+    [Fact]
+    public async Task A_replacement_is_not_refused_where_the_newcomer_introduces_itself_at_the_same_time()
+    {
+        await _cluster.SeesAsync(
+            "s1",
+            static view => view.Voters.Values.All(voter => voter.OpenCounter > 0),
+            "all start"
+        );
+        var leader = _cluster.Leader.Name;
+        var others = _cluster.Names.Where(name => name != leader).ToArray();
+        var (lost, silo) = (others[0], SiloOf((Voter)_cluster[leader].Voter!));
+        var former = _cluster[lost].Voter!.Self.Store;
+        await _cluster.StopAsync(lost);
+        _cluster.Stores.Wipe(lost);
+        var newcomer = (await _cluster.StartAsync(lost)).Voter!.Self;
+        await Until.TrueAsync(
+            () => _cluster[leader].Links.LinkTo(lost)!.Peer?.Store == newcomer.Store,
+            "it is reached"
+        );
+
+        // The introduction is in the log, and not committed, when the replacement reads the catalog.
+        var gate = new TaskCompletionSource();
+        _cluster.Stores.Hold(others[1], gate.Task);
+        var last = silo.Record.Log.Reader.LastIndex;
+        var binding = new SiloBinding(default, lost, newcomer.Store, newcomer.OpenCounter, newcomer.Process);
+        var introducing = silo.Control.TryProposeAsync(new() { Announce = binding, Former = former }, _limit.Token);
+        await Until.TrueAsync(() => silo.Record.Log.Reader.LastIndex > last, "the introduction is proposed");
+        var replacing = ReplaceAsync(leader, lost, lost);
+        await Until.TrueAsync(() => silo.Record.Log.Reader.LastIndex > last + 1, "the replacement is proposed");
+        gate.SetResult();
+
+        await Task.WhenAll(introducing, replacing);
+        await VotesAsync(lost);
     }
 
     [Fact]
@@ -314,6 +351,9 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.Contains("s4 does not answer", nobody.Message, StringComparison.Ordinal);
         Assert.Equal([1, 2, 3], (await VotersAsync("s3")).Select(voter => voter.Replica));
     }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_silo")]
+    private static extern ref RaftSilo SiloOf(Voter voter);
 
     private static async Task<HealthReportEntry> CheckAsync(ClusteringNode silo)
     {
