@@ -54,13 +54,20 @@ internal sealed class LeasedTimerRegistry(ITimerRegistry timers, SiloLease lease
         TimeSpan period
     ) : IGrainTimer
     {
+        private readonly Lock _gate = new();
+        private long _changedAt = lease.Now();
+        private TimeSpan _dueTime;
+
         // Set in the turn in which the timer is made; its first tick is a later one.
         public IGrainTimer? Inner { get; set; }
 
         public void Change(TimeSpan dueTime, TimeSpan newPeriod)
         {
-            period = newPeriod;
-            Inner!.Change(dueTime, newPeriod);
+            lock (_gate)
+            {
+                Inner!.Change(dueTime, newPeriod);
+                (_changedAt, _dueTime, period) = (lease.Now(), dueTime, newPeriod);
+            }
         }
 
         public void Dispose() => Inner!.Dispose();
@@ -72,7 +79,18 @@ internal sealed class LeasedTimerRegistry(ITimerRegistry timers, SiloLease lease
                 return callback(state, cancellationToken);
             }
 
-            Inner!.Change(Again, period);
+            // Orleans runs a tick that was queued before a change, too. The due time of that change stays in force.
+            lock (_gate)
+            {
+                var left = _dueTime - lease.Since(_changedAt);
+                Inner!.Change(
+                    _dueTime == Timeout.InfiniteTimeSpan ? _dueTime
+                        : left > Again ? left
+                        : Again,
+                    period
+                );
+            }
+
             return Task.CompletedTask;
         }
     }

@@ -98,6 +98,9 @@ internal sealed partial class SiloLease
     /// <summary>A timestamp to take before a question is asked.</summary>
     public long Now() => _clock.GetTimestamp();
 
+    /// <summary>The time that has passed since a timestamp of <see cref="Now"/>.</summary>
+    public TimeSpan Since(long timestamp) => _clock.GetElapsedTime(timestamp);
+
     /// <summary>Extends the lease: a read that was begun at that moment says that the silo was not declared dead.</summary>
     public void Confirm(long asked)
     {
