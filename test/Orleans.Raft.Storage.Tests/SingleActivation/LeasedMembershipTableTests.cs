@@ -77,6 +77,34 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_declaration_that_the_keeper_forgets_during_an_eviction_is_waited_for_anew()
+    {
+        var (_, lease) = await JoinAsync(One, TimeProvider.System, TimeSpan.FromSeconds(1));
+        var declarations = new Declarations(TimeProvider.System);
+        var (again, _) = Table(Other, TimeProvider.System, lease.Length, declarations);
+
+        // The eviction notes it when it has written the mark, and again right before it asks what is left.
+        var forgotten = 0;
+        ForgetNext();
+        lease.Confirm(lease.Now());
+        Assert.True(await KillAsync(again, One));
+        Assert.Equal((2, false), (forgotten, lease.IsValid));
+
+        void ForgetNext() =>
+            declarations.Changed.ContinueWith(
+                _ =>
+                {
+                    declarations.Keep([]);
+                    if (++forgotten < 2)
+                    {
+                        ForgetNext();
+                    }
+                },
+                new InlineScheduler()
+            );
+    }
+
+    [Fact]
     public async Task A_voter_that_starts_again_at_another_address_marks_its_former_silo_and_joins_after_its_lease()
     {
         var (table, lease) = Table(One, TimeProvider.System, TimeSpan.FromMilliseconds(200));
@@ -217,7 +245,12 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
         return (table, lease);
     }
 
-    private (LeasedMembershipTable Table, SiloLease Lease) Table(SiloAddress silo, TimeProvider clock, TimeSpan length)
+    private (LeasedMembershipTable Table, SiloLease Lease) Table(
+        SiloAddress silo,
+        TimeProvider clock,
+        TimeSpan length,
+        Declarations? declarations = null
+    )
     {
         var lease = SiloLeaseTests.Lease(clock, length);
         var inner = DispatchProxy.Create<IMembershipTable, FailingTable>();
@@ -226,11 +259,20 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
         var table = new LeasedMembershipTable(
             inner,
             lease,
-            new Declarations(clock),
+            declarations ?? new Declarations(clock),
             silo,
             TimeProvider.System,
             NullLogger<LeasedMembershipTable>.Instance
         );
         return (table, lease);
+    }
+
+    private sealed class InlineScheduler : TaskScheduler
+    {
+        protected override void QueueTask(Task task) => TryExecuteTask(task);
+
+        protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
+
+        protected override IEnumerable<Task> GetScheduledTasks() => [];
     }
 }
