@@ -43,6 +43,20 @@ internal sealed partial class BackedStateMachine
             query.View == Guid.Empty
                 ? await HoldViewAsync(place).ConfigureAwait(false)
                 : place.Rows.Views.Find(query.View);
+        try
+        {
+            return await ReadPageAsync(place, view, query).ConfigureAwait(false);
+        }
+        catch when (query.View == Guid.Empty)
+        {
+            // No reader learns the view's id, and each repeat of the query opens another one.
+            place.Rows.Views.Close(view.Id);
+            throw;
+        }
+    }
+
+    private async Task<ExportPage> ReadPageAsync(ReplicaPlace place, QueryView view, GrainQuery query)
+    {
         var facts = ExportPage.Read(view, query);
         var page = new PageBuilder(query.PageBytes);
         while (page.Records.Count < facts.Page.Records.Count)

@@ -18,14 +18,23 @@ internal sealed class GroupExport(IReplicaReads group, int pageBytes) : IAsyncDi
     /// export must be begun anew.</exception>
     public async Task<ExportPage> NextAsync(CancellationToken cancellationToken)
     {
+        cancellationToken.ThrowIfCancellationRequested();
+
+        // Only the first page names the view, so its read goes on when the caller stops waiting.
+        var reading = group.ReadOnAsync(
+            GrainQuery.Export(_view, _next, pageBytes).Encode(),
+            _replica,
+            _isOpen ? cancellationToken : CancellationToken.None
+        );
         ReplicaAnswer answer;
         try
         {
-            answer = await group.ReadOnAsync(
-                GrainQuery.Export(_view, _next, pageBytes).Encode(),
-                _replica,
-                cancellationToken
-            );
+            answer = await (_isOpen ? reading : reading.WaitAsync(cancellationToken));
+        }
+        catch (OperationCanceledException) when (!_isOpen)
+        {
+            CloseWhenReadAsync(reading).Ignore();
+            throw;
         }
         catch (RaftException exception) when (_isOpen)
         {
@@ -50,11 +59,7 @@ internal sealed class GroupExport(IReplicaReads group, int pageBytes) : IAsyncDi
         {
             try
             {
-                await group.ReadOnAsync(
-                    GrainQuery.Export(_view, default, 0).Encode(),
-                    _replica,
-                    CancellationToken.None
-                );
+                await CloseAsync(_view, _replica);
             }
             catch (RaftException)
             {
@@ -62,4 +67,13 @@ internal sealed class GroupExport(IReplicaReads group, int pageBytes) : IAsyncDi
             }
         }
     }
+
+    private async Task CloseWhenReadAsync(Task<ReplicaAnswer> firstPage)
+    {
+        var answer = await firstPage;
+        await CloseAsync(ExportPage.Decode(group.Id, answer.Answer).View, answer.By);
+    }
+
+    private Task<ReplicaAnswer> CloseAsync(Guid view, ReplicaId replica) =>
+        group.ReadOnAsync(GrainQuery.Export(view, default, 0).Encode(), replica, CancellationToken.None);
 }

@@ -113,6 +113,19 @@ public sealed class BackedExportTests
     }
 
     [Fact]
+    public async Task A_first_page_that_fails_leaves_no_view_open()
+    {
+        await _replica.WriteAsync(1, Expectation.Absent, "one");
+        var restarted = new BackedReplica(_backing, _store);
+        _backing.Rows.Clear();
+        for (var attempt = 0; attempt <= OpenViews.MaxViews; attempt++)
+        {
+            var failure = await Assert.ThrowsAsync<StateElsewhereException>(() => restarted.ExportAsync(null, 1000));
+            Assert.Contains("is not there any more", failure.Message, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
     public async Task A_storage_that_loses_all_rows_with_the_process_costs_no_state_where_the_engine_keeps_them_too()
     {
         var (backing, store) = (new FakeBacking(), new MemoryStateStore());
