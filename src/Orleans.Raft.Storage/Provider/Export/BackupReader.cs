@@ -63,8 +63,10 @@ internal sealed class BackupReader(Stream source)
     {
         (Position, Checksum) = (0, 0);
         var magic = new byte[BackupFormat.Magic.Length];
-        if (await source.ReadAtLeastAsync(magic, magic.Length, false, cancellationToken) < magic.Length)
+        var length = await source.ReadAtLeastAsync(magic, magic.Length, false, cancellationToken);
+        if (length < magic.Length)
         {
+            IsCutOff = BackupFormat.Magic.StartsWith(magic.AsSpan(0, length));
             throw Wrong("the stream is too short for a backup");
         }
 

@@ -48,16 +48,23 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
             destination.Position = await FindCutOffAsync(cancellationToken) ?? destination.Length;
         }
 
+        var name = Encoding.UTF8.GetBytes(provider);
+        var content = new byte[sizeof(int) + sizeof(long) + name.Length];
         if (destination.CanSeek && destination.Length > destination.Position)
         {
-            return destination.CanRead
-                ? await GoOnAsync(cancellationToken)
-                : throw Refused("is not open for reading, so that a backup can't go on with it");
+            if (!destination.CanRead)
+            {
+                throw Refused("is not open for reading, so that a backup can't go on with it");
+            }
+
+            var headerBytes = BackupFormat.Magic.Length + BackupFormat.PrefixSize + content.Length + sizeof(ulong);
+            if (await GoOnAsync(headerBytes, cancellationToken) is { } done)
+            {
+                return done;
+            }
         }
 
         await destination.WriteAsync(BackupFormat.Magic.ToArray(), cancellationToken);
-        var name = Encoding.UTF8.GetBytes(provider);
-        var content = new byte[sizeof(int) + sizeof(long) + name.Length];
         var writer = new ByteWriter(content);
         writer.Int32(groups);
         writer.UInt64((ulong)time.GetUtcNow().ToUnixTimeMilliseconds());
@@ -127,7 +134,8 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         return content;
     }
 
-    private async Task<RaftExportProgress> GoOnAsync(CancellationToken cancellationToken)
+    /// <summary>What the stream has of the backup; null where it ends within the header.</summary>
+    private async Task<RaftExportProgress?> GoOnAsync(int headerBytes, CancellationToken cancellationToken)
     {
         var start = destination.Position;
         var reader = new BackupReader(destination);
@@ -148,13 +156,14 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
                 }
             }
         }
-        catch (InvalidDataException) when (reader.IsCutOff && end > 0)
+        catch (InvalidDataException) when (reader.IsCutOff && (end > 0 || destination.Length - start < headerBytes))
         {
-            // What follows the last whole group is written anew.
+            // What follows the last whole group is written anew. A longer stream without a whole header is kept: it may
+            // be a backup whose header has a damaged length.
             destination.SetLength(start + end);
             destination.Position = start + end;
             _checksum = checksum;
-            return done;
+            return end > 0 ? done : null;
         }
 
         throw Refused("holds a whole backup");

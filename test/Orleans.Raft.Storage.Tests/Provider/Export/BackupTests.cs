@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Runtime;
 using Orleans.Storage;
@@ -66,6 +67,25 @@ public sealed class BackupTests
             rest.Position = 0;
             Assert.Equal(done, await Catalog(services).BackupAsync(rest, null, CancellationToken.None));
             Assert.True(rest.ToArray().AsSpan().SequenceEqual(backup), $"cut off after {length} bytes");
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_backup_that_was_cut_off_in_its_header_begins_anew(bool isAtEnd)
+    {
+        var (backup, done) = await BackUpAsync();
+        await using var services = _groups.Services();
+        for (var length = 1; length < 80; length++)
+        {
+            using var rest = new MemoryStream();
+            rest.Write(backup.AsSpan(0, length));
+            rest.Position = isAtEnd ? length : 0;
+            Assert.Equal(done, await Catalog(services).BackupAsync(rest, null, CancellationToken.None));
+            Assert.Equal(backup.Length, rest.Length);
+            rest.Position = 0;
+            await new BackupReader(rest).CheckAsync(CancellationToken.None);
         }
     }
 
@@ -165,6 +185,9 @@ public sealed class BackupTests
             {
                 (backup, Catalog(services)),
                 (backup[..^20], Catalog(others)),
+                ("RAFT!"u8.ToArray(), Catalog(services)),
+                // The header's length is damaged, and reaches beyond the end of the backup.
+                ([.. backup[..11], 0x7f, .. backup[12..]], Catalog(services)),
                 ("last month's letters, and some more of them"u8.ToArray(), Catalog(services)),
             }
         )
