@@ -118,6 +118,18 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
     }
 
     [Fact]
+    public async Task A_meta_log_with_an_entry_of_a_later_format_is_refused()
+    {
+        await LiveAsync(Survivor, saved: 3);
+        var log = await _disk.OpenAsync(CatalogGroups.MetaId, CancellationToken.None);
+        var later = new WriteBatch();
+        later.Append(log, [new Entry(1, 6, EntryType.EntryNormal, new byte[] { 1 << 3, CommandCodec.Format + 1 })]);
+        await _disk.WriteAsync(later);
+        var exception = await Assert.ThrowsAsync<RaftException>(RecoverAsync);
+        Assert.Contains("entry 1/6 has a newer format", exception.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_replica_that_has_a_part_of_the_log_and_no_vote_yet_is_no_survivor()
     {
         await LiveAsync(Newcomer, saved: 0);

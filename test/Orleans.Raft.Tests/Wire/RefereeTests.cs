@@ -142,13 +142,7 @@ public sealed class RefereeTests
             .Sample(commands =>
             {
                 var bytes = CommandCodec.Encode(commands);
-                Assert.Equal(commands.Length, CommandCodec.Decode(bytes).Commands.Count);
-                var read = new List<Command>();
-                foreach (var command in CommandCodec.Read(bytes))
-                {
-                    read.Add(command);
-                }
-
+                var read = CommandCodec.Decode(bytes).Commands;
                 Assert.Equal(commands.Select(Describe), read.Select(Describe));
                 var referee = Schema.CommandBatch.Parser.ParseFrom(bytes);
                 Assert.Equal(

@@ -267,8 +267,17 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             var entry in meta.ReadUnsaved().Where(entry => entry.Type == EntryType.EntryNormal && entry.Data.Length > 0)
         )
         {
+            var batch = CommandCodec.Decode(entry.Data);
+            if (batch.Format > CommandCodec.Format)
+            {
+                throw new RaftException(
+                    $"{meta.Id}: entry {entry.Id} has a newer format than this release reads. Recover with the release "
+                        + "that the silos ran. Nothing was changed."
+                );
+            }
+
             var offset = 0;
-            foreach (var command in CommandCodec.Read(entry.Data))
+            foreach (var command in batch.Commands)
             {
                 state.Apply(new CommandPosition(entry.Term, entry.Index, offset++), command.Payload);
             }

@@ -80,23 +80,6 @@ internal static class CommandCodec
         return batch;
     }
 
-    /// <summary>Reads the commands of a batch alone, whatever its format.</summary>
-    /// <exception cref="WireFormatException">The bytes are no batch.</exception>
-    public static List<Command> Read(ReadOnlyMemory<byte> input)
-    {
-        var reader = new WireReader(input, "CommandBatch");
-        var commands = new List<Command>();
-        while (reader.Next())
-        {
-            if (reader.Field == CommandsField)
-            {
-                commands.Add(ReadCommand(reader.Bytes()));
-            }
-        }
-
-        return commands;
-    }
-
     private static void WriteCommands(ref WireWriter writer, in ReadOnlySpan<Command> commands)
     {
         writer.Number(FormatField, Format);

@@ -368,7 +368,7 @@ public sealed class GroupClientTests
             }
 
             var commands = new List<Command>();
-            foreach (var command in CommandCodec.Read(body))
+            foreach (var command in CommandCodec.Decode(body).Commands)
             {
                 commands.Add(command);
             }
