@@ -46,14 +46,16 @@ internal sealed class ReminderRing(GroupFamily family)
             var from = first;
             for (var slot = first >> SlotShift; slot <= last >> SlotShift; slot++)
             {
+                // Read once: FindOwnersAsync may change it meanwhile.
+                var owner = _owners[slot];
                 var isLast = slot == last >> SlotShift;
-                if (!isLast && _owners[slot] == _owners[slot + 1])
+                if (!isLast && owner == _owners[slot + 1])
                 {
                     continue;
                 }
 
                 var to = isLast ? last : ((slot + 1) << SlotShift) - 1;
-                var ranges = parts.TryGetValue(_owners[slot], out var known) ? known : parts[_owners[slot]] = [];
+                var ranges = parts.TryGetValue(owner, out var known) ? known : parts[owner] = [];
                 ranges.Add(KeyRange.OfHashes(from, to));
                 from = unchecked(to + 1);
             }

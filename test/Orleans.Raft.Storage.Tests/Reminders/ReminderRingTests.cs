@@ -1,3 +1,5 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.Tests.Provider;
@@ -43,6 +45,16 @@ public sealed class ReminderRingTests
     }
 
     [Fact]
+    public void No_hash_is_left_out_where_slots_move_while_the_parts_are_made()
+    {
+        var (first, second) = (Groups(1)[0], DispatchProxy.Create<IRaftGroup, WatchedGroup>());
+        var ring = new ReminderRing(new GroupFamily([first, second], (SlotRule)1));
+        ((WatchedGroup)second).OnLookUp = () => Array.Fill(OwnersOf(ring)!, first);
+        var slots = ring.PartsOf(0, 0).SelectMany(part => part.Ranges).Select(range => range.Slots!.Value);
+        Assert.Equal(GrainSlot.Count, slots.Sum(range => range.Last - range.First + 1));
+    }
+
+    [Fact]
     public void The_slots_of_a_range_of_keys_are_those_of_its_hashes()
     {
         Assert.Equal(new SlotRange(0, 4095), KeyRange.Of(0, 0)[0].Slots);
@@ -61,6 +73,9 @@ public sealed class ReminderRingTests
         }
     }
 
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_owners")]
+    private static extern ref IRaftGroup[]? OwnersOf(ReminderRing ring);
+
     private static bool IsIn(byte[] key, in KeyRange range) =>
         key.AsSpan().SequenceCompareTo(range.From.Span) >= 0 && key.AsSpan().SequenceCompareTo(range.To.Span) < 0;
 
@@ -68,4 +83,18 @@ public sealed class ReminderRingTests
 
     private IRaftGroup[] Groups(int count) =>
         [.. Enumerable.Range(0, count).Select(index => _groups.GetGroup("r", index))];
+
+    /// <summary>A group that runs an action when a dictionary looks for it.</summary>
+    public class WatchedGroup : DispatchProxy
+    {
+        public Action? OnLookUp { get; set; }
+
+        public override int GetHashCode()
+        {
+            OnLookUp?.Invoke();
+            return 0;
+        }
+
+        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) => null;
+    }
 }
