@@ -13,6 +13,9 @@ internal sealed class PendingGeneration
 
     // What was written last. The database has it, too; what changes often is read from here.
     private PendingRows? _written;
+
+    // Emptied, for the changes that come next.
+    private PendingRows? _spare;
     private bool _isRemoved;
 
     /// <summary>Adds a batch; the bytes that it takes, or -1 if the generation has been removed meanwhile.</summary>
@@ -20,7 +23,17 @@ internal sealed class PendingGeneration
     {
         lock (_gate)
         {
-            return _isRemoved ? -1 : (_recent ??= new PendingRows()).Add(batch);
+            if (_isRemoved)
+            {
+                return -1;
+            }
+
+            if (_recent is null)
+            {
+                (_recent, _spare) = (_spare ?? new PendingRows(), null);
+            }
+
+            return _recent.Add(batch);
         }
     }
 
@@ -40,18 +53,15 @@ internal sealed class PendingGeneration
         }
     }
 
-    /// <summary>
-    /// True if the answer is here: the row's value, no copy, or null for one that is deleted. False if the database
-    /// has it.
-    /// </summary>
-    public bool TryGet(ReadOnlySpan<byte> key, out byte[]? value)
+    /// <summary>As <see cref="PendingRows.TryGet"/>; false if the database has the answer.</summary>
+    public bool TryGet(ReadOnlySpan<byte> key, bool mayShare, out byte[]? value)
     {
         value = null;
         lock (_gate)
         {
-            return _recent?.TryGet(key, out value) is true
-                || _taken?.TryGet(key, out value) is true
-                || _written?.TryGet(key, out value) is true;
+            return _recent?.TryGet(key, mayShare, out value) is true
+                || _taken?.TryGet(key, mayShare, out value) is true
+                || _written?.TryGet(key, mayShare, out value) is true;
         }
     }
 
@@ -94,6 +104,7 @@ internal sealed class PendingGeneration
     {
         lock (_gate)
         {
+            _spare = _written?.TryClear() is true ? _written : null;
             (_written, _taken) = (_taken, null);
         }
     }

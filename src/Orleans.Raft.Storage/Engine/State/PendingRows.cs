@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>Changed rows of one generation, each once, with the last value that it got.</summary>
@@ -6,7 +8,17 @@ internal sealed class PendingRows
     // What a row takes beside its bytes, roughly.
     private const int Overhead = 100;
 
-    private readonly Dictionary<byte[], PendingRow> _rows = new(KeyComparer.Instance);
+    private readonly RowArena _arena;
+    private readonly Dictionary<ArenaSlice, PendingRow> _rows;
+    private readonly Dictionary<ArenaSlice, PendingRow>.AlternateLookup<ReadOnlySpan<byte>> _byKey;
+
+    /// <summary>Makes room for so many rows and bytes; more may follow.</summary>
+    public PendingRows(int rows = 0, int bytes = 0)
+    {
+        _arena = new RowArena(bytes);
+        _rows = new Dictionary<ArenaSlice, PendingRow>(rows, _arena);
+        _byKey = _rows.GetAlternateLookup<ReadOnlySpan<byte>>();
+    }
 
     /// <summary>True if the rows in the database are deleted before these are written.</summary>
     public bool HidesStored { get; init; }
@@ -23,9 +35,6 @@ internal sealed class PendingRows
     /// <summary>True if there is neither a row nor an applied record.</summary>
     public bool IsEmpty => _rows.Count == 0 && Applied is null;
 
-    /// <summary>The rows; null for one that is deleted.</summary>
-    public IEnumerable<KeyValuePair<byte[], PendingRow>> Rows => _rows;
-
     /// <summary>Takes over a batch; the bytes that it takes.</summary>
     public long Add(StateBatch batch)
     {
@@ -33,18 +42,20 @@ internal sealed class PendingRows
         foreach (var (key, value) in batch.Changes)
         {
             bytes += key.Length + (value?.Length ?? 0) + Overhead;
+            ref var row = ref CollectionsMarshal.GetValueRefOrAddDefault(_byKey, key, out _);
             if (value is not null)
             {
-                _rows[key] = new PendingRow(value, batch.IsWrittenOnce(key));
+                row = new PendingRow(_arena.Put(value, row.Value), batch.IsWrittenOnce(key));
+                continue;
             }
-            else if (_rows.TryGetValue(key, out var former) && former.IsNew)
+
+            var former = row;
+            row = default;
+            _arena.Release(former.Value);
+            if (former.IsNew)
             {
                 // It came and went between two writes: the database never gets it.
-                _rows.Remove(key);
-            }
-            else
-            {
-                _rows[key] = default;
+                _byKey.Remove(key);
             }
         }
 
@@ -53,21 +64,33 @@ internal sealed class PendingRows
         return bytes;
     }
 
-    /// <summary>True if the row was changed or is hidden; its value, or null if it was deleted.</summary>
-    public bool TryGet(ReadOnlySpan<byte> key, out byte[]? value)
+    /// <summary>True if the row was changed or is hidden.</summary>
+    /// <param name="key">Its key.</param>
+    /// <param name="mayShare">The caller does not change the value.</param>
+    /// <param name="value">Its value; null if it was deleted.</param>
+    public bool TryGet(ReadOnlySpan<byte> key, bool mayShare, out byte[]? value)
     {
-        var isHere = _rows.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var row);
-        value = row.Value;
+        var isHere = _byKey.TryGetValue(key, out var row);
+        value = row.Value is { } slice ? _arena.ToArray(slice, mayShare) : null;
         return isHere || HidesStored;
+    }
+
+    /// <summary>Shows each changed row.</summary>
+    public void ForEach(RowVisitor visit)
+    {
+        foreach (var (key, row) in _rows)
+        {
+            visit(_arena.Key(key), row.Value is { } value ? _arena.Value(value).Span : default, row.Value is null);
+        }
     }
 
     /// <summary>Rows in the order of their keys, in which the changed ones replace those that are stored.</summary>
     public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, IEnumerable<StateRow> stored)
     {
-        var added = new Queue<StateRow>(
+        var added = new Queue<(byte[] Key, ArenaSlice Value)>(
             _rows
-                .Where(row => row.Value.Value is not null && IsInRange(row.Key))
-                .Select(static row => new StateRow(row.Key, row.Value.Value!))
+                .Where(row => row.Value.Value is not null && IsInRange(_arena.Key(row.Key)))
+                .Select(row => (Key: _arena.Key(row.Key).ToArray(), Value: row.Value.Value!.Value))
                 .OrderBy(static row => row.Key, KeyComparer.Instance)
         );
         foreach (var row in HidesStored ? [] : stored)
@@ -77,7 +100,7 @@ internal sealed class PendingRows
                 yield return Copy(added.Dequeue());
             }
 
-            if (!_rows.ContainsKey(row.Key))
+            if (!_byKey.ContainsKey(row.Key))
             {
                 yield return row;
             }
@@ -91,28 +114,54 @@ internal sealed class PendingRows
         bool IsInRange(ReadOnlySpan<byte> key) =>
             key.SequenceCompareTo(from.Span) >= 0 && (to.IsEmpty || key.SequenceCompareTo(to.Span) < 0);
 
-        static StateRow Copy(StateRow row) => row with { Value = row.Value.AsSpan().ToArray() };
+        StateRow Copy((byte[] Key, ArenaSlice Value) row) => new(row.Key, _arena.ToArray(row.Value, mayShare: false));
     }
 
-    /// <summary>Earlier and later changes as one, which does not change any more.</summary>
+    /// <summary>Drops all changes. False where this object is not to take new ones.</summary>
+    public bool TryClear()
+    {
+        _rows.Clear();
+        (Applied, Bytes) = (null, 0);
+        return _arena.TryClear() && !HidesStored;
+    }
+
+    /// <summary>A copy of earlier and later changes as one, which does not change any more.</summary>
     public static PendingRows Merge(PendingRows? earlier, PendingRows? later)
     {
         var stored = later is { HidesStored: true } ? null : earlier;
-        var merged = new PendingRows
+        PendingRows[] parts = [.. new[] { later, stored }.OfType<PendingRows>()];
+        var merged = new PendingRows(
+            parts.Sum(static part => part._rows.Count),
+            parts.Sum(static part => part._arena.Length)
+        )
         {
-            HidesStored = stored is { HidesStored: true } || later is { HidesStored: true },
+            HidesStored = parts.Any(static part => part.HidesStored),
             Applied = later?.Applied ?? stored?.Applied,
         };
-        foreach (var (key, row) in (stored?.Rows ?? []).Concat(later?.Rows ?? []))
+        foreach (var part in parts)
         {
-            merged._rows[key] = row;
+            foreach (var (key, row) in part._rows)
+            {
+                ref var copy = ref CollectionsMarshal.GetValueRefOrAddDefault(
+                    merged._byKey,
+                    part._arena.Key(key),
+                    out var isReplaced
+                );
+                if (!isReplaced && row.Value is { } value)
+                {
+                    copy = row with { Value = merged._arena.Put(part._arena, value) };
+                }
+            }
         }
 
         return merged;
     }
+
+    /// <summary>A changed row.</summary>
+    /// <param name="Value">Its value; null if it is deleted.</param>
+    /// <param name="IsNew">True if the database has never had a row of this key.</param>
+    private readonly record struct PendingRow(ArenaSlice? Value, bool IsNew);
 }
 
-/// <summary>A changed row.</summary>
-/// <param name="Value">Its value; null if it is deleted.</param>
-/// <param name="IsNew">True if the database has never had a row of this key.</param>
-internal readonly record struct PendingRow(byte[]? Value, bool IsNew);
+/// <summary>Looks at a changed row.</summary>
+internal delegate void RowVisitor(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isDeleted);

@@ -53,23 +53,24 @@ internal sealed partial class RocksStateStore
             into.DeleteRange(first, (ulong)first.Length, end, (ulong)end.Length);
         }
 
-        Span<byte> room = stackalloc byte[StateKeys.PrefixSize + ShortKey];
-        foreach (var (key, row) in rows.Rows)
-        {
-            var whole =
-                key.Length <= ShortKey
-                    ? room[..(StateKeys.PrefixSize + key.Length)]
-                    : new byte[StateKeys.PrefixSize + key.Length];
-            StateKeys.WriteRow(whole, generation, key);
-            if (row.Value is null)
+        rows.ForEach(
+            (key, value, isDeleted) =>
             {
-                into.Delete(whole);
+                Span<byte> whole =
+                    key.Length <= ShortKey
+                        ? stackalloc byte[StateKeys.PrefixSize + key.Length]
+                        : new byte[StateKeys.PrefixSize + key.Length];
+                StateKeys.WriteRow(whole, generation, key);
+                if (isDeleted)
+                {
+                    into.Delete(whole);
+                }
+                else
+                {
+                    into.Put(whole, value);
+                }
             }
-            else
-            {
-                into.Put(whole, row.Value);
-            }
-        }
+        );
 
         if (rows.Applied is { } applied)
         {

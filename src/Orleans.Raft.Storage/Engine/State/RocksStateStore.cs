@@ -118,12 +118,12 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     public AppliedState GetDurableApplied(long generation) => ReadApplied(generation, _persisted);
 
     public byte[]? Get(long generation, ReadOnlySpan<byte> key) =>
-        _overlay.Find(generation) is { } pending && pending.TryGet(key, out var value)
-            ? value?.AsSpan().ToArray()
+        _overlay.Find(generation) is { } pending && pending.TryGet(key, mayShare: false, out var value)
+            ? value
             : Get(generation, key, null);
 
     public byte[]? Peek(long generation, ReadOnlySpan<byte> key) =>
-        _overlay.Find(generation) is { } pending && pending.TryGet(key, out var value)
+        _overlay.Find(generation) is { } pending && pending.TryGet(key, mayShare: true, out var value)
             ? value
             : Get(generation, key, null);
 

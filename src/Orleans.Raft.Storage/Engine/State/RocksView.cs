@@ -28,8 +28,8 @@ internal sealed partial class RocksStateStore
         public byte[]? Get(ReadOnlySpan<byte> key)
         {
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            return pending is not null && pending.TryGet(key, out var value)
-                ? value?.AsSpan().ToArray()
+            return pending is not null && pending.TryGet(key, mayShare: false, out var value)
+                ? value
                 : store.Get(generation, key, options);
         }
 

@@ -1,0 +1,108 @@
+namespace Orleans.Raft.Storage.Engine;
+
+/// <summary>Where a key or a value is in a <see cref="RowArena"/>.</summary>
+/// <param name="Start">Offset of its bytes; of a large value its number.</param>
+/// <param name="Length">Its bytes.</param>
+internal readonly record struct ArenaSlice(int Start, int Length);
+
+/// <summary>
+/// The bytes of many keys and values in one array that is used again. As arrays of their own they would outlive garbage
+/// collections, whose pauses they make twice as long. Compares the keys that it holds.
+/// </summary>
+internal sealed class RowArena(int capacity)
+    : IEqualityComparer<ArenaSlice>,
+        IAlternateEqualityComparer<ReadOnlySpan<byte>, ArenaSlice>
+{
+    /// <summary>Values from this size on stay in their own arrays: they are few, and copies would cost more.</summary>
+    public const int LargeValue = 32 << 10;
+
+    // A burst's array is not kept for what follows it.
+    private const int AlwaysKept = 16 << 10;
+    private const int MaxKept = 8 << 20;
+
+    private readonly List<byte[]?> _large = [];
+    private byte[] _bytes = new byte[capacity];
+
+    /// <summary>Bytes in use, without the large values.</summary>
+    public int Length { get; private set; }
+
+    /// <summary>The bytes of a key.</summary>
+    public ReadOnlySpan<byte> Key(ArenaSlice key) => _bytes.AsSpan(key.Start, key.Length);
+
+    /// <summary>The bytes of a value; valid until the next change.</summary>
+    public ReadOnlyMemory<byte> Value(ArenaSlice value) =>
+        value.Length >= LargeValue ? _large[value.Start] : _bytes.AsMemory(value.Start, value.Length);
+
+    /// <summary>A value as an array that stays as it is.</summary>
+    /// <param name="value">The value.</param>
+    /// <param name="mayShare">The caller does not change the array, so that a large value needs no copy.</param>
+    public byte[] ToArray(ArenaSlice value, bool mayShare) =>
+        mayShare && value.Length >= LargeValue ? _large[value.Start]! : Value(value).ToArray();
+
+    /// <summary>Stores a value, in the place of the one that it replaces where it fits there.</summary>
+    public ArenaSlice Put(byte[] value, ArenaSlice? replaced)
+    {
+        Release(replaced);
+        if (value.Length >= LargeValue)
+        {
+            _large.Add(value);
+            return new ArenaSlice(_large.Count - 1, value.Length);
+        }
+
+        if (replaced is { Length: < LargeValue } place && value.Length <= place.Length)
+        {
+            value.CopyTo(_bytes, place.Start);
+            return place with { Length = value.Length };
+        }
+
+        return Create(value);
+    }
+
+    /// <summary>Stores a value of another arena.</summary>
+    public ArenaSlice Put(RowArena from, ArenaSlice value) =>
+        value.Length >= LargeValue ? Put(from._large[value.Start]!, null) : Create(from.Value(value).Span);
+
+    /// <summary>A value is not needed any more.</summary>
+    public void Release(ArenaSlice? value)
+    {
+        if (value is { Length: >= LargeValue } large)
+        {
+            _large[large.Start] = null;
+        }
+    }
+
+    /// <summary>Empties the arena. False where its array is too large for what it held, and should go.</summary>
+    public bool TryClear()
+    {
+        var isWorthKeeping = _bytes.Length <= Math.Clamp(4L * Length, AlwaysKept, MaxKept);
+        _large.Clear();
+        Length = 0;
+        return isWorthKeeping;
+    }
+
+    /// <summary>Copies bytes behind all others.</summary>
+    public ArenaSlice Create(ReadOnlySpan<byte> alternate)
+    {
+        var slice = new ArenaSlice(Length, alternate.Length);
+        if (alternate.Length > _bytes.Length - Length)
+        {
+            Array.Resize(ref _bytes, Math.Max(Length + alternate.Length, (int)Math.Min(2L * Length, Array.MaxLength)));
+        }
+
+        alternate.CopyTo(_bytes.AsSpan(Length));
+        Length += alternate.Length;
+        return slice;
+    }
+
+    /// <inheritdoc/>
+    public bool Equals(ArenaSlice x, ArenaSlice y) => Equals(Key(x), y);
+
+    /// <inheritdoc/>
+    public bool Equals(ReadOnlySpan<byte> alternate, ArenaSlice other) => alternate.SequenceEqual(Key(other));
+
+    /// <inheritdoc/>
+    public int GetHashCode(ArenaSlice obj) => GetHashCode(Key(obj));
+
+    /// <inheritdoc/>
+    public int GetHashCode(ReadOnlySpan<byte> alternate) => KeyComparer.Instance.GetHashCode(alternate);
+}
