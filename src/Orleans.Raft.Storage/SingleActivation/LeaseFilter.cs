@@ -1,4 +1,7 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Runtime;
+using Orleans.Serialization;
+using Orleans.Serialization.Invocation;
 
 namespace Orleans.Raft.Storage.SingleActivation;
 
@@ -7,19 +10,79 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// call that waited in a queue while the silo was frozen is refused, too. System targets, grain services, observers
 /// and this library's own grains are served always: replicas and voters do not depend on the lease.
 /// </summary>
-internal sealed class LeaseFilter(SiloLease lease, RangeRecoveries recoveries) : IIncomingGrainCallFilter
+internal sealed class LeaseFilter : IIncomingGrainCallFilter
 {
     // A timer's tick is a call that must reach the timer, or it never ticks again; see LeasedTimerRegistry.
     private const string TimerTick = "IGrainTimerInvoker";
+
+    private readonly SiloLease _lease;
+    private readonly RangeRecoveries _recoveries;
+    private readonly DeepCopier<Response> _copier;
+    private readonly Action<Task<Response>, object?> _respond;
+
+    // Lazy: the list of filters contains this one, so the constructor cannot ask for it.
+    private readonly Lazy<bool> _isOnlyFilter;
+
+    public LeaseFilter(SiloLease lease, RangeRecoveries recoveries, DeepCopier copier, IServiceProvider services)
+    {
+        (_lease, _recoveries, _copier) = (lease, recoveries, copier.GetCopier<Response>());
+        _respond = (call, context) =>
+            ((IIncomingGrainCallContext)context!).Response = CopyIfMutable(call.GetAwaiter().GetResult());
+        _isOnlyFilter = new Lazy<bool>(() => services.GetServices<IIncomingGrainCallFilter>().Count() == 1);
+    }
 
     /// <summary>Whether a grain, or whatever else is called, needs no lease.</summary>
     public static bool IsExempt(object? grain) =>
         grain is SystemTarget || grain?.GetType().Assembly == typeof(Configuration.RaftOptions).Assembly;
 
     /// <inheritdoc/>
-    public Task Invoke(IIncomingGrainCallContext context) =>
-        context.TargetContext is SystemTarget ? recoveries.AnswerAsync(context)
-        : lease.IsValid || IsExempt(context.Grain) || context.TargetId.IsClient() || context.InterfaceName == TimerTick
-            ? context.Invoke()
-        : Task.FromException(lease.Refuse());
+    public Task Invoke(IIncomingGrainCallContext context)
+    {
+        if (context.TargetContext is SystemTarget)
+        {
+            return _recoveries.AnswerAsync(context);
+        }
+
+        var hasOtherFilters = !_isOnlyFilter.Value || context.Grain is IIncomingGrainCallFilter;
+        if (
+            _lease.IsValid
+            || IsExempt(context.Grain)
+            || context.TargetId.IsClient()
+            || context.InterfaceName == TimerTick
+        )
+        {
+            return hasOtherFilters ? context.Invoke() : InvokeMethodAsync(context);
+        }
+
+        return Task.FromException(_lease.Refuse());
+    }
+
+    // Calls the method as Orleans does in a silo without filters. The rest of the chain, context.Invoke(), would add an
+    // async method and copy every response: together 3 % of an empty call within a silo.
+    private Task InvokeMethodAsync(IIncomingGrainCallContext context)
+    {
+        var call = context.Request.Invoke();
+        if (call.IsCompletedSuccessfully)
+        {
+            context.Response = CopyIfMutable(call.Result);
+            return Task.CompletedTask;
+        }
+
+        // Runs in the grain's turn, so no other call changes the result before it is copied. An await would do the same
+        // for 3 % more.
+        return call.AsTask()
+            .ContinueWith(
+                _respond,
+                context,
+                CancellationToken.None,
+                TaskContinuationOptions.ExecuteSynchronously,
+                TaskScheduler.Current
+            );
+    }
+
+    private Response CopyIfMutable(Response response) =>
+        response is CompletedResponse
+        || (response.GetSimpleResultType() is { } type && (type.IsPrimitive || type == typeof(string)))
+            ? response
+            : _copier.Copy(response);
 }

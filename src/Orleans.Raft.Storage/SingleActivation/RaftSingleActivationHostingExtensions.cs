@@ -7,6 +7,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.SingleActivation;
 using Orleans.Runtime;
+using Orleans.Runtime.GrainDirectory;
 using Orleans.Timers;
 
 namespace Orleans.Hosting;
@@ -59,6 +60,7 @@ public static class RaftSingleActivationHostingExtensions
 #pragma warning disable ORLEANSEXP003 // The only directory of Orleans that keeps a grain's entry through changes of silos.
         builder.AddDistributedGrainDirectory();
 #pragma warning restore ORLEANSEXP003
+        services.TryAddSingleton<IGrainDirectoryCache>(DirectMappedCache.Create);
         return builder.AddLease();
     }
 

@@ -12,6 +12,7 @@ using Orleans.Hosting;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.SingleActivation;
 using Orleans.Runtime;
+using Orleans.Runtime.GrainDirectory;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.SingleActivation;
@@ -119,6 +120,86 @@ public sealed class LeaseSceneTests : IDisposable
         gate.EndLease();
         Assert.Equal(42, await reference.Double(21));
         GC.KeepAlive(observer);
+        await host.StopAsync();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_caller_gets_a_copy_of_the_result_or_the_exception(bool yields)
+    {
+        using var host = Build(static silo => silo.UseRaftSingleActivation());
+        await host.StartAsync();
+        var grain = host.Services.GetRequiredService<IGrainFactory>().GetGrain<IListGrain>("k");
+
+        var list = await grain.Get(yields);
+        var failure = await Assert.ThrowsAsync<InvalidOperationException>(() => grain.Fail(yields));
+        Assert.Equal([1], list);
+        Assert.Equal("as asked", failure.Message);
+        await host.StopAsync();
+    }
+
+    [Fact]
+    public async Task A_grain_that_is_its_own_filter_filters_its_calls()
+    {
+        using var host = Build(static silo => silo.UseRaftSingleActivation());
+        await host.StartAsync();
+        var grain = host.Services.GetRequiredService<IGrainFactory>().GetGrain<ISelfFilteringGrain>("k");
+        Assert.Equal(2, await grain.One());
+        await host.StopAsync();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_filter_that_was_added_before_or_after_sees_the_exception_of_a_call(bool isAfter)
+    {
+        using var host = Build(silo =>
+            _ = isAfter
+                ? silo.UseRaftSingleActivation().AddIncomingGrainCallFilter(TranslateAsync)
+                : silo.AddIncomingGrainCallFilter(TranslateAsync).UseRaftSingleActivation()
+        );
+        await host.StartAsync();
+        var grain = host.Services.GetRequiredService<IGrainFactory>().GetGrain<IListGrain>("k");
+        await Assert.ThrowsAsync<NotSupportedException>(() => grain.Fail(yields: false));
+        await host.StopAsync();
+
+        static async Task TranslateAsync(IIncomingGrainCallContext call)
+        {
+            try
+            {
+                await call.Invoke();
+            }
+            catch (InvalidOperationException) when (call.Grain is ListGrain)
+            {
+                throw new NotSupportedException();
+            }
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_directory_uses_the_direct_mapped_cache_unless_the_application_has_its_own(bool hasOwn)
+    {
+        using var host = Build(silo =>
+        {
+            if (hasOwn)
+            {
+                silo.Services.AddSingleton(static services =>
+                    GrainDirectoryCacheFactory.CreateGrainDirectoryCache(services, new GrainDirectoryOptions())
+                );
+            }
+
+            silo.UseRaftSingleActivation();
+        });
+        await host.StartAsync();
+        var grain = host.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>("k");
+        await grain.Where();
+
+        var cache = host.Services.GetRequiredService<IGrainDirectoryCache>();
+        Assert.Equal(!hasOwn, cache is DirectMappedCache);
+        Assert.True(cache.LookUp(grain.GetGrainId(), out _, out _));
         await host.StopAsync();
     }
 
