@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 using System.Runtime;
 using System.Text;
@@ -8,60 +9,64 @@ using StackExchange.Redis;
 namespace Orleans.Raft.Benchmarks.SingleActivation;
 
 /// <summary>
-/// What single activation costs where nothing fails: calls of active grains, and first calls, which activate them. Three
-/// silos with it and three with each of Orleans' directories take turns. All are in one process: the code that
-/// two processes compile differs by more than the cost.
+/// What single activation costs where nothing fails: calls of active grains, and first calls, which activate them.
+/// Three silos with it and three with each of Orleans' directories take turns. All are in one process: the code that
+/// two processes compile differs by more than the cost. A second cluster with the defaults shows the noise.
 /// </summary>
 internal sealed class ActivationBenchmark : IBenchmark
 {
-    private const int WarmUpTurns = 30;
+    private const int WarmUpTurns = 8;
 
-    // Two clusters of the same kind differ by some percent for as long as they run, which is more than the cost.
-    private const int Starts = 10;
+    // Two clusters of the same kind differ by some percent for as long as they run, which is more than the cost. So
+    // they are started anew until this time is over.
+    private const double DefaultSeconds = 360;
 
     // Longer than the runtime waits before it optimizes what was called often.
     private static readonly TimeSpan Quiet = TimeSpan.FromMilliseconds(150);
 
-    // A turn is a number of calls and not a time, so that all clusters have as many activations.
+    // A turn is a number of calls and not a time, so that all clusters have as many activations. Turns are short, since
+    // the speed of a virtual machine changes by half within a second.
     private static readonly (string Load, string Name, int Calls, int Rounds)[] Loads =
     [
-        ("client", "calls from a client", 3_000, 32),
-        ("any", "calls to any silo", 5_000, 32),
-        ("near", "calls within a silo", 10_000, 16),
-        ("new", "activations", 2_000, 4),
+        ("client", "calls from a client", 1_500, 36),
+        ("any", "calls to any silo", 2_000, 42),
+        ("near", "calls within a silo", 2_000, 42),
+        ("yield", "the same, method yields once", 2_000, 12),
+        ("new", "activations", 1_000, 4),
     ];
 
     public string Name => "activation";
 
     public string Description =>
-        "grain calls and activations a second with and without UseRaftSingleActivation [--loads client,any,near,new]";
+        "grain calls and activations a second with and without UseRaftSingleActivation "
+        + "[--loads client,any,near,yield,new]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
         var wanted = arguments.Option("--loads")?.Split(',');
         var loads = Array.FindAll(Loads, load => wanted?.Contains(load.Load) ?? true);
         await using var redis = await StartRedisAsync(arguments.DataDirectory);
-        string[] kinds = ["default", "filter", "single", .. redis is null ? [] : (string[])["redis"]];
-        var rates = Array.ConvertAll(loads, _ => Array.ConvertAll(kinds, static _ => new List<double>()));
-        for (var start = 0; start < Starts; start++)
+        string[] kinds = ["default", "again", "single", .. redis is null ? [] : (string[])["redis"]];
+        var rates = Array.ConvertAll(loads, _ => Array.ConvertAll(kinds, static _ => new List<double[]>()));
+        var (time, start) = (Stopwatch.StartNew(), 0);
+        for (; start < 2 || time.Elapsed.TotalSeconds < (arguments.Seconds ?? DefaultSeconds); start++)
         {
-            Console.Error.WriteLine($"Start {start + 1} of {Starts}.");
-            var clusters = new List<ActivationCluster>();
+            Console.Error.WriteLine($"Start {start + 1}, after {time.Elapsed.TotalSeconds:0} s.");
+
+            // All at once, so that no kind is always the oldest in the heap.
+            var clusters = await Task.WhenAll(
+                kinds.Select(kind =>
+                    ActivationCluster.StartAsync(arguments.DataDirectory, $"{kind}{start}", silo =>
+                        Configure(silo, kind, redis?.Port)
+                    )
+                )
+            );
             try
             {
-                foreach (var kind in kinds)
-                {
-                    clusters.Add(
-                        await ActivationCluster.StartAsync(arguments.DataDirectory, $"{kind}{start}", silo =>
-                            Configure(silo, kind, redis?.Port)
-                        )
-                    );
-                }
-
                 // Activations come last, since they pile up.
                 foreach (var ((load, _, calls, rounds), into) in loads.Zip(rates))
                 {
-                    await WarmUpAsync(clusters, load, calls, start == 0 ? WarmUpTurns : 2);
+                    await WarmUpAsync(clusters, load, calls, start == 0 ? WarmUpTurns : 1);
                     await MeasureAsync(clusters, load, arguments.Rounds ?? rounds, calls, into);
                 }
             }
@@ -75,9 +80,9 @@ internal sealed class ActivationBenchmark : IBenchmark
             $"""
             ## Single activation
 
-            Empty calls a second of {ActivationCluster.Callers} callers, with Orleans' defaults, a call filter that does
-            nothing, `UseRaftSingleActivation`, and Orleans' Redis directory (one server, without a disk); over
-            {Starts} starts of the clusters.
+            Empty calls a second of {ActivationCluster.Callers} callers: with Orleans' defaults, with them again, with
+            `UseRaftSingleActivation`, and with Orleans' Redis directory (one server, without a disk). Ratios are means
+            of {start} starts of the clusters, ± their standard error. Garbage collection is charged by the byte.
 
             | | {string.Join(" | ", kinds)} |
             | --- |{string.Concat(kinds.Select(static _ => " ---: |"))}
@@ -98,9 +103,6 @@ internal sealed class ActivationBenchmark : IBenchmark
         {
             case "single":
                 silo.UseRaftSingleActivation();
-                break;
-            case "filter":
-                silo.AddIncomingGrainCallFilter(static call => call.Invoke());
                 break;
             case "redis":
                 silo.UseRedisGrainDirectoryAsDefault(options =>
@@ -135,31 +137,49 @@ internal sealed class ActivationBenchmark : IBenchmark
         );
     }
 
-    private static async Task WarmUpAsync(List<ActivationCluster> clusters, string load, int calls, int turns)
+    private static async Task WarmUpAsync(ActivationCluster[] clusters, string load, int calls, int turns)
     {
         for (var turn = 0; turn < turns; turn++)
         {
-            await Task.WhenAll(clusters.Select(cluster => cluster.MeasureAsync(load, calls / 4)));
+            for (var silo = 0; silo < ActivationCluster.Silos; silo++)
+            {
+                await Task.WhenAll(
+                    clusters.Select(cluster => cluster.MeasureAsync(load, load == "new" ? calls / 4 : calls, silo))
+                );
+            }
+
             await SettleAsync();
         }
     }
 
     private static async Task MeasureAsync(
-        List<ActivationCluster> clusters,
+        ActivationCluster[] clusters,
         string load,
         int rounds,
         int calls,
-        List<double>[] rates
+        List<double[]>[] rates
     )
     {
-        // Each cluster has each place in a round as often.
+        var turns = Array.ConvertAll(clusters, _ => new ActivationCluster.Turn[rounds]);
+        var order = Enumerable.Range(0, clusters.Length).ToArray();
         for (var round = 0; round < rounds; round++)
         {
-            for (var place = 0; place < clusters.Count; place++)
+            // In a rotation each cluster would always follow the same one.
+            Random.Shared.Shuffle(order);
+            foreach (var kind in order)
             {
-                var turn = (round + place) % clusters.Count;
-                rates[turn].Add(await clusters[turn].MeasureAsync(load, calls));
+                turns[kind][round] = await clusters[kind].MeasureAsync(load, calls, round);
             }
+        }
+
+        // A collection hits one turn in several, so a median would leave out what a kind allocates more than another.
+        var all = turns.SelectMany(static own => own).ToList();
+        var pauseOfByte = all.Sum(static turn => turn.PausedSeconds) / all.Sum(static turn => turn.Bytes);
+        foreach (var (own, into) in turns.Zip(rates))
+        {
+            into.Add(
+                Array.ConvertAll(own, turn => calls / (turn.Seconds - turn.PausedSeconds + (turn.Bytes * pauseOfByte)))
+            );
         }
     }
 
@@ -175,9 +195,15 @@ internal sealed class ActivationBenchmark : IBenchmark
         } while (JitInfo.GetCompilationTime() - before > Quiet / 10);
     }
 
-    private static string Cell(List<double> own, List<double> first) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"{Statistics.Median(own):N0} ({Statistics.Median(own.Zip(first, static (a, b) => a / b)):0.000})"
-        );
+    // The rounds of one start are not independent, so the error is that of the starts' medians.
+    private static string Cell(List<double[]> own, List<double[]> first)
+    {
+        var rate = Statistics.Median(own.SelectMany(static rounds => rounds));
+        var ratios = own.Zip(first, static (a, b) => Statistics.Median(a.Zip(b, static (x, y) => x / y))).ToList();
+        var mean = ratios.Average();
+        var error = Math.Sqrt(ratios.Sum(ratio => Math.Pow(ratio - mean, 2)) / (ratios.Count - 1) / ratios.Count);
+        return own == first
+            ? string.Create(CultureInfo.InvariantCulture, $"{rate:N0}")
+            : string.Create(CultureInfo.InvariantCulture, $"{rate:N0} ({mean:0.000} ± {error:0.000})");
+    }
 }

@@ -15,6 +15,7 @@ namespace Orleans.Raft.Benchmarks.SingleActivation;
 internal sealed class ActivationCluster : IAsyncDisposable
 {
     public const int Callers = 64;
+    public const int Silos = 3;
     private const int Grains = 999;
 
     private static readonly string[] Names = ["a1", "a2", "a3"];
@@ -34,33 +35,42 @@ internal sealed class ActivationCluster : IAsyncDisposable
             .Build();
         await cluster._client.StartAsync();
         await cluster.SpreadAsync();
+        await cluster.CallAllAsync();
         return cluster;
     }
 
-    /// <summary>Makes so many calls of a kind; returns their rate.</summary>
-    public async Task<double> MeasureAsync(string load, int calls)
+    /// <summary>Makes so many calls of a kind; the silos take turns in making them, by the round.</summary>
+    public async Task<Turn> MeasureAsync(string load, int calls, int round)
     {
         var silos = _hosts.ConvertAll(static host => host.Services.GetRequiredService<IGrainFactory>());
         var client = _client.Services.GetRequiredService<IGrainFactory>();
+        var (silo, near) = (silos[round % Silos], round % Silos * Grains);
+        var (paused, bytes) = (GC.GetTotalPauseDuration(), GC.GetTotalAllocatedBytes());
         var (began, left) = (Stopwatch.GetTimestamp(), calls);
         await Task.WhenAll(
             Enumerable.Range(0, Callers).Select(caller => Task.Run(() => CallAsync(new Random(caller))))
         );
-        return calls / Stopwatch.GetElapsedTime(began).TotalSeconds;
+        return new Turn(
+            Stopwatch.GetElapsedTime(began).TotalSeconds,
+            (GC.GetTotalPauseDuration() - paused).TotalSeconds,
+            GC.GetTotalAllocatedBytes() - bytes
+        );
 
         async Task CallAsync(Random random)
         {
             while (Interlocked.Decrement(ref left) >= 0)
             {
                 // New grains are called from all silos: one silo has any share of the directory.
-                IEmptyGrain grain = load switch
-                {
-                    "client" => client.GetGrain<IAnyGrain>(random.Next(Grains)),
-                    "near" => silos[0].GetGrain<INearGrain>(random.Next(Grains)),
-                    "any" => silos[0].GetGrain<IAnyGrain>(random.Next(Grains)),
-                    _ => silos[random.Next(silos.Count)].GetGrain<IAnyGrain>(Interlocked.Increment(ref _newest)),
-                };
-                await grain.Call();
+                await (
+                    load switch
+                    {
+                        "client" => client.GetGrain<IAnyGrain>(random.Next(Grains)).Call(),
+                        "near" => silo.GetGrain<INearGrain>(near + random.Next(Grains)).Call(),
+                        "yield" => silo.GetGrain<INearGrain>(near + random.Next(Grains)).Yield(),
+                        "any" => silo.GetGrain<IAnyGrain>(random.Next(Grains)).Call(),
+                        _ => silos[random.Next(Silos)].GetGrain<IAnyGrain>(Interlocked.Increment(ref _newest)).Call(),
+                    }
+                );
             }
         }
     }
@@ -85,6 +95,19 @@ internal sealed class ActivationCluster : IAsyncDisposable
             var silo = _hosts[key % _hosts.Count].Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
             RequestContext.Set(IPlacementDirector.PlacementHintKey, silo);
             await grains.GetGrain<IAnyGrain>(key).Call();
+        }
+    }
+
+    // Random calls miss some grains for many turns, and a turn with a first call measures the directory.
+    private async Task CallAllAsync()
+    {
+        for (var silo = 0; silo < Silos; silo++)
+        {
+            var grains = _hosts[silo].Services.GetRequiredService<IGrainFactory>();
+            await Task.WhenAll(Enumerable.Range(0, Grains).Select(key => grains.GetGrain<IAnyGrain>(key).Call()));
+            await Task.WhenAll(
+                Enumerable.Range(silo * Grains, Grains).Select(key => grains.GetGrain<INearGrain>(key).Call())
+            );
         }
     }
 
@@ -118,4 +141,7 @@ internal sealed class ActivationCluster : IAsyncDisposable
         });
         return builder.Build();
     }
+
+    /// <summary>How long a turn took, how long of that the garbage collector ran, and what was allocated.</summary>
+    public readonly record struct Turn(double Seconds, double PausedSeconds, long Bytes);
 }

@@ -9,7 +9,11 @@ public interface IEmptyGrain : IGrainWithIntegerKey
 }
 
 /// <summary>On the silo of its caller.</summary>
-public interface INearGrain : IEmptyGrain;
+public interface INearGrain : IEmptyGrain
+{
+    /// <summary>Answers in a later turn, as a method does that has to wait.</summary>
+    Task Yield();
+}
 
 /// <summary>On any silo, whatever the load is while the benchmark runs.</summary>
 public interface IAnyGrain : IEmptyGrain;
@@ -18,6 +22,8 @@ public interface IAnyGrain : IEmptyGrain;
 public sealed class NearGrain : Grain, INearGrain
 {
     public Task Call() => Task.CompletedTask;
+
+    public async Task Yield() => await Task.Yield();
 }
 
 [RandomPlacement]
