@@ -16,6 +16,9 @@ internal sealed class PendingGeneration
 
     // Emptied, for the changes that come next.
     private PendingRows? _spare;
+
+    // The copy that views share until the next change: while a replica waits for room, each of its reads opens one.
+    private PendingRows? _captured;
     private bool _isRemoved;
 
     /// <summary>Adds a batch; the bytes that it takes, or -1 if the generation has been removed meanwhile.</summary>
@@ -33,6 +36,7 @@ internal sealed class PendingGeneration
                 (_recent, _spare) = (_spare ?? new PendingRows(), null);
             }
 
+            _captured = null;
             return _recent.Add(batch);
         }
     }
@@ -49,6 +53,7 @@ internal sealed class PendingGeneration
 
             // The bytes of what is replaced stay counted with what replaces it.
             _recent = new PendingRows { HidesStored = true, Bytes = _recent?.Bytes ?? 0 };
+            _captured = null;
             return 0;
         }
     }
@@ -105,7 +110,7 @@ internal sealed class PendingGeneration
         lock (_gate)
         {
             _spare = _written?.TryClear() is true ? _written : null;
-            (_written, _taken) = (_taken, null);
+            (_written, _taken, _captured) = (_taken, null, null);
         }
     }
 
@@ -118,7 +123,7 @@ internal sealed class PendingGeneration
         {
             // Rows that are written meanwhile are in the snapshot or not; what is captured covers them.
             snapshot = database.CreateSnapshot();
-            return PendingRows.Merge(_taken, _recent);
+            return _captured ??= PendingRows.Merge(_taken, _recent);
         }
     }
 }

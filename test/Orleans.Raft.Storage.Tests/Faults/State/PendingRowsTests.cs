@@ -1,4 +1,5 @@
 using Orleans.Raft.Storage.Engine;
+using RocksDbSharp;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Faults;
@@ -161,6 +162,62 @@ public sealed class PendingRowsTests
 
         rows.Add(Batch((1, [1])));
         Assert.False(rows.TryClear());
+    }
+
+    // While a replica waits for room in the store, each of its reads opens a view.
+    [Fact]
+    public void Views_between_two_changes_copy_the_rows_once()
+    {
+        using var directory = new TemporaryDirectory();
+        using var database = RocksDb.Open(new DbOptions().SetCreateIfMissing(), directory.Path);
+        var pending = new PendingGeneration();
+        pending.Add(Batch([.. Enumerable.Range(0, 200).Select(static key => ((byte)key, (byte[]?)new byte[20_000]))]));
+        Capture(pending, database);
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        for (var views = 0; views < 20; views++)
+        {
+            Capture(pending, database);
+        }
+
+        // One copy has 4,000,000 bytes.
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 100_000);
+    }
+
+    [Fact]
+    public void A_view_has_the_rows_that_waited_when_it_was_opened()
+    {
+        using var directory = new TemporaryDirectory();
+        using var database = RocksDb.Open(new DbOptions().SetCreateIfMissing(), directory.Path);
+        var pending = new PendingGeneration();
+        (Action Step, string Expected)[] steps =
+        [
+            (() => pending.Add(Batch((1, [1]))), "01=01"),
+            (() => pending.Add(Batch((1, [2]))), "01=02"),
+            (() => pending.TryTake(), "01=02"),
+            (() => pending.Add(Batch((2, [3]))), "01=02 02=03"),
+            (pending.OnWritten, "02=03"),
+            (() => pending.Delete(), ""),
+        ];
+
+        var views = new List<PendingRows>();
+        foreach (var (step, _) in steps)
+        {
+            step();
+            views.Add(Capture(pending, database));
+        }
+
+        Assert.Equal(
+            steps.Select(static step => step.Expected),
+            views.Select(static view => string.Join(' ', Text(view.Scan(default, default, []))))
+        );
+    }
+
+    private static PendingRows Capture(PendingGeneration pending, RocksDb database)
+    {
+        var rows = pending.Capture(database, out var snapshot);
+        snapshot.Dispose();
+        return rows;
     }
 
     private static string[] Text(IEnumerable<StateRow> rows) =>
