@@ -139,7 +139,18 @@ internal sealed class ReminderStateMachine(GroupOrigin origin, TimeProvider time
 
         var held = (GenerationRows)rows;
         var view = query.View == Guid.Empty ? HoldView(held) : held.Views.Find(query.View);
-        var next = ReminderPage.Read(query, view.Scan, null);
+        ReminderPage next;
+        try
+        {
+            next = ReminderPage.Read(query, view.Scan, null);
+        }
+        catch when (query.View == Guid.Empty)
+        {
+            // No reader learns the view's id.
+            held.Views.Close(view.Id);
+            throw;
+        }
+
         if (next.IsLast)
         {
             held.Views.Close(view.Id);

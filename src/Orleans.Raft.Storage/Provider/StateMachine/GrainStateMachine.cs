@@ -95,7 +95,17 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
             return ExportPage.Closed(query.View);
         }
 
-        return ExportPage.Read(query.View == Guid.Empty ? rows.HoldView() : rows.Views.Find(query.View), query);
+        var view = query.View == Guid.Empty ? rows.HoldView() : rows.Views.Find(query.View);
+        try
+        {
+            return ExportPage.Read(view, query);
+        }
+        catch when (query.View == Guid.Empty)
+        {
+            // No reader learns the view's id.
+            rows.Views.Close(view.Id);
+            throw;
+        }
     }
 
     private static GrainPage List(IStateReader rows, in GrainQuery query)
