@@ -32,21 +32,7 @@ public sealed class PendingRowsTests
             var copy = PendingRows.Merge(taken, null);
             copies.Add((copy, [.. taken.Scan(default, default, [])]));
             Change(atLeast: 0);
-            if (taken.HidesStored)
-            {
-                database.Clear();
-            }
-
-            taken.ForEach(
-                (key, value, isDeleted) =>
-                {
-                    database.Remove(key[0]);
-                    if (!isDeleted)
-                    {
-                        database.Add(key[0], value.ToArray());
-                    }
-                }
-            );
+            Store(taken, database);
             pending.OnWritten();
             Check();
         }
@@ -66,23 +52,7 @@ public sealed class PendingRowsTests
                     model.Clear();
                 }
 
-                var batch = new StateBatch(_store, 1);
-                for (var changes = random.Next(1, 5); changes > 0; changes--)
-                {
-                    var key = (byte)random.Next(Keys);
-                    if (random.Next(4) == 0)
-                    {
-                        batch.Delete([key]);
-                        model.Remove(key);
-                        continue;
-                    }
-
-                    model[key] = new byte[Lengths[random.Next(Lengths.Length)]];
-                    random.NextBytes(model[key]);
-                    batch.Put([key], [.. model[key]]);
-                }
-
-                pending.Add(batch);
+                pending.Add(RandomBatch(random, model));
                 Check();
             }
         }
@@ -218,6 +188,46 @@ public sealed class PendingRowsTests
         var rows = pending.Capture(database, out var snapshot);
         snapshot.Dispose();
         return rows;
+    }
+
+    private static void Store(PendingRows rows, Dictionary<byte, byte[]> database)
+    {
+        if (rows.HidesStored)
+        {
+            database.Clear();
+        }
+
+        rows.ForEach(
+            (key, value, isDeleted) =>
+            {
+                database.Remove(key[0]);
+                if (!isDeleted)
+                {
+                    database.Add(key[0], value.ToArray());
+                }
+            }
+        );
+    }
+
+    private StateBatch RandomBatch(Random random, Dictionary<byte, byte[]> model)
+    {
+        var batch = new StateBatch(_store, 1);
+        for (var changes = random.Next(1, 5); changes > 0; changes--)
+        {
+            var key = (byte)random.Next(Keys);
+            if (random.Next(4) == 0)
+            {
+                batch.Delete([key]);
+                model.Remove(key);
+                continue;
+            }
+
+            model[key] = new byte[Lengths[random.Next(Lengths.Length)]];
+            random.NextBytes(model[key]);
+            batch.Put([key], [.. model[key]]);
+        }
+
+        return batch;
     }
 
     private static string[] Text(IEnumerable<StateRow> rows) =>
