@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Raft.Core;
@@ -81,7 +82,9 @@ internal sealed class MiniCluster
         77,
         [.. Enumerable.Range(1, 3).Select(i => new GroupMember(new ReplicaId(i), $"s{i}"))]
     );
-    private readonly Queue<(int From, int To, ChannelItem Item)> _network = new();
+
+    // A write that was held completes on the thread pool, and its acknowledgements leave from there.
+    private readonly ConcurrentQueue<(int From, int To, ChannelItem Item)> _network = new();
     private readonly TickSlot[] _slots = new TickSlot[4];
 
     private readonly bool _isStored;
@@ -335,7 +338,7 @@ internal sealed class MiniCluster
             }
 
             _scheduler.Run();
-        } while (_network.Count > 0);
+        } while (!_network.IsEmpty);
     }
 
     public void Receive(int from, int to, ChannelItem item)

@@ -5,10 +5,14 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// What a replica writes to its log: entries, term, vote and commit index. Writes may complete in any order; what
-/// depends on them is handed out in the order in which they were begun.
+/// depends on them follows in the order in which they were begun. Messages to other replicas go to their channels as
+/// the write completes, without a turn of the replica; the node's messages to itself are handed out.
 /// </summary>
 internal sealed class AppendQueue(ReplicaContext context)
 {
+    // Guards the order of the writes and their being durable against the threads that complete them.
+    private readonly Lock _gate = new();
+
     // Writes on their way to the disk, in order, and those that are done, to be used again. Linked by themselves: a silo
     // holds thousands of replicas that write nothing.
     private PendingAppend? _first;
@@ -96,10 +100,14 @@ internal sealed class AppendQueue(ReplicaContext context)
     /// </summary>
     public bool Write(PendingAppend append)
     {
-        _last = _first is null ? _first = append : _last!.Next = append;
-        append.StartedAt = context.Clock.Now;
+        lock (_gate)
+        {
+            _last = _first is null ? _first = append : _last!.Next = append;
+        }
+
         if (append.Batch.IsEmpty)
         {
+            Complete(append);
             return true;
         }
 
@@ -130,28 +138,26 @@ internal sealed class AppendQueue(ReplicaContext context)
         }
     }
 
-    /// <summary>A write is durable.</summary>
-    public void Complete(PendingAppend written)
-    {
-        if (!written.Batch.IsEmpty)
-        {
-            context.Silo.Metrics.LogWritten(context.Clock.Now - written.StartedAt);
-        }
-
-        written.IsDurable = true;
-    }
-
     /// <summary>Takes the oldest write out, if it is durable; give it to <see cref="Recycle"/> afterwards.</summary>
     public bool TryTakeDurable(out PendingAppend append)
     {
-        append = _first!;
-        if (append is not { IsDurable: true })
+        lock (_gate)
         {
-            return false;
+            append = _first!;
+            if (append is not { IsDurable: true })
+            {
+                return false;
+            }
+
+            _first = append.Next;
+            append.Next = null;
         }
 
-        _first = append.Next;
-        append.Next = null;
+        if (!append.Batch.IsEmpty)
+        {
+            context.Silo.Metrics.LogWritten(append.Duration);
+        }
+
         return true;
     }
 
@@ -177,14 +183,35 @@ internal sealed class AppendQueue(ReplicaContext context)
         _lastTick = context.Ticks;
     }
 
+    // An acknowledgement covers all entries before it, so it waits for the earlier writes, too.
+    private void Complete(PendingAppend written)
+    {
+        lock (_gate)
+        {
+            written.IsDurable = true;
+            for (var append = _first; append is { IsDurable: true }; append = append.Next)
+            {
+                foreach (var (silo, frame) in append.Frames)
+                {
+                    context.Outlet.TrySend(silo, frame);
+                }
+
+                append.Frames.Clear();
+            }
+        }
+    }
+
     private async Task WriteAsync(PendingAppend append)
     {
         try
         {
+            var start = context.Clock.Now;
             await context.Silo.Store.WriteAsync(append.Batch).ConfigureAwait(false);
 
-            // On the writer's thread, where nothing else may be done.
-            context.Loop.Post(new ReplicaWork(ReplicaWorkKind.Written, Payload: append));
+            // On the writer's thread, which only puts things into queues.
+            append.Duration = context.Clock.Now - start;
+            Complete(append);
+            context.Loop.Post(new ReplicaWork(ReplicaWorkKind.Written));
         }
         catch (Exception exception)
         {

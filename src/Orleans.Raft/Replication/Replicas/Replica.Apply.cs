@@ -262,7 +262,7 @@ internal sealed partial class Replica
                 Term = Node.Term,
                 Commit = Math.Min(peer.Match, Node.Committed),
             };
-            Send(heartbeat, default);
+            Send(heartbeat);
         }
     }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Orleans.Raft.Core;
 using Orleans.Raft.Wire;
 
@@ -45,7 +46,7 @@ internal sealed partial class Replica
                 }
                 else
                 {
-                    Send(message, IncarnationFor(message));
+                    Send(message);
                 }
             }
 
@@ -212,7 +213,14 @@ internal sealed partial class Replica
         _appends.Add(append, message);
         foreach (var response in message.Responses.AsSpan())
         {
-            append.Responses.Add(new HeldMessage(response, IncarnationFor(response)));
+            if (response.To == Id)
+            {
+                append.Responses.Add(response);
+            }
+            else if (TryAddress(response, out var peer, out var frame))
+            {
+                append.Frames.Add((peer.Silo, frame));
+            }
         }
 
         append.Requests.Add(message);
@@ -223,13 +231,12 @@ internal sealed partial class Replica
     {
         if (_appends.Write(append))
         {
-            OnWritten(append);
+            OnWritten();
         }
     }
 
-    private void OnWritten(PendingAppend written)
+    private void OnWritten()
     {
-        _appends.Complete(written);
         while (_appends.TryTakeDurable(out var append))
         {
             if (append.Install is { } install)
@@ -239,15 +246,8 @@ internal sealed partial class Replica
 
             foreach (var response in append.Responses)
             {
-                if (response.Message.To == Id)
-                {
-                    Node.Step(response.Message, _context.Now);
-                    Node.Recycle(response.Message);
-                }
-                else
-                {
-                    Send(response.Message, response.ToIncarnation);
-                }
+                Node.Step(response, _context.Now);
+                Node.Recycle(response);
             }
 
             foreach (var request in append.Requests)
@@ -272,7 +272,7 @@ internal sealed partial class Replica
         _tasks?.Reads.OnApplied(_applied);
     }
 
-    private void Send(Message message, in ReplicaIncarnation toIncarnation)
+    private void Send(Message message)
     {
         if (message.Snapshot is not null)
         {
@@ -280,9 +280,8 @@ internal sealed partial class Replica
             return;
         }
 
-        if (!_context.Peers.TryFind(message.To, out var peer))
+        if (!TryAddress(message, out var peer, out var frame))
         {
-            _context.Drop(DropReason.NoRoute, "?", $"{message.Type} to replica {message.To}, whose silo is not known");
             return;
         }
 
@@ -292,7 +291,6 @@ internal sealed partial class Replica
             return;
         }
 
-        var frame = ChannelFrame.Of(_context.Addresses(message.To, toIncarnation), message);
         if (!_context.Outlet.TrySend(peer.Silo, frame) && message.Entries.Count > 0)
         {
             // The node must not count on it, and not send again what waits in the channel: a silo that comes back would
@@ -302,19 +300,27 @@ internal sealed partial class Replica
         }
     }
 
-    // Only an answer is bound to the incarnation that sent the request: a request is for the one that runs there now.
-    private ReplicaIncarnation IncarnationFor(Message message) =>
-        message.Type switch
+    private bool TryAddress(Message message, [NotNullWhen(true)] out ReplicaPeer? peer, out ChannelFrame frame)
+    {
+        if (!_context.Peers.TryFind(message.To, out peer))
         {
-            MessageType.MsgAppResp
-            or MessageType.MsgVoteResp
-            or MessageType.MsgPreVoteResp
-            or MessageType.MsgHeartbeatResp
-            or MessageType.MsgReadIndexResp => _context.Peers.TryFind(message.To, out var peer)
-                ? peer.Incarnation
-                : default,
-            _ => default,
-        };
+            _context.Drop(DropReason.NoRoute, "?", $"{message.Type} to replica {message.To}, whose silo is not known");
+            frame = default;
+            return false;
+        }
+
+        // Only an answer is bound to the incarnation that sent the request: a request is for the one that runs there
+        // now.
+        var isAnswer =
+            message.Type
+            is MessageType.MsgAppResp
+                or MessageType.MsgVoteResp
+                or MessageType.MsgPreVoteResp
+                or MessageType.MsgHeartbeatResp
+                or MessageType.MsgReadIndexResp;
+        frame = ChannelFrame.Of(_context.Addresses(message.To, isAnswer ? peer.Incarnation : default), message);
+        return true;
+    }
 
     private void OnSoftState(SoftState soft)
     {

@@ -338,7 +338,7 @@ internal sealed partial class Replica : IReplicaLoop
                 );
                 break;
             case ReplicaWorkKind.Written:
-                OnWritten((PendingAppend)work.Payload!);
+                OnWritten();
                 break;
             case ReplicaWorkKind.Applied:
                 OnApplied((Message)work.Payload!);

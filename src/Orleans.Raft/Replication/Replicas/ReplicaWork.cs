@@ -73,13 +73,6 @@ internal readonly record struct ReadId(string? Silo, long Request, ReplicaIncarn
 /// <param name="Query">The state machine's query.</param>
 internal readonly record struct PendingRead(ReadId Id, ReadOnlyMemory<byte> Query);
 
-/// <summary>
-/// A message that waits for the disk, with the incarnation it is meant for as of when its cause was processed.
-/// </summary>
-/// <param name="Message">The message.</param>
-/// <param name="ToIncarnation">Addressee's incarnation if the message is an answer, else default.</param>
-internal readonly record struct HeldMessage(Message Message, ReplicaIncarnation ToIncarnation);
-
 /// <summary>A write that is on its way to the disk.</summary>
 internal sealed class PendingAppend
 {
@@ -89,8 +82,11 @@ internal sealed class PendingAppend
     /// <summary>Where its entries are from; the node gets them back after the write.</summary>
     public List<Message> Requests { get; } = [];
 
-    /// <summary>What follows.</summary>
-    public List<HeldMessage> Responses { get; } = [];
+    /// <summary>What the node is given after it.</summary>
+    public List<Message> Responses { get; } = [];
+
+    /// <summary>What other replicas are sent after it, addressed as of when its cause was processed.</summary>
+    public List<(string Silo, ChannelFrame Frame)> Frames { get; } = [];
 
     /// <summary>The write that was begun after it; the next spare one when it is done.</summary>
     public PendingAppend? Next { get; set; }
@@ -98,8 +94,8 @@ internal sealed class PendingAppend
     /// <summary>The snapshot that becomes current with the write; null mostly.</summary>
     public SnapshotInstall? Install { get; set; }
 
-    /// <summary>When it was given to the log store.</summary>
-    public TimeSpan StartedAt { get; set; }
+    /// <summary>How long the log store took.</summary>
+    public TimeSpan Duration { get; set; }
 
     /// <summary>True once durable; responses still wait for those of earlier writes.</summary>
     public bool IsDurable { get; set; }
