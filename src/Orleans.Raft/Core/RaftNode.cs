@@ -167,6 +167,34 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
         }
     }
 
+    /// <summary>
+    /// True when, as things stand, the answers of the append thread would commit nothing and let nothing be applied.
+    /// </summary>
+    internal bool CanDeferWritten =>
+        Role switch
+        {
+            RaftRole.Follower => Committed < _log.Unstable.Offset && !_log.HasPendingSnapshot,
+            RaftRole.Leader => Committed < _log.Unstable.Offset && _tracker.NeedsOthersToCommit(Id),
+            _ => false,
+        };
+
+    /// <summary>True when it leads, and acknowledgements would commit nothing and let nothing be sent.</summary>
+    internal bool CanDeferAcknowledgements
+    {
+        get
+        {
+            var canDefer = Role is RaftRole.Leader && Committed == LastIndex && _transferee.IsNone;
+            foreach (var peer in _tracker.Peers)
+            {
+                canDefer &=
+                    peer.Id == Id
+                    || (peer.State is ProgressState.Replicate && peer.Next > LastIndex && !MustSendCommit(peer));
+            }
+
+            return canDefer;
+        }
+    }
+
     void ITestHooks.AssertInvariants() => Sweep();
 
     int ITestHooks.ElectionTimeout

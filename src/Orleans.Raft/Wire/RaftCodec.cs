@@ -44,6 +44,10 @@ internal static partial class RaftCodec
     /// <summary>Context of votes of a leadership transfer, as etcd spells it.</summary>
     private static ReadOnlySpan<byte> CampaignTransfer => "CampaignTransfer"u8;
 
+    /// <summary>True when bytes begin as those of a message of a type are written.</summary>
+    public static bool BeginsAs(ReadOnlySpan<byte> bytes, MessageType type) =>
+        bytes is [TypeField << 3, var first, ..] && first == (int)type;
+
     /// <summary>Encoded length of an entry: what size limits of messages, reads and queues count.</summary>
     public static int EntrySize(in Entry entry) => WireWriter.Size(entry, WriteEntry);
 

@@ -48,6 +48,9 @@ internal sealed class ManualScheduler : IReplicaScheduler
 {
     private readonly ConcurrentQueue<(Action<object?> Action, object? State)> _work = new();
 
+    /// <summary>Closures that wait.</summary>
+    public int Count => _work.Count;
+
     public void Post(Action<object?> action, object? state) => _work.Enqueue((action, state));
 
     /// <summary>Runs everything, and what that posts, to the end.</summary>

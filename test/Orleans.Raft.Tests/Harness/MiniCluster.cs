@@ -180,7 +180,7 @@ internal sealed class MiniCluster
     }
 
     /// <summary>The scheduler on which replicas start.</summary>
-    public IReplicaScheduler Endpoint => _scheduler;
+    public ManualScheduler Endpoint => _scheduler;
 
     /// <summary>Silos that do not answer on their channels, as channels would say.</summary>
     public HashSet<string> Silent { get; } = [];

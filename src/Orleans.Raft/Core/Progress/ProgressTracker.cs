@@ -85,6 +85,21 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     public bool IsQuorum(ReplicaId one, ReplicaId other) =>
         Config.Voters.VoteResult(new Pair(one, other)) is VoteResult.Won;
 
+    /// <summary>True when a member is no quorum alone, and no other has acknowledged more than it has.</summary>
+    public bool NeedsOthersToCommit(ReplicaId id)
+    {
+        var match = Find(id)?.Match ?? 0;
+        foreach (var peer in _peers)
+        {
+            if (peer.Match > match)
+            {
+                return false;
+            }
+        }
+
+        return !IsQuorum(id, id);
+    }
+
     /// <summary>A new election, or none: answers to an earlier one must not count in it.</summary>
     public void ResetVotes() => _votes = null;
 

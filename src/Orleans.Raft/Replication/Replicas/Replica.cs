@@ -148,8 +148,10 @@ internal sealed partial class Replica : IReplicaLoop
             return;
         }
 
-        _inbox.Enqueue(work);
-        Wake();
+        if (_inbox.Enqueue(work))
+        {
+            Wake();
+        }
     }
 
     /// <summary>
@@ -233,12 +235,11 @@ internal sealed partial class Replica : IReplicaLoop
     private void Burst()
     {
         _context.Now = _context.Clock.Now;
-        var hasTicked = RunTicks();
-        for (var i = 0; i < MaxBurst && !_isStopping && _inbox.TryDequeue(out var work); i++)
-        {
-            Handle(work);
-        }
 
+        // Before the ticks: a heartbeat carries the commit index only as far as its addressee has acknowledged.
+        HandleInbox(_inbox.DeferredCount);
+        var hasTicked = RunTicks();
+        HandleInbox(MaxBurst);
         if (_isStopping)
         {
             // The caller that waited for the end may have opened log and rows anew by now.
@@ -264,6 +265,19 @@ internal sealed partial class Replica : IReplicaLoop
         if (Node.IsFaulted)
         {
             Fail(Node.Fault!.ToString());
+        }
+        else if (!_isAsleep)
+        {
+            // Half of an entry's events are of this kind. They are only late, as any message may be.
+            _inbox.Defer(Node.CanDeferWritten, Node.CanDeferAcknowledgements);
+        }
+    }
+
+    private void HandleInbox(int most)
+    {
+        for (var i = 0; i < most && !_isStopping && _inbox.TryDequeue(out var work); i++)
+        {
+            Handle(work);
         }
     }
 

@@ -1,3 +1,6 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
 namespace Orleans.Raft.Replication;
 
 /// <summary>
@@ -9,6 +12,7 @@ internal sealed class ReplicaInbox
     private readonly Lock _gate = new();
     private Queue<ReplicaWork> _work = new();
     private volatile int _count;
+    private (bool Written, bool Acknowledgements) _defers;
 
     /// <summary>True when nothing waits.</summary>
     public bool IsEmpty => _count == 0;
@@ -16,13 +20,32 @@ internal sealed class ReplicaInbox
     /// <summary>How much waits.</summary>
     public int Count => _count;
 
-    /// <summary>Puts something in.</summary>
-    public void Enqueue(in ReplicaWork work)
+    /// <summary>How much of it has asked for no burst. That is the oldest.</summary>
+    public int DeferredCount { get; private set; }
+
+    /// <summary>
+    /// Puts something in. False when it needs no burst of its own, and waits for the next one: a tick's at the latest.
+    /// </summary>
+    public bool Enqueue(in ReplicaWork work)
     {
         lock (_gate)
         {
             _work.Enqueue(work);
             _count = _work.Count;
+            var isDeferred = DeferredCount == _count - 1 && MayDefer(work);
+            DeferredCount += isDeferred ? 1 : 0;
+            return !isDeferred;
+        }
+    }
+
+    /// <summary>Names what would bring no waiting call forward. Holds until the next burst takes work.</summary>
+    /// <param name="written">Completed writes of the log.</param>
+    /// <param name="acknowledgements">Followers' answers to appends.</param>
+    public void Defer(bool written, bool acknowledgements)
+    {
+        lock (_gate)
+        {
+            _defers = (written, acknowledgements);
         }
     }
 
@@ -31,6 +54,7 @@ internal sealed class ReplicaInbox
     {
         lock (_gate)
         {
+            (_defers, DeferredCount) = (default, 0);
             var isThere = _work.TryDequeue(out work);
             _count = _work.Count;
             return isThere;
@@ -48,4 +72,14 @@ internal sealed class ReplicaInbox
             }
         }
     }
+
+    private bool MayDefer(in ReplicaWork work) =>
+        work.Kind switch
+        {
+            ReplicaWorkKind.Written => _defers.Written,
+            ReplicaWorkKind.Item => _defers.Acknowledgements
+                && work.Item.Kind is ChannelItemKind.Message
+                && RaftCodec.BeginsAs(work.Item.Body.Span, MessageType.MsgAppResp),
+            _ => false,
+        };
 }
