@@ -139,18 +139,8 @@ internal sealed class ReminderStateMachine(GroupOrigin origin, TimeProvider time
 
         var held = (GenerationRows)rows;
         var view = query.View == Guid.Empty ? HoldView(held) : held.Views.Find(query.View);
-        ReminderPage next;
-        try
-        {
-            next = ReminderPage.Read(query, view.Scan, null);
-        }
-        catch when (query.View == Guid.Empty)
-        {
-            // No reader learns the view's id.
-            held.Views.Close(view.Id);
-            throw;
-        }
-
+        using var scope = held.Views.BeginPage(view);
+        var next = scope.Complete(ReminderPage.Read(query, view.Scan, null));
         if (next.IsLast)
         {
             held.Views.Close(view.Id);

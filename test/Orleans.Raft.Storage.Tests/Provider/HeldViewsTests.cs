@@ -47,6 +47,21 @@ public sealed class HeldViewsTests
         Assert.Throws<StateElsewhereException>(() => _views.Open(1));
     }
 
+    [Fact]
+    public void A_view_is_closed_when_its_first_page_fails_and_stays_when_a_later_one_does()
+    {
+        var (failed, read) = (_views.Open(1), _views.Open(1));
+        using (var first = _views.BeginPage(read))
+        {
+            first.Complete("page");
+        }
+
+        _views.BeginPage(failed).Dispose();
+        _views.BeginPage(read).Dispose();
+        Assert.Throws<StateElsewhereException>(() => _views.Find(failed.Id));
+        Assert.Same(read, _views.Find(read.Id));
+    }
+
     private static string Read(QueryView view)
     {
         var text = "";

@@ -43,16 +43,8 @@ internal sealed partial class BackedStateMachine
             query.View == Guid.Empty
                 ? await HoldViewAsync(place).ConfigureAwait(false)
                 : place.Rows.Views.Find(query.View);
-        try
-        {
-            return await ReadPageAsync(place, view, query).ConfigureAwait(false);
-        }
-        catch when (query.View == Guid.Empty)
-        {
-            // No reader learns the view's id, and each repeat of the query opens another one.
-            place.Rows.Views.Close(view.Id);
-            throw;
-        }
+        using var scope = place.Rows.Views.BeginPage(view);
+        return scope.Complete(await ReadPageAsync(place, view, query).ConfigureAwait(false));
     }
 
     private async Task<ExportPage> ReadPageAsync(ReplicaPlace place, QueryView view, GrainQuery query)

@@ -96,16 +96,8 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
         }
 
         var view = query.View == Guid.Empty ? rows.HoldView() : rows.Views.Find(query.View);
-        try
-        {
-            return ExportPage.Read(view, query);
-        }
-        catch when (query.View == Guid.Empty)
-        {
-            // No reader learns the view's id.
-            rows.Views.Close(view.Id);
-            throw;
-        }
+        using var scope = rows.Views.BeginPage(view);
+        return scope.Complete(ExportPage.Read(view, query));
     }
 
     private static GrainPage List(IStateReader rows, in GrainQuery query)

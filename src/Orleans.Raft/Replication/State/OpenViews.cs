@@ -102,6 +102,9 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
         }
     }
 
+    /// <summary>Begins to read a page. A view whose first page fails is closed: no reader learns its id.</summary>
+    public PageScope BeginPage(QueryView view) => new(this, view);
+
     /// <summary>Closes a view, if it is open.</summary>
     public void Close(Guid id) => Close(view => view.Id == id);
 
@@ -157,6 +160,24 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
 
         Emptied?.Invoke(period);
     }
+
+    /// <summary>The reading of one page, which has failed if it is disposed before <see cref="Complete"/>.</summary>
+    public readonly struct PageScope(OpenViews views, QueryView view) : IDisposable
+    {
+        public T Complete<T>(T page)
+        {
+            view.HasReader = true;
+            return page;
+        }
+
+        public void Dispose()
+        {
+            if (!view.HasReader)
+            {
+                views.Close(view.Id);
+            }
+        }
+    }
 }
 
 /// <summary>One held view; used by one query at a time.</summary>
@@ -171,6 +192,9 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
 
     /// <summary>Up to which entry it shows everything, and nothing beyond.</summary>
     public long Index { get; } = view.Applied.Position.Index;
+
+    /// <summary>True once a page was read, which tells a reader the id.</summary>
+    public bool HasReader { get; set; }
 
     /// <summary>Since its last use.</summary>
     public TimeSpan IdleFor => time.GetElapsedTime(Volatile.Read(ref _usedAt));
