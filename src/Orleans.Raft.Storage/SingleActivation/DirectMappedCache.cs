@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// call. It saves about what the look at the lease costs. Single activation does not depend on it: a silo that gets a
 /// call by an outdated address asks the directory before it activates the grain.
 /// </summary>
-internal sealed class DirectMappedCache : IGrainDirectoryCache, IDisposable
+internal sealed class DirectMappedCache : IGrainDirectoryCache, IAsyncDisposable
 {
     // 2 MiB.
     private const int MaxSlots = 1 << 18;
@@ -109,10 +109,10 @@ internal sealed class DirectMappedCache : IGrainDirectoryCache, IDisposable
     }
 
     /// <inheritdoc/>
-    public void Dispose()
+    public ValueTask DisposeAsync()
     {
         _expiry.Dispose();
-        _ = (_inner as IAsyncDisposable)?.DisposeAsync().AsTask();
+        return (_inner as IAsyncDisposable)?.DisposeAsync() ?? ValueTask.CompletedTask;
     }
 
     private ref GrainAddress? Slot(GrainId key) => ref _slots[key.GetUniformHashCode() % (uint)_slots.Length];

@@ -9,7 +9,7 @@ using Xunit;
 namespace Orleans.Raft.Storage.Tests.SingleActivation;
 
 /// <summary>A cache with one slot, which all grains share.</summary>
-public sealed class DirectMappedCacheTests : IDisposable
+public sealed class DirectMappedCacheTests
 {
     private readonly GrainDirectoryOptions _options = new() { CacheSize = 1 };
     private readonly GrainAddress _first = Address("a");
@@ -23,7 +23,15 @@ public sealed class DirectMappedCacheTests : IDisposable
         _cache.AddOrUpdate(_first, 0);
     }
 
-    public void Dispose() => _cache.Dispose();
+    [Fact]
+    public async Task Disposal_ends_with_that_of_the_inner_cache_and_reports_its_failure()
+    {
+        var disposing = _cache.DisposeAsync().AsTask();
+        Assert.False(disposing.IsCompleted);
+
+        _inner.Disposal.SetException(new InvalidOperationException());
+        await Assert.ThrowsAsync<InvalidOperationException>(() => disposing);
+    }
 
     [Fact]
     public void The_inner_cache_sees_a_grain_in_use_once_in_a_quarter_of_its_time_to_live()
@@ -83,13 +91,15 @@ public sealed class DirectMappedCacheTests : IDisposable
     private GrainAddress? LookUp(string key) =>
         _cache.LookUp(GrainId.Create("grain", key), out var found, out _) ? found : null;
 
-    private sealed class InnerCache : IGrainDirectoryCache
+    private sealed class InnerCache : IGrainDirectoryCache, IAsyncDisposable
     {
         private readonly Dictionary<GrainId, GrainAddress> _entries = [];
 
         public int LookUpCount { get; private set; }
 
         public Action? AfterLookUp { get; set; }
+
+        public TaskCompletionSource Disposal { get; } = new();
 
         public IEnumerable<(GrainAddress ActivationAddress, int Version)> KeyValues =>
             _entries.Values.Select(static address => (address, 0));
@@ -101,6 +111,8 @@ public sealed class DirectMappedCacheTests : IDisposable
         public bool Remove(GrainAddress key) => _entries.Remove(key.GrainId);
 
         public void Clear() => _entries.Clear();
+
+        public ValueTask DisposeAsync() => new(Disposal.Task);
 
         public bool LookUp(GrainId key, [NotNullWhen(true)] out GrainAddress? result, out int version)
         {
