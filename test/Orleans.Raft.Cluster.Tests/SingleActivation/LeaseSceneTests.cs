@@ -178,29 +178,32 @@ public sealed class LeaseSceneTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task The_directory_uses_the_direct_mapped_cache_unless_the_application_has_its_own(bool hasOwn)
+    [InlineData("none")]
+    [InlineData("before")]
+    [InlineData("after")]
+    public async Task The_directory_uses_the_direct_mapped_cache_unless_the_application_has_its_own(string own)
     {
         using var host = Build(silo =>
-        {
-            if (hasOwn)
+            _ = own switch
             {
-                silo.Services.AddSingleton(static services =>
-                    GrainDirectoryCacheFactory.CreateGrainDirectoryCache(services, new GrainDirectoryOptions())
-                );
+                "before" => silo.ConfigureServices(AddCache).UseRaftSingleActivation(),
+                "after" => silo.UseRaftSingleActivation().ConfigureServices(AddCache),
+                _ => silo.UseRaftSingleActivation(),
             }
-
-            silo.UseRaftSingleActivation();
-        });
+        );
         await host.StartAsync();
         var grain = host.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>("k");
         await grain.Where();
 
         var cache = host.Services.GetRequiredService<IGrainDirectoryCache>();
-        Assert.Equal(!hasOwn, cache is DirectMappedCache);
+        Assert.Equal(own == "none", cache is DirectMappedCache);
         Assert.True(cache.LookUp(grain.GetGrainId(), out _, out _));
         await host.StopAsync();
+
+        static void AddCache(IServiceCollection services) =>
+            services.AddSingleton(static provider =>
+                GrainDirectoryCacheFactory.CreateGrainDirectoryCache(provider, new GrainDirectoryOptions())
+            );
     }
 
     [Fact]
