@@ -129,6 +129,36 @@ public sealed class EarlierTableTests
         Assert.Equal(count, (await cluster["s2"].Client.ReadAsync(true, default)).Voters.Count);
     }
 
+    // With fewer than three voters the outgoing half has no majority left (docs/safety.md#earlier-directories).
+    [Fact]
+    public async Task A_replacement_whose_end_only_the_outgoing_voter_knew_of_is_finished_by_the_others()
+    {
+        await using var cluster = new VoterCluster(4);
+        var stores = await Task.WhenAll(cluster.Names.Select(name => OpenAsync(cluster, name)));
+        var voters = stores
+            .Select((store, i) => Binding(cluster, i + 1, $"s{i + 1}", store.Identity.StoreId))
+            .ToArray();
+        var joint = ConfState.Of(voters[1..].Select(static voter => voter.Replica)) with
+        {
+            VotersOutgoing = [.. voters[..^1].Select(static voter => voter.Replica)],
+            AutoLeave = true,
+        };
+        foreach (var store in stores)
+        {
+            // The entry that leaves the joint configuration is in all logs.
+            await WriteAsync(store, voters, joint, commit: store == stores[0] ? 3 : 2, change: new());
+        }
+
+        var outgoing = await cluster.StartAsync("s1");
+        await Until.TrueAsync(() => outgoing.Voter!.Table is null, "s1 has erased its replica");
+        await Task.WhenAll(cluster.Names.Skip(1).Select(name => cluster.StartAsync(name)));
+        await cluster.SeesAsync(
+            "s2",
+            table => !table.Voters.ContainsKey(1) && table.Voters[2].OpenCounter > 0,
+            "s1 left"
+        );
+    }
+
     [Fact]
     public async Task A_voter_that_came_back_before_a_newcomer_of_its_name_got_the_vote_keeps_it()
     {
