@@ -95,12 +95,14 @@ internal sealed class MiniCluster
     private readonly int _seed;
     private readonly Func<int, object>? _machine;
     private readonly Func<RaftConfig, RaftConfig> _node;
+    private readonly ConfState _members;
 
     /// <summary>Starts three silos.</summary>
     /// <param name="votePromise">How long followers promise not to vote; with it, reads are answered by lease.</param>
     /// <param name="seed">Draws other election timeouts.</param>
     /// <param name="machine">Makes each silo's state machine; one of the usual two without it.</param>
     /// <param name="node">Changes the replicas' configuration.</param>
+    /// <param name="members">The group's first configuration; three voters without it.</param>
     public MiniCluster(
         bool isStored = false,
         RaftMetrics? metrics = null,
@@ -108,9 +110,11 @@ internal sealed class MiniCluster
         TimeSpan votePromise = default,
         int seed = 0,
         Func<int, object>? machine = null,
-        Func<RaftConfig, RaftConfig>? node = null
+        Func<RaftConfig, RaftConfig>? node = null,
+        ConfState? members = null
     )
     {
+        _members = members ?? ConfState.Of(_group.Members.Select(member => member.Replica));
         _machine = machine;
         _node = node ?? (static config => config);
         _votePromise = votePromise;
@@ -365,7 +369,7 @@ internal sealed class MiniCluster
         if (log.Reader.InitialState.ConfState.Voters.IsEmpty)
         {
             var birth = new WriteBatch();
-            birth.SetConfState(log, ConfState.Of(_group.Members.Select(member => member.Replica)));
+            birth.SetConfState(log, _members);
             Stores[silo].WriteAsync(birth).AsTask().GetAwaiter().GetResult();
         }
 

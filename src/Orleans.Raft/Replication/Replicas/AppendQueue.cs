@@ -6,7 +6,8 @@ namespace Orleans.Raft.Replication;
 /// <summary>
 /// What a replica writes to its log: entries, term, vote and commit index. Writes may complete in any order; what
 /// depends on them follows in the order in which they were begun. Messages to other replicas go to their channels as
-/// the write completes, without a turn of the replica; the node's messages to itself are handed out.
+/// the write completes, without a turn of the replica; the node's messages to itself are handed out. Those from a
+/// snapshot's write on wait until the replica has switched to it (docs/safety.md#snapshots).
 /// </summary>
 internal sealed class AppendQueue(ReplicaContext context)
 {
@@ -18,6 +19,9 @@ internal sealed class AppendQueue(ReplicaContext context)
     private PendingAppend? _first;
     private PendingAppend? _last;
     private PendingAppend? _spare;
+
+    // A snapshot's write was taken out, and the replica has not switched to it yet.
+    private bool _isSwitching;
 
     // As the log has it, writes that are on their way included, and the commit index that the node has reached since.
     private HardState _stored = context.Settings.Log.Reader.InitialState.HardState;
@@ -151,6 +155,7 @@ internal sealed class AppendQueue(ReplicaContext context)
 
             _first = append.Next;
             append.Next = null;
+            _isSwitching = append.Install is not null;
         }
 
         if (!append.Batch.IsEmpty)
@@ -159,6 +164,17 @@ internal sealed class AppendQueue(ReplicaContext context)
         }
 
         return true;
+    }
+
+    /// <summary>The replica has switched to the snapshot of the write that it took last.</summary>
+    public void OnSwitched(PendingAppend append)
+    {
+        lock (_gate)
+        {
+            _isSwitching = false;
+            Send_NeedsGate(append);
+            SendDurable_NeedsGate();
+        }
     }
 
     /// <summary>Takes a write back that is done with.</summary>
@@ -183,22 +199,32 @@ internal sealed class AppendQueue(ReplicaContext context)
         _lastTick = context.Ticks;
     }
 
-    // An acknowledgement covers all entries before it, so it waits for the earlier writes, too.
     private void Complete(PendingAppend written)
     {
         lock (_gate)
         {
             written.IsDurable = true;
-            for (var append = _first; append is { IsDurable: true }; append = append.Next)
-            {
-                foreach (var (silo, frame) in append.Frames)
-                {
-                    context.Outlet.TrySend(silo, frame);
-                }
-
-                append.Frames.Clear();
-            }
+            SendDurable_NeedsGate();
         }
+    }
+
+    // An acknowledgement covers all entries before it, so it waits for the earlier writes, too.
+    private void SendDurable_NeedsGate()
+    {
+        for (var append = _first; !_isSwitching && append is { IsDurable: true, Install: null }; append = append.Next)
+        {
+            Send_NeedsGate(append);
+        }
+    }
+
+    private void Send_NeedsGate(PendingAppend append)
+    {
+        foreach (var (silo, frame) in append.Frames)
+        {
+            context.Outlet.TrySend(silo, frame);
+        }
+
+        append.Frames.Clear();
     }
 
     private async Task WriteAsync(PendingAppend append)

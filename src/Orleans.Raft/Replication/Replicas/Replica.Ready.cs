@@ -242,6 +242,7 @@ internal sealed partial class Replica
             if (append.Install is { } install)
             {
                 SwitchTo(install);
+                _appends.OnSwitched(append);
             }
 
             foreach (var response in append.Responses)
