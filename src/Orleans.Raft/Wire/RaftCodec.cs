@@ -44,9 +44,11 @@ internal static partial class RaftCodec
     /// <summary>Context of votes of a leadership transfer, as etcd spells it.</summary>
     private static ReadOnlySpan<byte> CampaignTransfer => "CampaignTransfer"u8;
 
-    /// <summary>True when bytes begin as those of a message of a type are written.</summary>
-    public static bool BeginsAs(ReadOnlySpan<byte> bytes, MessageType type) =>
-        bytes is [TypeField << 3, var first, ..] && first == (int)type;
+    /// <summary>
+    /// True when bytes begin and end as <see cref="WriteMessage"/> writes an answer to an append that is no rejection.
+    /// </summary>
+    public static bool IsAcknowledgement(ReadOnlySpan<byte> bytes) =>
+        bytes is [TypeField << 3, (byte)MessageType.MsgAppResp, .., RejectField << 3, 0, RejectHintField << 3, 0];
 
     /// <summary>Encoded length of an entry: what size limits of messages, reads and queues count.</summary>
     public static int EntrySize(in Entry entry) => WireWriter.Size(entry, WriteEntry);

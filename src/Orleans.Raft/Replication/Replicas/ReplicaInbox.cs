@@ -1,4 +1,3 @@
-using Orleans.Raft.Core;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
@@ -40,7 +39,7 @@ internal sealed class ReplicaInbox
 
     /// <summary>Names what would bring no waiting call forward. Holds until the next burst takes work.</summary>
     /// <param name="written">Completed writes of the log.</param>
-    /// <param name="acknowledgements">Followers' answers to appends.</param>
+    /// <param name="acknowledgements">Followers' answers to appends, except rejections.</param>
     public void Defer(bool written, bool acknowledgements)
     {
         lock (_gate)
@@ -79,7 +78,7 @@ internal sealed class ReplicaInbox
             ReplicaWorkKind.Written => _defers.Written,
             ReplicaWorkKind.Item => _defers.Acknowledgements
                 && work.Item.Kind is ChannelItemKind.Message
-                && RaftCodec.BeginsAs(work.Item.Body.Span, MessageType.MsgAppResp),
+                && RaftCodec.IsAcknowledgement(work.Item.Body.Span),
             _ => false,
         };
 }

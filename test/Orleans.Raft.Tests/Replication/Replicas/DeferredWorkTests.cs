@@ -1,4 +1,5 @@
 using Orleans.Raft.Core;
+using Orleans.Raft.Tests.Shared;
 using Orleans.Raft.Wire;
 using Xunit;
 
@@ -7,13 +8,7 @@ namespace Orleans.Raft.Tests.Hosting;
 /// <summary>Completed writes and acknowledgements take a turn of the replica only where a call waits.</summary>
 public sealed class DeferredWorkTests
 {
-    private readonly MiniCluster _cluster = new(node: static config =>
-        config with
-        {
-            CoalesceAppends = true,
-            DeferCommitNews = true,
-        }
-    );
+    private readonly MiniCluster _cluster = new(node: AsInSilos);
 
     // What was sent and is not delivered yet, in order.
     private readonly List<(int From, int To, ChannelItem Item)> _sent = [];
@@ -107,6 +102,49 @@ public sealed class DeferredWorkTests
         Assert.Equal(2, _sent.Count(sent => sent.Item.ReadMessage().Type == MessageType.MsgAppResp));
     }
 
+    [Fact]
+    public void A_read_beside_a_follower_that_missed_an_append_waits_for_no_tick()
+    {
+        Propose(_leader);
+        _sent.RemoveAll(sent => sent.To == _second);
+        SyncAndDeliverAll();
+        Assert.Equal(1, _cluster.Machines[_leader].Sum);
+
+        var read = _cluster.Silos[_second].Client.ReadAsync(default, CancellationToken.None);
+        SyncAndDeliverAll();
+
+        Assert.True(read.IsCompletedSuccessfully);
+        Assert.Equal(1, _cluster.Machines[_second].Sum);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_only_voter_commits_without_a_tick(bool hasLearner)
+    {
+        var members = new ConfState { Voters = [new ReplicaId(1)], Learners = hasLearner ? [new ReplicaId(2)] : [] };
+        var cluster = new MiniCluster(node: AsInSilos, members: members);
+        cluster.Finish(cluster.AddAsync(1, 0));
+        cluster.Tick();
+
+        // The learner's acknowledgement would give the voter a turn.
+        cluster.Cut(2);
+        cluster.Disks[1].ContinuesAtOnce = true;
+        cluster.Disks[1].Hang();
+        for (var sum = 1; sum <= 3; sum++)
+        {
+            var write = cluster.Silos[1].Client.ProposeAsync(SumMachine.Bytes(1), CancellationToken.None);
+            cluster.Settle();
+            Assert.False(write.IsCompleted);
+
+            Sync(cluster.Disks[1]);
+            cluster.Settle();
+
+            Assert.True(write.IsCompletedSuccessfully);
+            Assert.Equal(sum, cluster.Machines[1].Sum);
+        }
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -144,6 +182,23 @@ public sealed class DeferredWorkTests
         }
     }
 
+    private static RaftConfig AsInSilos(RaftConfig config) =>
+        config with
+        {
+            CoalesceAppends = true,
+            DeferCommitNews = true,
+        };
+
+    // Without the test's context the replica's continuation runs within the call, as on the log's own thread.
+    private static void Sync(GatedLogStore disk)
+    {
+        var context = SynchronizationContext.Current;
+        SynchronizationContext.SetSynchronizationContext(null);
+        disk.LetGo();
+        disk.Hang();
+        SynchronizationContext.SetSynchronizationContext(context);
+    }
+
     private bool IsAnyUnderWay() => _sent.Count > 0 || _cluster.Disks.Skip(1).Any(disk => disk.HeldCount > 0);
 
     private void Propose(int silo)
@@ -152,14 +207,17 @@ public sealed class DeferredWorkTests
         _cluster.Settle();
     }
 
-    // Without the test's context the replica's continuation runs within the call, as on the log's own thread.
-    private void Sync(int silo)
+    private void Sync(int silo) => Sync(_cluster.Disks[silo]);
+
+    private void SyncAndDeliverAll()
     {
-        var context = SynchronizationContext.Current;
-        SynchronizationContext.SetSynchronizationContext(null);
-        _cluster.Disks[silo].LetGo();
-        _cluster.Disks[silo].Hang();
-        SynchronizationContext.SetSynchronizationContext(context);
+        for (DeliverAll(); IsAnyUnderWay(); DeliverAll())
+        {
+            for (var silo = 1; silo <= 3; silo++)
+            {
+                Sync(silo);
+            }
+        }
     }
 
     private void Deliver(int index)
