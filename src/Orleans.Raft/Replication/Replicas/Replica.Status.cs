@@ -40,8 +40,8 @@ internal sealed partial class Replica
     /// </summary>
     public bool IsHanging => Volatile.Read(ref _ticksDue) > 10 * _context.Settings.Node.ElectionTicks;
 
-    /// <summary>Things posted and not yet worked off, roughly; read from any thread.</summary>
-    public int InboxCount => _inbox.Count;
+    /// <summary>Things that wait for a burst, roughly; read from any thread.</summary>
+    public int InboxCount => Math.Max(0, _inbox.Count - _inbox.DeferredCount);
 
     /// <summary>
     /// True while it votes in a group that, as far as it knows, never had a leader, although elections don't take so
