@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster.Tests.Costs;
 /// <summary>
 /// What one write and one read cost three silos, counted on a cluster that does nothing else: so that no change doubles
 /// it unseen. The limits have room for what a busy machine adds. The aim of 32 and 45 work items a write is not
-/// reached: Orleans takes seven for each of its four or six messages, and each log write and the answer take one.
+/// reached: Orleans takes seven for each of its four or six messages; four bursts, the flushes and the answer add to it.
 /// </summary>
 public sealed class CostTests(CostTests.OneGroup cluster, ITestOutputHelper output) : IClassFixture<CostTests.OneGroup>
 {
@@ -20,7 +20,7 @@ public sealed class CostTests(CostTests.OneGroup cluster, ITestOutputHelper outp
         var cost = await Counts.OfCallsAsync(output, Calls, call => SiloSet.SetAsync(group, "k", $"{call}"));
         Assert.InRange(cost.LogWrites, 2.8, 3.3);
         Assert.InRange(cost.Messages, 1, 4.6);
-        Assert.InRange(cost.WorkItems, 1, 45);
+        Assert.InRange(cost.WorkItems, 1, 42);
         Assert.InRange(cost.Kilobytes, 1, 17);
     }
 
@@ -31,7 +31,7 @@ public sealed class CostTests(CostTests.OneGroup cluster, ITestOutputHelper outp
         var cost = await Counts.OfCallsAsync(output, Calls, call => SiloSet.SetAsync(group, "k", $"{call}"));
         Assert.InRange(cost.LogWrites, 2.8, 3.3);
         Assert.InRange(cost.Messages, 1, 6.7);
-        Assert.InRange(cost.WorkItems, 1, 62);
+        Assert.InRange(cost.WorkItems, 1, 57);
         Assert.InRange(cost.Kilobytes, 1, 20);
     }
 

@@ -60,7 +60,14 @@ public sealed class HostingHistoryTests(ITestOutputHelper output)
         {
             _random = new Random(seed);
             var sleepAfterTicks = _random.Next(2) * 30;
-            _cluster = new MiniCluster(isStored: _random.Next(2) == 0, sleepAfterTicks: sleepAfterTicks, seed: seed);
+            var (isStored, gathers) = (_random.Next(2) == 0, _random.Next(2) == 0);
+            _cluster = new MiniCluster(isStored, sleepAfterTicks: sleepAfterTicks, seed: seed, node: config =>
+                config with
+                {
+                    CoalesceAppends = gathers,
+                    DeferCommitNews = gathers,
+                }
+            );
         }
 
         public void Go()
