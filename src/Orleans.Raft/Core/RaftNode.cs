@@ -175,7 +175,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
         {
             RaftRole.Follower => Committed < _log.Unstable.Offset && !_log.HasPendingSnapshot,
             RaftRole.Leader => Committed < _log.Unstable.Offset && _tracker.NeedsOthersToCommit(Id),
-            _ => false,
+            RaftRole.Candidate or RaftRole.PreCandidate => false,
         };
 
     /// <summary>True when it leads, and acknowledgements would commit nothing and let nothing be sent.</summary>
