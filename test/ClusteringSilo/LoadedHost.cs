@@ -80,7 +80,13 @@ internal static class LoadedHost
             .Select(writer => Task.Run(() => WriteAsync(storage, $"{silo.Name}.{writer}", stop.Token)))
             .ToArray();
         using var pace = new Timer(
-            _ => Print($"written {Interlocked.Read(ref _written)} failed {Interlocked.Read(ref _failed)}"),
+            static _ =>
+            {
+                // The working set is read after this line, and is to show what is held. Batches are large objects,
+                // whose garbage waits for a full collection.
+                GC.Collect();
+                Print($"written {Interlocked.Read(ref _written)} failed {Interlocked.Read(ref _failed)}");
+            },
             null,
             TimeSpan.Zero,
             TimeSpan.FromSeconds(0.5)
