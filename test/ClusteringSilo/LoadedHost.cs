@@ -79,22 +79,19 @@ internal static class LoadedHost
             .Range(0, Writers)
             .Select(writer => Task.Run(() => WriteAsync(storage, $"{silo.Name}.{writer}", stop.Token)))
             .ToArray();
-        using var pace = new Timer(
-            static _ =>
-            {
-                // The working set is read after this line, and is to show what is held. Batches are large objects,
-                // whose garbage waits for a full collection.
-                GC.Collect();
-                Print($"written {Interlocked.Read(ref _written)} failed {Interlocked.Read(ref _failed)}");
-            },
-            null,
-            TimeSpan.Zero,
-            TimeSpan.FromSeconds(0.5)
-        );
+        using var pace = new Timer(static _ => Report(), null, TimeSpan.Zero, TimeSpan.FromSeconds(0.5));
         while (await Console.In.ReadLineAsync() is not null) { }
 
         await stop.CancelAsync();
         await Task.WhenAll(writing);
+    }
+
+    // The working set is read after the line, and is to show what is held. Batches are large objects, whose garbage
+    // waits for a full collection.
+    private static void Report()
+    {
+        GC.Collect();
+        Print($"written {Interlocked.Read(ref _written)} failed {Interlocked.Read(ref _failed)}");
     }
 
     private static async Task WriteAsync(IGrainStorage storage, string grain, CancellationToken stopping)
