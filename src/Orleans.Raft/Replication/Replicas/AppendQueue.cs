@@ -154,6 +154,7 @@ internal sealed class AppendQueue(ReplicaContext context)
             }
 
             _first = append.Next;
+            _last = _first is null ? null : _last;
             append.Next = null;
             _isSwitching = append.Install is not null;
         }

@@ -1,4 +1,6 @@
+using System.Runtime.CompilerServices;
 using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 using Xunit;
 
@@ -223,6 +225,31 @@ public sealed class SleepTests
         }
 
         _cluster.TickUntil(() => _cluster.Leader is { } leader && leader != old, 2 * LongestTimeout);
+    }
+
+    [Fact]
+    public void A_sleeping_replica_keeps_no_buffer_of_its_log_writes()
+    {
+        _cluster.Finish(_cluster.AddAsync(1, 1));
+        var buffers = Enumerable.Range(1, 3).Select(LatestBuffer).ToList();
+        Rest();
+        GC.Collect();
+        Assert.DoesNotContain(buffers, static buffer => buffer.IsAlive);
+    }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_appends")]
+    private static extern ref AppendQueue AppendsOf(Replica replica);
+
+    // Not inlined, so that no local of the test keeps the buffer alive.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private WeakReference LatestBuffer(int silo)
+    {
+        _cluster.Ask(silo, static node => node.Term);
+        var appends = AppendsOf(_cluster.Silos[silo].Replica!);
+        Assert.NotEqual(0, appends.SpareCount);
+        var buffer = appends.Next();
+        appends.Recycle(buffer);
+        return new WeakReference(buffer);
     }
 
     private void Rest() => _cluster.TickUntil(() => _cluster.IsAsleep, 500);
