@@ -23,7 +23,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     private bool _isManifestDue;
 
     // Written by the writer only: the entries' metadata in the active segment, for its index file.
-    private List<IndexItem> _items = NewItems(segmentBytes);
+    private List<IndexItem> _items = [];
 
     // Writer only: how large the directory may be with the next segment while it is too large anyway; 0 while it is
     // not.
@@ -57,7 +57,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
         {
             if (segment == Active)
             {
-                _items = recovery.Items.GetValueOrDefault(segment) ?? NewItems(segmentBytes);
+                _items = recovery.Items.GetValueOrDefault(segment) ?? [];
             }
             else if (recovery.Items.TryGetValue(segment, out var found) && segment.FirstSequence != 0)
             {
@@ -165,7 +165,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     /// <summary>
     /// Room for a segment full of records of a kilobyte; smaller ones make the list grow once, and it is used again.
     /// </summary>
-    private static List<IndexItem> NewItems(long bytes) => new((int)Math.Clamp(bytes / 1024, 1024, 64 << 10));
+    private static int ExpectedItems(Segment segment) => (int)Math.Clamp(segment.Size / 1024, 4 << 10, 64 << 10);
 
     private bool TryMaintain(long bytes)
     {
@@ -214,10 +214,11 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
             if (Active is not null)
             {
                 _toIndex.Enqueue((Active, _items));
-                _items = _itemLists.TryPop(out var list) ? list : NewItems(segmentBytes);
+                _items = _itemLists.TryPop(out var list) ? list : [];
             }
 
             Active = _ready!;
+            _items.EnsureCapacity(ExpectedItems(Active));
             _segments.Add(Active);
             _ready = null;
         }
