@@ -119,14 +119,19 @@ internal sealed partial class Replica
         _isAsleep = true;
         ReplicaEvents.LogSleep(_context.Logger, Group, Id, Node.Term, "sleeps");
         Interlocked.Exchange(ref _ticksDue, 0);
+    }
 
-        // Most groups sleep at most times. What room their last work needed is given back; the next work makes its own.
-        _inbox.Shrink();
-        if (_tasks is { IsEmpty: true })
+    // Most groups sleep at most times. What room their last work needed is given back; the next work makes its own. After
+    // each burst of a sleeping replica, since answers to the last heartbeats arrive when it sleeps already.
+    private void ShrinkAsleep()
+    {
+        if (IsBusy)
         {
-            _tasks = null;
+            return;
         }
 
+        _inbox.Shrink();
+        _tasks = null;
         if (_committing.IsCompletedSuccessfully)
         {
             _committing = Task.CompletedTask;

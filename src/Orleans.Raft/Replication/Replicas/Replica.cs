@@ -266,7 +266,11 @@ internal sealed partial class Replica : IReplicaLoop
         {
             Fail(Node.Fault!.ToString());
         }
-        else if (!_isAsleep)
+        else if (_isAsleep)
+        {
+            ShrinkAsleep();
+        }
+        else
         {
             // Half of an entry's events are of this kind. They are only late, as any message may be.
             _inbox.Defer(Node.CanDeferWritten, Node.CanDeferAcknowledgements);
