@@ -57,7 +57,7 @@ public interface IRaftReminderCatalog
     /// <returns>What the whole backup has.</returns>
     /// <exception cref="RaftException">A group could not answer. Call it again.</exception>
     /// <exception cref="InvalidDataException">The stream holds something else than the beginning of a backup of
-    /// reminders. Nothing was written.</exception>
+    /// reminders, or a backup to it was cut off and it can't be read back. Nothing was written.</exception>
     Task<RaftExportProgress> BackupAsync(
         Stream destination,
         IProgress<RaftExportProgress>? progress,

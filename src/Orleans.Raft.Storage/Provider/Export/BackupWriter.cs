@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -10,6 +11,12 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     /// So old may be what a backup goes on with: its groups would be of times too far apart to be one backup.
     /// </summary>
     private static readonly TimeSpan LongestPause = TimeSpan.FromDays(1);
+
+    /// <summary>
+    /// Streams with a backup that was begun and not finished, and where it begins. Reading does not show that of a
+    /// stream that can't be read back, or has other content in front.
+    /// </summary>
+    private static readonly ConditionalWeakTable<Stream, StrongBox<long>> Unfinished = [];
 
     private ulong _checksum;
 
@@ -32,6 +39,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         }
 
         await WriteAsync(BackupBlockKind.End, [], cancellationToken);
+        Unfinished.Remove(destination);
         await destination.FlushAsync(cancellationToken);
 
         // A backup that was reported as finished must survive a power cut.
@@ -43,11 +51,8 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     /// <exception cref="InvalidDataException">It has something else.</exception>
     private async Task<RaftExportProgress> BeginAsync(CancellationToken cancellationToken)
     {
-        if (destination is { CanSeek: true, CanRead: true } && destination.Position == destination.Length)
-        {
-            destination.Position = await FindCutOffAsync(cancellationToken) ?? destination.Length;
-        }
-
+        await GoToBeginningAsync(cancellationToken);
+        var start = destination.CanSeek ? destination.Position : 0;
         var name = Encoding.UTF8.GetBytes(provider);
         var content = new byte[sizeof(int) + sizeof(long) + name.Length];
         if (destination.CanSeek && destination.Length > destination.Position)
@@ -60,10 +65,12 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
             var headerBytes = BackupFormat.Magic.Length + BackupFormat.PrefixSize + content.Length + sizeof(ulong);
             if (await GoOnAsync(headerBytes, cancellationToken) is { } done)
             {
+                Unfinished.AddOrUpdate(destination, new(start));
                 return done;
             }
         }
 
+        Unfinished.AddOrUpdate(destination, new(start));
         await destination.WriteAsync(BackupFormat.Magic.ToArray(), cancellationToken);
         var writer = new ByteWriter(content);
         writer.Int32(groups);
@@ -74,9 +81,29 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     }
 
     /// <summary>
-    /// Where a backup begins that the stream's end cuts off, behind whole ones or none. A call that is repeated with
-    /// the same stream finds it at that end, and a backup that began there could not be restored.
+    /// Goes back to the beginning of a backup that the stream's end cuts off. A call that is repeated with the same
+    /// stream finds it at that end, and a backup that began there could not be restored.
     /// </summary>
+    private async Task GoToBeginningAsync(CancellationToken cancellationToken)
+    {
+        if (destination.CanSeek && destination.Position != destination.Length)
+        {
+            return;
+        }
+
+        if (Unfinished.TryGetValue(destination, out var start))
+        {
+            destination.Position = destination.CanSeek
+                ? Math.Min(start.Value, destination.Length)
+                : throw Refused("has a backup that was cut off, and can't go back to go on with it");
+        }
+        else if (destination is { CanSeek: true, CanRead: true })
+        {
+            destination.Position = await FindCutOffAsync(cancellationToken) ?? destination.Length;
+        }
+    }
+
+    /// <summary>Where a backup begins that the stream's end cuts off, behind whole ones or none.</summary>
     private async Task<long?> FindCutOffAsync(CancellationToken cancellationToken)
     {
         for (destination.Position = 0; destination.Position < destination.Length; )

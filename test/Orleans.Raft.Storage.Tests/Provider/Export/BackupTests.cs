@@ -130,6 +130,46 @@ public sealed class BackupTests
     }
 
     [Fact]
+    public async Task A_backup_behind_other_content_goes_on_when_it_is_repeated_with_the_same_stream()
+    {
+        var (backup, done) = await BackUpAsync();
+        await using var services = _groups.Services();
+        var letters = "last month's letters"u8.ToArray();
+        using var stream = new MemoryStream();
+        stream.Write(letters);
+        await Assert.ThrowsAsync<RaftException>(() =>
+            Catalog(services).BackupAsync(stream, new FailsHalfway(), CancellationToken.None)
+        );
+        Assert.Equal(done, await Catalog(services).BackupAsync(stream, null, CancellationToken.None));
+
+        stream.Position = letters.Length;
+        Assert.Equal(Grains.Length, (await RestoreAsync(services, stream)).Read);
+        Assert.Equal(letters, stream.ToArray()[..^backup.Length]);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_backup_that_is_repeated_with_a_stream_that_cannot_be_read_back_is_refused(bool canSeek)
+    {
+        await BackUpAsync();
+        await using var services = _groups.Services();
+        using var stream = new WriteOnly(canSeek);
+
+        // Whole backups may follow each other.
+        await Catalog(services).BackupAsync(stream, null, CancellationToken.None);
+        await Assert.ThrowsAsync<RaftException>(() =>
+            Catalog(services).BackupAsync(stream, new FailsHalfway(), CancellationToken.None)
+        );
+
+        var cutOff = stream.ToArray();
+        await Assert.ThrowsAsync<InvalidDataException>(() =>
+            Catalog(services).BackupAsync(stream, null, CancellationToken.None)
+        );
+        Assert.Equal(cutOff, stream.ToArray());
+    }
+
+    [Fact]
     public async Task Of_a_damaged_backup_nothing_is_written_and_the_message_says_where()
     {
         var (backup, _) = await BackUpAsync();
@@ -249,6 +289,13 @@ public sealed class BackupTests
     private sealed class OneWay(byte[] content) : MemoryStream(content)
     {
         public override bool CanSeek => false;
+    }
+
+    private sealed class WriteOnly(bool canSeek) : MemoryStream
+    {
+        public override bool CanRead => false;
+
+        public override bool CanSeek => canSeek;
     }
 
     private sealed class FailsHalfway : IProgress<RaftExportProgress>
