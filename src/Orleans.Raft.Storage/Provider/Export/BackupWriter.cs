@@ -62,6 +62,11 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
                 throw Refused("is not open for reading, so that a backup can't go on with it");
             }
 
+            if (await EndsWithWholeBackupAsync(cancellationToken))
+            {
+                throw Refused("holds a whole backup");
+            }
+
             var headerBytes = BackupFormat.Magic.Length + BackupFormat.PrefixSize + content.Length + sizeof(ulong);
             if (await GoOnAsync(headerBytes, cancellationToken) is { } done)
             {
@@ -97,10 +102,38 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
                 ? Math.Min(start.Value, destination.Length)
                 : throw Refused("has a backup that was cut off, and can't go back to go on with it");
         }
-        else if (destination is { CanSeek: true, CanRead: true })
+        else if (destination is { CanSeek: true, CanRead: true } && !await EndsWithWholeBackupAsync(cancellationToken))
         {
             destination.Position = await FindCutOffAsync(cancellationToken) ?? destination.Length;
         }
+    }
+
+    /// <summary>
+    /// True when the stream ends with a backup's last block, which the checksum before it confirms. To a reader from
+    /// the front, a block whose length is damaged looks cut off, whatever whole backups follow it.
+    /// </summary>
+    private async Task<bool> EndsWithWholeBackupAsync(CancellationToken cancellationToken)
+    {
+        var tail = new byte[sizeof(ulong) + BackupFormat.PrefixSize + sizeof(ulong)];
+        if (destination.Length < tail.Length)
+        {
+            return false;
+        }
+
+        var position = destination.Position;
+        destination.Position = destination.Length - tail.Length;
+        try
+        {
+            await destination.ReadExactlyAsync(tail, cancellationToken);
+        }
+        finally
+        {
+            destination.Position = position;
+        }
+
+        var reader = new ByteReader(tail);
+        var (before, block, checksum) = (reader.UInt64(), reader.Bytes(BackupFormat.PrefixSize), reader.UInt64());
+        return block.Span[0] == (byte)BackupBlockKind.End && BackupFormat.ChecksumOf(block.Span, before) == checksum;
     }
 
     /// <summary>Where a backup begins that the stream's end cuts off, behind whole ones or none.</summary>

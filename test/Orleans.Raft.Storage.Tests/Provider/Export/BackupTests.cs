@@ -169,6 +169,29 @@ public sealed class BackupTests
         Assert.Equal(cutOff, stream.ToArray());
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_finished_backup_is_not_taken_for_the_rest_of_a_block_with_a_damaged_length(bool isAtEnd)
+    {
+        var (backup, _) = await BackUpAsync();
+        await using var services = _groups.Services();
+        var secondBlock = BackupFormat.Magic.Length + BackupFormat.PrefixSize + backup[9] + sizeof(ulong);
+        byte[] content = [.. backup, .. backup];
+
+        // 16 MiB more, which reaches beyond the end of both.
+        content[secondBlock + BackupFormat.PrefixSize - 1] ^= 1;
+        using var stream = new MemoryStream();
+        stream.Write(content);
+        stream.Position = isAtEnd ? stream.Length : 0;
+
+        var error = await Record.ExceptionAsync(() =>
+            Catalog(services).BackupAsync(stream, null, CancellationToken.None)
+        );
+        Assert.True(stream.ToArray().AsSpan().StartsWith(content), $"{stream.Length} bytes left of {content.Length}");
+        Assert.Equal(isAtEnd ? null : typeof(InvalidDataException), error?.GetType());
+    }
+
     [Fact]
     public async Task Of_a_damaged_backup_nothing_is_written_and_the_message_says_where()
     {
