@@ -166,6 +166,7 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
         Assert.Contains("without what is missing", phrase, StringComparison.Ordinal);
         var done = await RaftRecovery.FromSurvivorAsync(this, this, Settings, phrase, CancellationToken.None);
         Assert.Contains("is the only voter of 2 groups", done, StringComparison.Ordinal);
+        Assert.Contains("empty its folder 'clustering'", done, StringComparison.Ordinal);
         Assert.Equal(
             ConfState.Of([Newcomer]),
             Replay(log.Reader, hasSnapshot ? _states.GetApplied(log.Generation).ConfState : Founders)

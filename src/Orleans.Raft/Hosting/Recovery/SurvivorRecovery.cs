@@ -104,7 +104,8 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         await states.FlushAsync(cancellationToken);
         await store.WriteAsync(all);
         return $"The silo {silo} is the only voter of {_groups.Count} groups of the new cluster {incarnation:N}. "
-            + $"Start it, then the others with empty directories.";
+            + "With UseRaftClustering, empty its folder 'clustering' now. "
+            + "Start it, then the others with empty directories.";
     }
 
     private void Isolate(WriteBatch batch, SurvivingGroup group)
