@@ -202,6 +202,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
     }
 
     [Fact]
+    [Trait("Pace", "Waiting")]
     public async Task A_list_that_is_not_the_clusters_is_refused()
     {
         await using var nodes = new NodeSet(_data);

@@ -69,6 +69,7 @@ public sealed class RaftOverHttpTests : IDisposable
     }
 
     [Fact]
+    [Trait("Pace", "Waiting")]
     public async Task A_start_whose_caller_gave_up_while_it_waited_for_other_silos_is_not_in_the_way_of_the_next()
     {
         await using var sample = await SampleProcess.StartAsync(_data);
