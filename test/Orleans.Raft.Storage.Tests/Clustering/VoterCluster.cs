@@ -124,7 +124,7 @@ internal sealed class VoterCluster : IAsyncDisposable
     public async Task StopAsync(string name)
     {
         Assert.True(_nodes.TryRemove(name, out var node));
-        await node.DisposeAsync();
+        await node.DisposeAsync().AsTask().WaitAsync(Until.Limit);
     }
 
     /// <summary>A node that does not vote.</summary>

@@ -19,6 +19,9 @@ public sealed class RaftSiloTests : IAsyncLifetime
     private static readonly string[] Names = ["Learner1", "s2", "s3"];
     private readonly Dictionary<string, Node> _nodes = new(StringComparer.Ordinal);
 
+    // Asked for each batch, with its receiver.
+    private volatile Func<Node, byte[], bool> _isUnreachable = static (_, _) => false;
+
     public async Task InitializeAsync()
     {
         foreach (var name in Names)
@@ -50,6 +53,30 @@ public sealed class RaftSiloTests : IAsyncLifetime
         await leader.Silo.CloseAsync();
         var other = _nodes.Values.First(node => node != leader);
         await other.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+    }
+
+    [Fact]
+    public async Task A_silo_that_stops_hands_over_to_the_next_when_its_successor_cannot_be_reached()
+    {
+        var leader = await LeaderAsync();
+        await UntilAsync(() => Names.Count(leader.Silo.Successors.CanLead) == 2);
+        Node? lost = null;
+        _isUnreachable = (node, batch) =>
+        {
+            if (ChannelCodec.Read(batch).Items.Any(IsTimeoutNow))
+            {
+                Interlocked.CompareExchange(ref lost, node, null);
+            }
+
+            return node == lost;
+        };
+
+        await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
+        Assert.NotNull(lost);
+        await UntilAsync(() => _nodes.Values.Single(node => node != leader && node != lost).Replica.IsLeader);
+
+        static bool IsTimeoutNow(ChannelItem item) =>
+            item.Kind is ChannelItemKind.Message && item.ReadMessage().Type is MessageType.MsgTimeoutNow;
     }
 
     [Fact]
@@ -220,6 +247,11 @@ public sealed class RaftSiloTests : IAsyncLifetime
         public void Send(string peer, byte[] batch)
         {
             var node = _test._nodes[peer];
+            if (_test._isUnreachable(node, batch))
+            {
+                throw new IOException($"{peer} has closed the connection.");
+            }
+
             node._scheduler.Post(_ => node.Silo.Router.Channels?.Receive(batch), null);
         }
     }

@@ -28,10 +28,10 @@ internal sealed class SiloExit(
     {
         router.Phase = SiloPhase.Stopping;
 
-        // Looked at again and again: leadership may still be on its way here, by an election or by a transfer that
-        // began before. A bound, not a promise: what has not gone by then is elected away.
-        var asked = new HashSet<RaftGroupId>();
-        return WaitWhileAsync(() => HandOverAll(asked), settings.ElectionTimeout, cancellationToken);
+        // Repeated with each tick: a successor may have ended unnoticed, and leadership may still be on its way here, by
+        // an election or by a transfer that began before. A bound, not a promise: what has not gone by then is elected
+        // away.
+        return WaitWhileAsync(HandOverAll, settings.ElectionTimeout, cancellationToken);
     }
 
     /// <summary>
@@ -96,16 +96,13 @@ internal sealed class SiloExit(
         && (members.Find(peer) is null || IsSilentForLong(channel));
 
     // True while this silo leads something that another silo could lead.
-    private bool HandOverAll(HashSet<RaftGroupId> asked)
+    private bool HandOverAll()
     {
         var isLeading = false;
         foreach (var group in groups.All.Where(successors.Has))
         {
             isLeading = true;
-            if (asked.Add(group.Descriptor.Id))
-            {
-                successors.HandOver(group, "its silo stops");
-            }
+            successors.HandOver(group, "its silo stops");
         }
 
         return isLeading;

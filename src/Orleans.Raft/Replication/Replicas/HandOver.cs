@@ -63,8 +63,8 @@ internal sealed class HandOver(ReplicaContext context)
     }
 
     /// <summary>
-    /// Hands leadership to the most caught-up voter whose silo is eligible. False where there is none, or this replica
-    /// does not lead.
+    /// Hands leadership to the most caught-up voter whose silo is eligible. False where there is none, a transfer to
+    /// it is under way already, or this replica does not lead.
     /// </summary>
     public bool To(Func<string, bool> isEligible, string reason)
     {
@@ -74,6 +74,11 @@ internal sealed class HandOver(ReplicaContext context)
         }
 
         var result = To(successor);
+        if (result.Reason is RefusalReason.TransferInProgress)
+        {
+            return false;
+        }
+
         ReplicaEvents.LogHandOver(
             context.Logger,
             context.Group,
@@ -130,9 +135,12 @@ internal sealed class HandOver(ReplicaContext context)
         var best = ReplicaId.None;
         var match = -1L;
 
-        // Of equals the next one by number, so that leadership gets round to one that is well. Two that are held up would
-        // hand it to each other else.
-        foreach (var peer in status.Peers.OrderBy(peer => peer.Id.Value < context.Id.Value))
+        // Of equals the target of a transfer that is under way, since two would campaign against each other. Else the next
+        // one by number, so that leadership gets round to one that is well: two that are held up would hand it to each
+        // other.
+        foreach (
+            var peer in status.Peers.OrderBy(peer => (peer.Id != status.Transferee, peer.Id.Value < context.Id.Value))
+        )
         {
             if (
                 peer.Id != context.Id

@@ -1,9 +1,11 @@
+using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>Disks that hang and fail under a leader.</summary>
+/// <summary>Disks that hang and fail under a leader, and how it hands over.</summary>
 public sealed class DiskTests
 {
     private readonly MiniCluster _cluster = new();
@@ -35,6 +37,33 @@ public sealed class DiskTests
         _cluster.Disks[_leader].LetGo();
         Assert.Equal(8, _cluster.Finish(_cluster.AddAsync(_leader, 1)));
         Assert.Equal(8, _cluster.Finish(_cluster.ReadAsync(_leader)));
+    }
+
+    [Fact]
+    public void A_hand_over_that_is_repeated_keeps_its_successor_while_that_is_eligible()
+    {
+        var targets = new List<int>();
+        _cluster.Passes = (_, to, item) =>
+        {
+            var isTimeoutNow =
+                item.Kind is ChannelItemKind.Message && item.ReadMessage().Type is MessageType.MsgTimeoutNow;
+            targets.AddRange(isTimeoutNow ? [to] : []);
+            return !isTimeoutNow;
+        };
+
+        // The one that would not be chosen of two equals.
+        var last = (_other % 3) + 1;
+        HandOver(silo => silo == $"s{last}");
+        HandOver(_ => true);
+        Assert.Equal([last], targets);
+        HandOver(silo => silo != $"s{last}");
+        Assert.Equal([last, _other], targets);
+
+        void HandOver(Func<string, bool> isEligible)
+        {
+            _cluster.Silos[_leader].Replica!.PostHandOver(isEligible, "its silo stops");
+            _cluster.Settle();
+        }
     }
 
     [Fact]
