@@ -202,7 +202,15 @@ internal sealed partial class RaftSilo
             OpenChannels();
         }
 
-        _ticker = new RaftTicker(_settings.Time, _settings.TickInterval, () => Groups.IsSpread, OnSlot);
+        _ticker = new RaftTicker(
+            _settings.Time,
+            _settings.TickInterval,
+            () => Groups.IsSpread,
+            () => Groups.IsIdle ? Router.Channels?.IdleInterval : null,
+            OnSlot
+        );
+        Groups.TicksNeeded += _ticker.Resume;
+        Router.TicksNeeded += _ticker.Resume;
         _background = Task.WhenAll(
             FollowAsync(),
             _settings.Compacts ? Compactor.RunAsync(_stopping.Token) : Task.CompletedTask,
@@ -364,6 +372,7 @@ internal sealed partial class RaftSilo
             Disk.Watch();
             Router.Tick();
             Exit.FailCallsWithoutMajority();
+            _placement.OnTick();
             Ticked?.Invoke();
         }
     }

@@ -6,10 +6,7 @@ namespace Orleans.Raft.Cluster;
 /// <summary>Work that a silo does again and again until it stops.</summary>
 internal static partial class RoundLoop
 {
-    /// <summary>
-    /// Runs rounds at an interval. An exception ends only the round that throws it: else the silo would go on without
-    /// the loop, and nothing would show it.
-    /// </summary>
+    /// <summary>Runs rounds at an interval.</summary>
     public static async Task RunAsync(
         TimeSpan interval,
         TimeProvider time,
@@ -19,9 +16,23 @@ internal static partial class RoundLoop
     )
     {
         using var timer = new PeriodicTimer(interval, time);
+        await RunAsync(timer.WaitForNextTickAsync, round, onFailure, stopping);
+    }
+
+    /// <summary>
+    /// Runs a round each time that a wait ends with true. An exception ends only the round that throws it: else the silo
+    /// would go on without the loop, and nothing would show it.
+    /// </summary>
+    public static async Task RunAsync(
+        Func<CancellationToken, ValueTask<bool>> wait,
+        Func<CancellationToken, Task> round,
+        Action<Exception> onFailure,
+        CancellationToken stopping
+    )
+    {
         try
         {
-            while (await timer.WaitForNextTickAsync(stopping))
+            while (await wait(stopping))
             {
                 try
                 {

@@ -117,6 +117,24 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Idle_silos_tick_only_for_heartbeats_until_a_group_wakes_or_a_silo_is_lost()
+    {
+        // A late heartbeat may end the idleness just before the write does.
+        for (var attempt = 0; _nodes.Values.Any(node => !node.Time.WasResumed); attempt++)
+        {
+            Assert.InRange(attempt, 0, 5);
+            await UntilAsync(() => _nodes.Values.All(node => node.Time.IsIdle));
+            await _nodes["s2"].Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+        }
+
+        await UntilAsync(() => _nodes.Values.All(node => node.Time.IsIdle));
+        var leader = await LeaderAsync();
+        _isUnreachable = (node, _) => node == leader;
+        await leader.Silo.CloseAsync();
+        await UntilAsync(() => _nodes.Values.Any(node => node != leader && node.Replica.IsLeader));
+    }
+
+    [Fact]
     public async Task A_silent_silo_is_shown_as_down_until_it_is_removed()
     {
         var (here, gone) = (_nodes["s2"], _nodes["s3"]);
@@ -136,6 +154,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
 
         await gone.Silo.Exit.HandOverAsync(CancellationToken.None);
         await gone.Silo.CloseAsync();
+        _isUnreachable = (node, _) => node == gone;
         await UntilAsync(() => Shows("Learner1 1", "s3 0"));
         await here.Silo.Requests.RetireAsync(gone.Name, CancellationToken.None);
         await UntilAsync(() => Shows("Learner1 1"));
@@ -175,6 +194,49 @@ public sealed class RaftSiloTests : IAsyncLifetime
         }
     }
 
+    /// <summary>The system's time; shows whether the ticker's timer is slower than a tick.</summary>
+    private sealed class WatchedTime : TimeProvider, ITimer
+    {
+        private ITimer? _ticker;
+        private volatile bool _isIdle;
+        private volatile bool _wasResumed;
+        private volatile Thread? _ticking;
+
+        public bool IsIdle => _isIdle;
+
+        /// <summary>Whether idleness has ended between two ticks.</summary>
+        public bool WasResumed => _wasResumed;
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            if (state is not RaftTicker)
+            {
+                return base.CreateTimer(callback, state, dueTime, period);
+            }
+
+            _ticker = base.CreateTimer(Tick, state, dueTime, period);
+            return this;
+
+            void Tick(object? ticker)
+            {
+                _ticking = Thread.CurrentThread;
+                callback(ticker);
+                _ticking = null;
+            }
+        }
+
+        public bool Change(TimeSpan dueTime, TimeSpan period)
+        {
+            _wasResumed |= _isIdle && _ticking != Thread.CurrentThread;
+            _isIdle = period > TimeSpan.FromMilliseconds(50);
+            return _ticker!.Change(dueTime, period);
+        }
+
+        public void Dispose() => _ticker!.Dispose();
+
+        public ValueTask DisposeAsync() => _ticker!.DisposeAsync();
+    }
+
     private sealed class Node : IClusterMembers, IPeers, IChannelTransport
     {
         private readonly RaftSiloTests _test;
@@ -186,6 +248,8 @@ public sealed class RaftSiloTests : IAsyncLifetime
             var settings = Fakes.Silo(name) with
             {
                 InitialSilos = Names,
+                Time = Time,
+                SleepAfterTicks = 40,
                 Node = static _ => new RaftConfig
                 {
                     Id = ReplicaId.None,
@@ -212,6 +276,8 @@ public sealed class RaftSiloTests : IAsyncLifetime
         public string Name { get; }
 
         public RaftSilo Silo { get; }
+
+        public WatchedTime Time { get; } = new();
 
         public GatedLogStore Disk { get; } = new(new MemoryLogStore());
 

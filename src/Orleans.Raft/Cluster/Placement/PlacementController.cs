@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
@@ -23,14 +24,29 @@ internal sealed partial class PlacementController(
     PeerClient peers
 )
 {
+    private const int TicksPerRound = 4;
+
+    // Holds true while a round is due.
+    private readonly Channel<bool> _due = Channel.CreateBounded<bool>(1);
+
     // Placements that the groups which this silo leads have reached.
     private readonly Dictionary<RaftGroupId, GroupPlacement> _reached = [];
+    private int _ticks;
+
+    /// <summary>Makes rounds due, and so few while the silo is idle. Called by the ticker only.</summary>
+    public void OnTick()
+    {
+        _ticks = (_ticks + 1) % TicksPerRound;
+        if (_ticks == 0)
+        {
+            _due.Writer.TryWrite(true);
+        }
+    }
 
     /// <summary>Runs rounds until the silo stops.</summary>
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(
-            settings.TickInterval * 4,
-            settings.Time,
+            _due.Reader.ReadAsync,
             RunOnceAsync,
             exception =>
                 RoundLoop.LogFailed(settings.Logger, settings.Silo, "bringing groups to their places", exception),

@@ -33,6 +33,10 @@ internal sealed class ChannelHub(
         }
     }
 
+    /// <summary>The time between heartbeats while no channel needs a tick for anything else; else null.</summary>
+    public TimeSpan? IdleInterval =>
+        Phase == SiloPhase.Running && _senders.All(static sender => sender.Value.IsIdle) ? settings.IdleInterval : null;
+
     /// <summary>The channel to a silo.</summary>
     public ChannelSender To(string peer) => _senders.GetOrAdd(peer, static (name, hub) => hub.NewSender(name), this);
 

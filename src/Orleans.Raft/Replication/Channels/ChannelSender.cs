@@ -136,8 +136,32 @@ internal sealed partial class ChannelSender
         }
     }
 
-    // The end of a peer that stops is to be noticed soon.
-    private TimeSpan IdleInterval => _peerPhase == SiloPhase.Running ? _settings.IdleInterval : _settings.BeatInterval;
+    /// <summary>
+    /// True when the channel needs ticks only for heartbeats: nothing waits or is under way, and the peer answers, or
+    /// has been lost and has no address.
+    /// </summary>
+    public bool IsIdle
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _open.Count + _control.Count + _load.Count + _parts.Bytes == 0
+                    && !_received.IsDue
+                    && (
+                        _peerIncarnation.IsDefault
+                            ? !_hasAddress && _clock.Now - _silentSince > _settings.Deadline
+                            : _peerPhase == SiloPhase.Running
+                    );
+            }
+        }
+    }
+
+    // The end of a peer that stops is to be noticed soon. Half a tick less, or a tick that comes a moment early would
+    // leave the heartbeat to the next one.
+    private TimeSpan IdleInterval =>
+        (_peerPhase == SiloPhase.Running ? _settings.IdleInterval : _settings.BeatInterval)
+        - (_settings.BeatInterval / 2);
 
     /// <summary>Queues a frame. False when it was refused: the window is full, or the peer does not answer.</summary>
     public bool TrySend(in ChannelFrame frame)
@@ -322,8 +346,9 @@ internal sealed partial class ChannelSender
                 _control.TrimExcess();
             }
 
+            // A handshake or a heartbeat is answered at once: an idle peer has no tick soon.
             var wantsReceipt =
-                isHandshake
+                _frames.Count == 0
                 || _open.Count >= _settings.MaxInFlight - 1
                 || loadBytes >= MeasuredBytes
                 || now - _lastReceiptRequest >= MeasuringInterval;

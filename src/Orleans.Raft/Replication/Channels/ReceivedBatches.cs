@@ -9,11 +9,13 @@ namespace Orleans.Raft.Replication;
 /// </summary>
 internal sealed class ReceivedBatches
 {
-    private bool _isDue;
     private ChannelReceipt _receipt;
 
     /// <summary>The peer's incarnation; default before its first batch.</summary>
     public StoreIdentity From { get; private set; }
+
+    /// <summary>A batch has arrived since the last receipt left.</summary>
+    public bool IsDue { get; private set; }
 
     /// <summary>The receipt must go now, in a batch of its own if nothing else is to be sent.</summary>
     public bool IsUrgent { get; set; }
@@ -33,7 +35,7 @@ internal sealed class ReceivedBatches
         // A batch with neither number is only a receipt, and gets none itself.
         if (header.Sequence > 0 || header.Part > 0)
         {
-            _isDue = true;
+            IsDue = true;
             IsUrgent |= header.WantsReceipt || isRefused;
             if (!isRefused)
             {
@@ -45,10 +47,10 @@ internal sealed class ReceivedBatches
     /// <summary>The receipt for a batch that goes now.</summary>
     public ChannelReceipt Take()
     {
-        _isDue = IsUrgent = false;
+        IsDue = IsUrgent = false;
         return _receipt;
     }
 
     /// <summary>A tick: a receipt that has found no batch to ride on is urgent now. True if there is one.</summary>
-    public bool OnTick() => IsUrgent |= _isDue;
+    public bool OnTick() => IsUrgent |= IsDue;
 }

@@ -59,6 +59,8 @@ internal sealed partial class ChannelRouter(
             {
                 channels.Phase = value;
             }
+
+            TicksNeeded?.Invoke();
         }
     }
 
@@ -95,6 +97,9 @@ internal sealed partial class ChannelRouter(
 
     /// <summary>Raised on the channels' scheduler when the first batch of a silo's new process arrives.</summary>
     public event Action<string, PeerProcess>? ProcessChanged;
+
+    /// <summary>Raised when an item arrives, whose receipt may wait for a tick, and when the phase changes.</summary>
+    public event Action? TicksNeeded;
 
     /// <summary>
     /// The channels, which take what arrives; null before they are open, when no batch can mean this silo.
@@ -141,6 +146,7 @@ internal sealed partial class ChannelRouter(
     /// <inheritdoc/>
     void IChannelSink.Deliver(string peer, in ChannelItem item)
     {
+        TicksNeeded?.Invoke();
         var id = new RaftGroupId(item.GroupName, item.GroupIndex);
         if (!groups.TryFind(id, out var group))
         {

@@ -7,17 +7,29 @@ namespace Orleans.Raft.Replication;
 /// The groups that a silo knows, with or without a replica of its own. Spreads them over the slots of the tick
 /// interval, and lets callers wait for a group that is not there yet.
 /// </summary>
-/// <param name="time">Measures how long callers wait.</param>
-/// <param name="errors">Makes the error for callers that have waited too long.</param>
-internal sealed class GroupRegistry(TimeProvider time, IGroupErrors errors)
+internal sealed class GroupRegistry
 {
     // Groups that may tick at the same moment before they are spread.
     private const int SharedSlot = 64;
 
     private readonly ConcurrentDictionary<RaftGroupId, GroupRuntime> _groups = new();
-    private readonly TickSlot[] _slots = [.. Enumerable.Range(0, RaftTicker.Slots).Select(static _ => new TickSlot())];
+    private readonly TimeProvider _time;
+    private readonly IGroupErrors _errors;
+    private readonly TickSlot[] _slots;
     private readonly Lock _gate = new();
     private TaskCompletionSource _grown = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Creates an empty registry.</summary>
+    /// <param name="time">Measures how long callers wait.</param>
+    /// <param name="errors">Makes the error for callers that have waited too long.</param>
+    public GroupRegistry(TimeProvider time, IGroupErrors errors)
+    {
+        (_time, _errors) = (time, errors);
+        _slots = [.. Enumerable.Range(0, RaftTicker.Slots).Select(_ => new TickSlot(() => TicksNeeded?.Invoke()))];
+    }
+
+    /// <summary>Raised on any thread when a group begins to need ticks.</summary>
+    public event Action? TicksNeeded;
 
     /// <summary>All groups.</summary>
     public IEnumerable<GroupRuntime> All => _groups.Select(static group => group.Value);
@@ -30,6 +42,9 @@ internal sealed class GroupRegistry(TimeProvider time, IGroupErrors errors)
 
     /// <summary>True while a group outside the first slot needs ticks.</summary>
     public bool IsSpread => Array.FindIndex(_slots, 1, static slot => slot.TickedCount > 0) > 0;
+
+    /// <summary>True while no group needs ticks.</summary>
+    public bool IsIdle => Array.TrueForAll(_slots, static slot => slot.TickedCount == 0);
 
     /// <summary>Finds a group.</summary>
     public bool TryFind(RaftGroupId id, [NotNullWhen(true)] out GroupRuntime? group) =>
@@ -71,7 +86,7 @@ internal sealed class GroupRegistry(TimeProvider time, IGroupErrors errors)
     )
         where T : class
     {
-        var begun = time.GetTimestamp();
+        var begun = _time.GetTimestamp();
         while (true)
         {
             // Taken before the look, so that nothing is missed that comes after it.
@@ -81,14 +96,14 @@ internal sealed class GroupRegistry(TimeProvider time, IGroupErrors errors)
                 return found;
             }
 
-            var left = budget - time.GetElapsedTime(begun);
+            var left = budget - _time.GetElapsedTime(begun);
             try
             {
-                await grown.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, time, cancellationToken);
+                await grown.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, _time, cancellationToken);
             }
             catch (TimeoutException)
             {
-                throw errors.Unavailable(describe());
+                throw _errors.Unavailable(describe());
             }
         }
     }

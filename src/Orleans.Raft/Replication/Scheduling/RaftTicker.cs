@@ -2,26 +2,44 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// The silo's one source of time for its groups. Many groups are spread over the interval, so that not all of them tick
-/// at one instant (docs/safety.md#ticks). While the groups of all slots but the first sleep no thread is woken for them.
+/// at one instant (docs/safety.md#ticks). While the groups of all slots but the first sleep no thread is woken for them,
+/// and an idle silo ticks only for the heartbeats of its channels: waking threads is most of what it costs.
 /// </summary>
 internal sealed class RaftTicker : IAsyncDisposable
 {
     /// <summary>Parts of a tick interval.</summary>
     public const int Slots = 5;
 
+    private readonly Lock _gate = new();
+    private readonly TimeSpan _interval;
+    private readonly Func<bool> _needsAllSlots;
+    private readonly Func<TimeSpan?> _idleInterval;
     private readonly Action<int> _onSlot;
     private readonly ITimer _timer;
-    private readonly Func<bool> _needsAllSlots;
-    private readonly TimeSpan _slotPeriod;
+    private TimeSpan _period;
     private int _slots = 1;
     private int _slot;
     private int _isRunning;
 
-    public RaftTicker(TimeProvider time, TimeSpan interval, Func<bool> needsAllSlots, Action<int> onSlot)
+    // Ticks were requested since the last interval began.
+    private bool _isResumed;
+
+    /// <summary>Starts the ticks.</summary>
+    /// <param name="time">Makes the timer.</param>
+    /// <param name="interval">Time between two ticks of a slot.</param>
+    /// <param name="needsAllSlots">Whether a slot other than the first needs ticks.</param>
+    /// <param name="idleInterval">How long the next tick may wait; null unless the silo is idle.</param>
+    /// <param name="onSlot">Ticks a slot.</param>
+    public RaftTicker(
+        TimeProvider time,
+        TimeSpan interval,
+        Func<bool> needsAllSlots,
+        Func<TimeSpan?> idleInterval,
+        Action<int> onSlot
+    )
     {
-        _onSlot = onSlot;
-        _needsAllSlots = needsAllSlots;
-        _slotPeriod = interval / Slots;
+        (_interval, _period) = (interval, interval);
+        (_needsAllSlots, _idleInterval, _onSlot) = (needsAllSlots, idleInterval, onSlot);
         _timer = time.CreateTimer(
             static ticker => ((RaftTicker)ticker!).OnTimer(),
             this,
@@ -30,7 +48,25 @@ internal sealed class RaftTicker : IAsyncDisposable
         );
 
         // Only now: the callback uses the timer.
-        _timer.Change(_slotPeriod, interval);
+        _timer.Change(interval / Slots, interval);
+    }
+
+    /// <summary>The silo is no longer idle: the next tick comes within an interval. Called by any thread.</summary>
+    public void Resume()
+    {
+        if (Volatile.Read(ref _isResumed))
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            _isResumed = true;
+            if (_period > _interval)
+            {
+                SetPeriod_NeedsGate(_interval);
+            }
+        }
     }
 
     /// <summary>Ends the ticks; completes when none is under way any more.</summary>
@@ -46,12 +82,13 @@ internal sealed class RaftTicker : IAsyncDisposable
 
         try
         {
-            _onSlot(_slot);
-            if (_slot == 0 && (_needsAllSlots() ? Slots : 1) is var slots && slots != _slots)
+            if (_slot == 0)
             {
-                _slots = slots;
-                var period = _slotPeriod * (Slots / slots);
-                _timer.Change(period, period);
+                BeginInterval();
+            }
+            else
+            {
+                _onSlot(_slot);
             }
 
             _slot = (_slot + 1) % _slots;
@@ -59,6 +96,30 @@ internal sealed class RaftTicker : IAsyncDisposable
         finally
         {
             Volatile.Write(ref _isRunning, 0);
+        }
+    }
+
+    private void BeginInterval()
+    {
+        // Reset before the look, so that what the look misses sets it again. Both before the tick: the heartbeats that
+        // it sends are under way for a moment.
+        Interlocked.Exchange(ref _isResumed, false);
+        var idleInterval = _idleInterval();
+        _onSlot(0);
+        _slots = _needsAllSlots() ? Slots : 1;
+        lock (_gate)
+        {
+            var isNeeded = _isResumed || _slots > 1;
+            SetPeriod_NeedsGate(idleInterval is { } idle && !isNeeded ? idle : _interval / _slots);
+        }
+    }
+
+    private void SetPeriod_NeedsGate(TimeSpan period)
+    {
+        if (period != _period)
+        {
+            _period = period;
+            _timer.Change(period, period);
         }
     }
 }

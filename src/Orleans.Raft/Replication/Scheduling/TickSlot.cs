@@ -4,7 +4,8 @@ namespace Orleans.Raft.Replication;
 /// The groups of a silo that tick at one part of the interval. Only those are looked at that need ticks: to walk over
 /// thousands that sleep, ten times a second, would cost more than all else that they cost.
 /// </summary>
-internal sealed class TickSlot
+/// <param name="onWake">Called when a group begins to need ticks.</param>
+internal sealed class TickSlot(Action? onWake = null)
 {
     private readonly Lock _gate = new();
 
@@ -44,6 +45,8 @@ internal sealed class TickSlot
         {
             _arrived.Add(group);
         }
+
+        onWake?.Invoke();
     }
 
     /// <summary>One tick of those that need it. Called by one thread at a time.</summary>

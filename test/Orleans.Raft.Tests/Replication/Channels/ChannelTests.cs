@@ -67,6 +67,32 @@ public sealed class ChannelTests
     }
 
     [Fact]
+    public void Heartbeats_between_idle_silos_need_no_tick_of_the_receiver_and_an_unanswered_one_ends_idleness()
+    {
+        Connect();
+        _there.OnTick();
+        _scheduler.Run();
+        DeliverAll();
+        for (var tick = 0; tick < 20; tick++)
+        {
+            // Timers are a little early at times.
+            _clock.Advance(_here.IdleInterval!.Value.TotalMilliseconds - 2);
+            _here.OnTick();
+            _scheduler.Run();
+            Assert.Single(_transport.Held);
+            Assert.Null(_here.IdleInterval);
+            DeliverAll();
+        }
+
+        Assert.NotNull(_here.IdleInterval);
+        _there.Phase = SiloPhase.Stopping;
+        _scheduler.Run();
+        DeliverAll();
+        Assert.Null(_here.IdleInterval);
+        Assert.Null(_there.IdleInterval);
+    }
+
+    [Fact]
     public void A_frame_as_large_as_a_batch_leaves_although_control_never_ceases()
     {
         Connect();

@@ -153,7 +153,13 @@ public sealed class OwnershipTests
     {
         var time = new SteppedTime();
         var slots = new List<int>();
-        await using var ticker = new RaftTicker(time, TimeSpan.FromMilliseconds(50), () => slots.Count > 2, slots.Add);
+        await using var ticker = new RaftTicker(
+            time,
+            TimeSpan.FromMilliseconds(50),
+            () => slots.Count > 2,
+            () => null,
+            slots.Add
+        );
         Assert.Equal(TimeSpan.FromMilliseconds(50), time.Period);
         for (var step = 0; step < 10; step++)
         {
@@ -169,7 +175,13 @@ public sealed class OwnershipTests
     {
         var time = new SteppedTime();
         var slots = new List<int>();
-        await using var ticker = new RaftTicker(time, TimeSpan.FromMilliseconds(50), () => slots.Count < 3, slots.Add);
+        await using var ticker = new RaftTicker(
+            time,
+            TimeSpan.FromMilliseconds(50),
+            () => slots.Count < 3,
+            () => null,
+            slots.Add
+        );
         for (var step = 0; step < 8; step++)
         {
             time.Fire();
@@ -177,6 +189,26 @@ public sealed class OwnershipTests
 
         Assert.Equal([0, 1, 2, 3, 4, 0, 0, 0], slots);
         Assert.Equal(TimeSpan.FromMilliseconds(50), time.Period);
+    }
+
+    [Fact]
+    public async Task An_idle_silo_ticks_seldom_until_ticks_are_requested_also_in_the_middle_of_one()
+    {
+        var time = new SteppedTime();
+        var (interval, idle) = (TimeSpan.FromMilliseconds(50), TimeSpan.FromMilliseconds(250));
+        Action? duringTick = null;
+        await using var ticker = new RaftTicker(time, interval, () => false, () => idle, _ => duringTick?.Invoke());
+        time.Fire();
+        Assert.Equal(idle, time.Period);
+        ticker.Resume();
+        Assert.Equal(interval, time.Period);
+
+        duringTick = ticker.Resume;
+        time.Fire();
+        Assert.Equal(interval, time.Period);
+        duringTick = null;
+        time.Fire();
+        Assert.Equal(idle, time.Period);
     }
 
     [Fact]
@@ -189,6 +221,7 @@ public sealed class OwnershipTests
             TimeProvider.System,
             TimeSpan.FromMilliseconds(50),
             () => true,
+            () => null,
             _ =>
             {
                 isTicking.Set();
