@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
@@ -227,6 +228,14 @@ internal sealed class MiniCluster
         }
 
         Settle();
+    }
+
+    public AppendQueue AppendsOf(int silo)
+    {
+        return Field(Silos[silo].Replica!);
+
+        [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_appends")]
+        static extern ref AppendQueue Field(Replica replica);
     }
 
     public T Ask<T>(int silo, Func<RaftNode, T> question)

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Core;
-using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 using Xunit;
 
@@ -237,15 +236,13 @@ public sealed class SleepTests
         Assert.DoesNotContain(buffers, static buffer => buffer.IsAlive);
     }
 
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_appends")]
-    private static extern ref AppendQueue AppendsOf(Replica replica);
-
     // Not inlined, so that no local of the test keeps the buffer alive.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private WeakReference LatestBuffer(int silo)
     {
+        // A question makes the replica handle the finished writes that it has deferred, which frees their buffers.
         _cluster.Ask(silo, static node => node.Term);
-        var appends = AppendsOf(_cluster.Silos[silo].Replica!);
+        var appends = _cluster.AppendsOf(silo);
         Assert.NotEqual(0, appends.SpareCount);
         var buffer = appends.Next();
         appends.Recycle(buffer);

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Runtime.CompilerServices;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
@@ -140,7 +139,7 @@ public sealed class SnapshotTests
             cluster.Compact(1);
         }
 
-        Assert.InRange(AppendsOf(cluster.Silos[1].Replica!).SpareCount, 1, 10);
+        Assert.InRange(cluster.AppendsOf(1).SpareCount, 1, 10);
     }
 
     [Fact]
@@ -471,9 +470,6 @@ public sealed class SnapshotTests
 
         cluster.TickUntil(() => cluster.IsAsleep);
     }
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_appends")]
-    private static extern ref AppendQueue AppendsOf(Replica replica);
 
     [Theory]
     [InlineData("the sender dies")]
