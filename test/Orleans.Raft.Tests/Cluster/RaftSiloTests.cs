@@ -63,7 +63,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         Node? lost = null;
         _isUnreachable = (node, batch) =>
         {
-            if (ChannelCodec.Read(batch).Items.Any(IsTimeoutNow))
+            if (HasTimeoutNow(batch))
             {
                 Interlocked.CompareExchange(ref lost, node, null);
             }
@@ -74,9 +74,28 @@ public sealed class RaftSiloTests : IAsyncLifetime
         await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
         Assert.NotNull(lost);
         await UntilAsync(() => _nodes.Values.Single(node => node != leader && node != lost).Replica.IsLeader);
+    }
 
-        static bool IsTimeoutNow(ChannelItem item) =>
-            item.Kind is ChannelItemKind.Message && item.ReadMessage().Type is MessageType.MsgTimeoutNow;
+    [Fact]
+    public async Task A_hand_over_that_has_timed_out_does_not_begin_anew_before_the_last_writes()
+    {
+        await UntilAsync(() => _nodes.Values.All(node => node.Replica.IsAsleep));
+        var leader = await LeaderAsync();
+
+        // Its silo answers, and the replica has everything, but does not campaign.
+        var successor = _nodes.Values.Single(node => node.Replica.Id.Value == (leader.Replica.Id.Value % 3) + 1);
+        successor.Replica.PostStop();
+        await successor.Replica.Stopped;
+        var transfers = 0;
+        _isUnreachable = (node, batch) =>
+        {
+            Interlocked.Add(ref transfers, node == successor && HasTimeoutNow(batch) ? 1 : 0);
+            return false;
+        };
+
+        await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
+        await leader.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+        Assert.InRange(transfers, 0, 1);
     }
 
     [Fact]
@@ -166,6 +185,13 @@ public sealed class RaftSiloTests : IAsyncLifetime
             return shown.Order(StringComparer.Ordinal).SequenceEqual(expected);
         }
     }
+
+    private static bool HasTimeoutNow(byte[] batch) =>
+        ChannelCodec
+            .Read(batch)
+            .Items.Any(item =>
+                item.Kind is ChannelItemKind.Message && item.ReadMessage().Type is MessageType.MsgTimeoutNow
+            );
 
     private Task<GroupOutcome> TransferAsync(Node leader, long replica) =>
         _nodes["s2"]

@@ -28,10 +28,11 @@ internal sealed class SiloExit(
     {
         router.Phase = SiloPhase.Stopping;
 
-        // Repeated with each tick: a successor may have ended unnoticed, and leadership may still be on its way here, by
-        // an election or by a transfer that began before. A bound, not a promise: what has not gone by then is elected
-        // away.
-        return WaitWhileAsync(HandOverAll, settings.ElectionTimeout, cancellationToken);
+        // Looked at again and again: a successor may have ended unnoticed, and leadership may still be on its way here,
+        // by an election or by a transfer that began before. A bound, not a promise: what has not gone by then is
+        // elected away.
+        var asked = new Dictionary<RaftGroupId, string[]>();
+        return WaitWhileAsync(() => HandOverAll(asked), settings.ElectionTimeout, cancellationToken);
     }
 
     /// <summary>
@@ -96,13 +97,21 @@ internal sealed class SiloExit(
         && (members.Find(peer) is null || IsSilentForLong(channel));
 
     // True while this silo leads something that another silo could lead.
-    private bool HandOverAll()
+    private bool HandOverAll(Dictionary<RaftGroupId, string[]> asked)
     {
         var isLeading = false;
         foreach (var group in groups.All.Where(successors.Has))
         {
             isLeading = true;
-            successors.HandOver(group, "its silo stops");
+
+            // Again only when other silos can lead. Repeating a transfer that has timed out would refuse the last writes
+            // of this silo's grains for another election timeout.
+            string[] candidates = [.. group.Descriptor.Members.Select(member => member.Silo).Where(successors.CanLead)];
+            if (!asked.TryGetValue(group.Descriptor.Id, out var before) || !before.SequenceEqual(candidates))
+            {
+                asked[group.Descriptor.Id] = candidates;
+                successors.HandOver(group, "its silo stops");
+            }
         }
 
         return isLeading;
