@@ -206,7 +206,7 @@ internal sealed partial class RaftSilo
             _settings.Time,
             _settings.TickInterval,
             () => Groups.IsSpread,
-            () => Groups.IsIdle ? Router.Channels?.IdleInterval : null,
+            () => Groups.IsIdle ? Router.Channels?.BeginIdle() : null,
             OnSlot
         );
         Groups.TicksNeeded += _ticker.Resume;
@@ -262,6 +262,7 @@ internal sealed partial class RaftSilo
 
         // Nor for ever for them: one may be inside a read on a disk that hangs, or in a command of its state machine.
         await WithinAsync(Task.WhenAll(Groups.Replicas.Select(replica => replica.Stopped)), ReplicaLimit);
+        Router.Channels?.Close();
         try
         {
             await _states.DisposeAsync();

@@ -148,7 +148,6 @@ public sealed class RaftSiloTests : IAsyncLifetime
 
         await UntilAsync(() => _nodes.Values.All(node => node.Time.IsIdle));
         var leader = await LeaderAsync();
-        _isUnreachable = (node, _) => node == leader;
         await leader.Silo.CloseAsync();
         await UntilAsync(() => _nodes.Values.Any(node => node != leader && node.Replica.IsLeader));
     }
@@ -173,7 +172,6 @@ public sealed class RaftSiloTests : IAsyncLifetime
 
         await gone.Silo.Exit.HandOverAsync(CancellationToken.None);
         await gone.Silo.CloseAsync();
-        _isUnreachable = (node, _) => node == gone;
         await UntilAsync(() => Shows("Learner1 1", "s3 0"));
         await here.Silo.Requests.RetireAsync(gone.Name, CancellationToken.None);
         await UntilAsync(() => Shows("Learner1 1"));

@@ -15,6 +15,7 @@ internal sealed class ChannelHub(
 {
     private readonly ConcurrentDictionary<string, ChannelSender> _senders = new(StringComparer.Ordinal);
     private readonly Dictionary<string, ChannelReceiver> _receivers = new(StringComparer.Ordinal);
+    private volatile bool _isClosed;
 
     /// <summary>The sending halves, for ticks and figures.</summary>
     public IEnumerable<KeyValuePair<string, ChannelSender>> Senders => _senders;
@@ -30,12 +31,35 @@ internal sealed class ChannelHub(
             {
                 sender.SendPhase();
             }
+
+            TicksNeeded?.Invoke();
         }
     }
 
-    /// <summary>The time between heartbeats while no channel needs a tick for anything else; else null.</summary>
-    public TimeSpan? IdleInterval =>
-        Phase == SiloPhase.Running && _senders.All(static sender => sender.Value.IsIdle) ? settings.IdleInterval : null;
+    /// <summary>Called when the channels need the next tick soon, also after <see cref="BeginIdle"/>.</summary>
+    public Action? TicksNeeded { get; init; }
+
+    /// <summary>
+    /// If no channel needs ticks but for heartbeats: makes all heartbeats due with the coming tick, and returns the time
+    /// until the next ones. Else null.
+    /// </summary>
+    public TimeSpan? BeginIdle()
+    {
+        if (Phase != SiloPhase.Running || !_senders.All(static sender => sender.Value.IsIdle))
+        {
+            return null;
+        }
+
+        foreach (var (_, sender) in _senders)
+        {
+            sender.MakeHeartbeatDue();
+        }
+
+        return settings.IdleInterval;
+    }
+
+    /// <summary>Drops all batches that arrive from now on: with receipts a closed silo would count as alive.</summary>
+    public void Close() => _isClosed = true;
 
     /// <summary>The channel to a silo.</summary>
     public ChannelSender To(string peer) => _senders.GetOrAdd(peer, static (name, hub) => hub.NewSender(name), this);
@@ -43,6 +67,11 @@ internal sealed class ChannelHub(
     /// <summary>Takes a batch from the transport. Runs on the endpoint's scheduler.</summary>
     public void Receive(ReadOnlyMemory<byte> bytes)
     {
+        if (_isClosed)
+        {
+            return;
+        }
+
         ChannelBatch batch;
         try
         {
@@ -76,6 +105,12 @@ internal sealed class ChannelHub(
             return;
         }
 
+        if (batch.Items.Length > 0)
+        {
+            // Its receipt may wait for a tick.
+            TicksNeeded?.Invoke();
+        }
+
         // A handshake that names no incarnation carries no items; everything else must be meant for this incarnation
         // (docs/safety.md#incarnations).
         var to = new StoreIdentity(header.ToStore, header.ToOpenCounter);
@@ -96,6 +131,10 @@ internal sealed class ChannelHub(
         foreach (var receiver in _receivers.Values)
         {
             receiver.OnTick();
+            if (receiver.HasGap)
+            {
+                TicksNeeded?.Invoke();
+            }
         }
 
         foreach (var (_, sender) in _senders)

@@ -43,6 +43,9 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
     private long _next = 1;
     private TimeSpan _gapSince;
 
+    /// <summary>Whether batches wait for a missing one.</summary>
+    public bool HasGap => _held.Count > 0;
+
     /// <summary>
     /// False for a batch of an earlier incarnation or session of the peer. One of a later session begins that.
     /// </summary>

@@ -157,11 +157,17 @@ internal sealed partial class ChannelSender
         }
     }
 
-    // The end of a peer that stops is to be noticed soon. Half a tick less, or a tick that comes a moment early would
-    // leave the heartbeat to the next one.
-    private TimeSpan IdleInterval =>
-        (_peerPhase == SiloPhase.Running ? _settings.IdleInterval : _settings.BeatInterval)
-        - (_settings.BeatInterval / 2);
+    // The end of a peer that stops is to be noticed soon.
+    private TimeSpan IdleInterval => _peerPhase == SiloPhase.Running ? _settings.IdleInterval : _settings.BeatInterval;
+
+    /// <summary>The next tick sends a heartbeat, whenever the last batch left.</summary>
+    public void MakeHeartbeatDue()
+    {
+        lock (_gate)
+        {
+            _lastSent = _clock.Now - IdleInterval;
+        }
+    }
 
     /// <summary>Queues a frame. False when it was refused: the window is full, or the peer does not answer.</summary>
     public bool TrySend(in ChannelFrame frame)
@@ -346,14 +352,20 @@ internal sealed partial class ChannelSender
                 _control.TrimExcess();
             }
 
-            // A handshake or a heartbeat is answered at once: an idle peer has no tick soon.
             var wantsReceipt =
-                _frames.Count == 0
+                isHandshake
                 || _open.Count >= _settings.MaxInFlight - 1
                 || loadBytes >= MeasuredBytes
                 || now - _lastReceiptRequest >= MeasuringInterval;
             var sent = _open.Add(now, loadBytes, wantsReceipt);
-            batch = Header_NeedsGate() with { Sequence = sent.Sequence, WantsReceipt = wantsReceipt };
+
+            // Every heartbeat is answered at once, since an idle peer has no tick soon. Not every one is measured: the
+            // deadline would forget a peer's pauses within a second.
+            batch = Header_NeedsGate() with
+            {
+                Sequence = sent.Sequence,
+                WantsReceipt = wantsReceipt || _frames.Count == 0,
+            };
             _lastSent = now;
             _lastReceiptRequest = wantsReceipt ? now : _lastReceiptRequest;
         }

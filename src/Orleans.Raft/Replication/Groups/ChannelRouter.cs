@@ -59,8 +59,6 @@ internal sealed partial class ChannelRouter(
             {
                 channels.Phase = value;
             }
-
-            TicksNeeded?.Invoke();
         }
     }
 
@@ -80,7 +78,11 @@ internal sealed partial class ChannelRouter(
     )
     {
         _scheduler = scheduler;
-        var channels = new ChannelHub(settings, transport, scheduler, clock, this, this) { Phase = _phase };
+        var channels = new ChannelHub(settings, transport, scheduler, clock, this, this)
+        {
+            Phase = _phase,
+            TicksNeeded = () => TicksNeeded?.Invoke(),
+        };
         foreach (var peer in peers.Where(peer => !string.Equals(peer, silo, StringComparison.Ordinal)))
         {
             channels.To(peer);
@@ -98,7 +100,7 @@ internal sealed partial class ChannelRouter(
     /// <summary>Raised on the channels' scheduler when the first batch of a silo's new process arrives.</summary>
     public event Action<string, PeerProcess>? ProcessChanged;
 
-    /// <summary>Raised when an item arrives, whose receipt may wait for a tick, and when the phase changes.</summary>
+    /// <summary>Raised on any thread when the channels need the next tick soon.</summary>
     public event Action? TicksNeeded;
 
     /// <summary>
@@ -146,7 +148,6 @@ internal sealed partial class ChannelRouter(
     /// <inheritdoc/>
     void IChannelSink.Deliver(string peer, in ChannelItem item)
     {
-        TicksNeeded?.Invoke();
         var id = new RaftGroupId(item.GroupName, item.GroupIndex);
         if (!groups.TryFind(id, out var group))
         {
@@ -209,6 +210,7 @@ internal sealed partial class ChannelRouter(
         }
 
         _reached[peer] = false;
+        TicksNeeded?.Invoke();
         foreach (var group in groups.All.Where(group => !group.Descriptor.ReplicaOn(peer).IsNone))
         {
             group.Replica?.Post(new ReplicaWork(ReplicaWorkKind.Unreachable, Silo: peer));

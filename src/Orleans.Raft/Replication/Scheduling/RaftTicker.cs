@@ -11,12 +11,14 @@ internal sealed class RaftTicker : IAsyncDisposable
     public const int Slots = 5;
 
     private readonly Lock _gate = new();
+    private readonly TimeProvider _time;
     private readonly TimeSpan _interval;
     private readonly Func<bool> _needsAllSlots;
-    private readonly Func<TimeSpan?> _idleInterval;
+    private readonly Func<TimeSpan?> _beginIdle;
     private readonly Action<int> _onSlot;
     private readonly ITimer _timer;
     private TimeSpan _period;
+    private long _lastTick;
     private int _slots = 1;
     private int _slot;
     private int _isRunning;
@@ -28,18 +30,18 @@ internal sealed class RaftTicker : IAsyncDisposable
     /// <param name="time">Makes the timer.</param>
     /// <param name="interval">Time between two ticks of a slot.</param>
     /// <param name="needsAllSlots">Whether a slot other than the first needs ticks.</param>
-    /// <param name="idleInterval">How long the next tick may wait; null unless the silo is idle.</param>
+    /// <param name="beginIdle">Called before a tick: how long the next one may wait; null unless the silo is idle.</param>
     /// <param name="onSlot">Ticks a slot.</param>
     public RaftTicker(
         TimeProvider time,
         TimeSpan interval,
         Func<bool> needsAllSlots,
-        Func<TimeSpan?> idleInterval,
+        Func<TimeSpan?> beginIdle,
         Action<int> onSlot
     )
     {
-        (_interval, _period) = (interval, interval);
-        (_needsAllSlots, _idleInterval, _onSlot) = (needsAllSlots, idleInterval, onSlot);
+        (_time, _interval, _period) = (time, interval, interval);
+        (_needsAllSlots, _beginIdle, _onSlot) = (needsAllSlots, beginIdle, onSlot);
         _timer = time.CreateTimer(
             static ticker => ((RaftTicker)ticker!).OnTimer(),
             this,
@@ -64,7 +66,11 @@ internal sealed class RaftTicker : IAsyncDisposable
             _isResumed = true;
             if (_period > _interval)
             {
-                SetPeriod_NeedsGate(_interval);
+                // In step with the earlier ticks. One message wakes all followers at once, and those that tick
+                // together split the vote whenever they draw the same timeout.
+                var passed = TimeSpan.FromTicks(_time.GetElapsedTime(_lastTick).Ticks % _interval.Ticks);
+                _period = _interval;
+                _timer.Change(_interval - passed, _interval);
             }
         }
     }
@@ -104,22 +110,19 @@ internal sealed class RaftTicker : IAsyncDisposable
         // Reset before the look, so that what the look misses sets it again. Both before the tick: the heartbeats that
         // it sends are under way for a moment.
         Interlocked.Exchange(ref _isResumed, false);
-        var idleInterval = _idleInterval();
+        var idleInterval = _beginIdle();
         _onSlot(0);
         _slots = _needsAllSlots() ? Slots : 1;
         lock (_gate)
         {
             var isNeeded = _isResumed || _slots > 1;
-            SetPeriod_NeedsGate(idleInterval is { } idle && !isNeeded ? idle : _interval / _slots);
-        }
-    }
-
-    private void SetPeriod_NeedsGate(TimeSpan period)
-    {
-        if (period != _period)
-        {
-            _period = period;
-            _timer.Change(period, period);
+            var period = idleInterval is { } idle && !isNeeded ? idle : _interval / _slots;
+            _lastTick = _time.GetTimestamp();
+            if (period != _period)
+            {
+                _period = period;
+                _timer.Change(period, period);
+            }
         }
     }
 }

@@ -17,6 +17,7 @@ public sealed class ChannelTests
     private readonly ChannelHub _there;
     private ChannelHub _here;
     private ChannelSender _channel;
+    private int _tickRequests;
 
     public ChannelTests()
     {
@@ -75,21 +76,61 @@ public sealed class ChannelTests
         DeliverAll();
         for (var tick = 0; tick < 20; tick++)
         {
-            // Timers are a little early at times.
-            _clock.Advance(_here.IdleInterval!.Value.TotalMilliseconds - 2);
+            // The first comes right after the handshake, and timers are a little early at times.
+            var interval = _here.BeginIdle()!.Value;
             _here.OnTick();
             _scheduler.Run();
             Assert.Single(_transport.Held);
-            Assert.Null(_here.IdleInterval);
+            Assert.Null(_here.BeginIdle());
             DeliverAll();
+            _clock.Advance(interval.TotalMilliseconds - 2);
         }
 
-        Assert.NotNull(_here.IdleInterval);
+        Assert.NotNull(_here.BeginIdle());
         _there.Phase = SiloPhase.Stopping;
         _scheduler.Run();
         DeliverAll();
-        Assert.Null(_here.IdleInterval);
-        Assert.Null(_there.IdleInterval);
+        Assert.Null(_here.BeginIdle());
+        Assert.Null(_there.BeginIdle());
+    }
+
+    [Fact]
+    public void A_silo_that_holds_batches_behind_a_gap_requests_ticks()
+    {
+        Connect();
+        Tick(1);
+        SendOneBatchEach(1, 2, 3, 4);
+        _transport.Take();
+        DeliverAll();
+        Assert.Empty(_receiver.Delivered);
+        Assert.Equal(3, _tickRequests);
+        _there.OnTick();
+        Assert.Equal(4, _tickRequests);
+    }
+
+    [Fact]
+    public void An_idle_channel_remembers_for_two_seconds_that_its_peer_pauses()
+    {
+        Connect();
+        Assert.True(BreaksInPause());
+        Tick(40);
+        Assert.False(BreaksInPause());
+
+        bool BreaksInPause()
+        {
+            for (var ticks = 0; ticks < 14; ticks += _transport.Held.Count > 0 ? 1 : 0)
+            {
+                _clock.Advance(50);
+                _here.OnTick();
+                _scheduler.Run();
+            }
+
+            // The late heartbeat by itself: a receipt for the handshake behind it would not name it.
+            var isBroken = _channel.SilentSince is not null;
+            DeliverFirst();
+            DeliverAll();
+            return isBroken;
+        }
     }
 
     [Fact]
@@ -621,5 +662,8 @@ public sealed class ChannelTests
     }
 
     private ChannelHub Start(StoreIdentity life) =>
-        new(Channels.Settings(life, "s2"), _wayBack, _scheduler, _clock, _receiver, _receiver);
+        new(Channels.Settings(life, "s2"), _wayBack, _scheduler, _clock, _receiver, _receiver)
+        {
+            TicksNeeded = () => _tickRequests++,
+        };
 }

@@ -192,7 +192,7 @@ public sealed class OwnershipTests
     }
 
     [Fact]
-    public async Task An_idle_silo_ticks_seldom_until_ticks_are_requested_also_in_the_middle_of_one()
+    public async Task An_idle_silo_ticks_seldom_and_resumes_in_step_also_when_asked_in_the_middle_of_a_tick()
     {
         var time = new SteppedTime();
         var (interval, idle) = (TimeSpan.FromMilliseconds(50), TimeSpan.FromMilliseconds(250));
@@ -200,8 +200,9 @@ public sealed class OwnershipTests
         await using var ticker = new RaftTicker(time, interval, () => false, () => idle, _ => duringTick?.Invoke());
         time.Fire();
         Assert.Equal(idle, time.Period);
+        time.Now += TimeSpan.FromMilliseconds(120);
         ticker.Resume();
-        Assert.Equal(interval, time.Period);
+        Assert.Equal((TimeSpan.FromMilliseconds(30), interval), (time.Due, time.Period));
 
         duringTick = ticker.Resume;
         time.Fire();
@@ -250,6 +251,14 @@ public sealed class OwnershipTests
 
         public TimeSpan Period { get; private set; }
 
+        public TimeSpan Due { get; private set; }
+
+        public TimeSpan Now { get; set; }
+
+        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
+
+        public override long GetTimestamp() => Now.Ticks;
+
         public void Fire() => _callback!(_state);
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
@@ -260,7 +269,7 @@ public sealed class OwnershipTests
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
-            Period = period;
+            (Due, Period) = (dueTime, period);
             return true;
         }
 
