@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text;
 using Orleans.Raft.Wire;
 
@@ -15,12 +16,12 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan MaxPause = TimeSpan.FromMilliseconds(250);
 
+    // Voters whose last request got no answer, and when. A machine without power keeps its connections for seconds.
+    private readonly ConcurrentDictionary<string, long> _silent = new(StringComparer.Ordinal);
+
     // The group whose table was read; empty before the first time.
     private Guid _group;
     private volatile string _preferred = "";
-
-    // The voter that did not answer last. A machine without power keeps its connections for seconds.
-    private volatile string _silent = "";
 
     /// <summary>Why the last attempt failed.</summary>
     public string Trouble { get; private set; } = "";
@@ -133,14 +134,15 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         }
     }
 
-    // The one that answered last; else one after the other.
+    // The one that answered last; else one after the other, the silent ones last.
     private ITableServer? Choose(string wanted, int attempt)
     {
         var all = servers();
         return all.Count == 0
             ? null
             : all.FirstOrDefault(server => string.Equals(server.Name, wanted, StringComparison.OrdinalIgnoreCase))
-                ?? all.OrderBy(server => server.Name == _silent).ElementAt((attempt - 1) % all.Count);
+                ?? all.OrderBy(server => _silent.GetValueOrDefault(server.Name, long.MinValue))
+                    .ElementAt((attempt - 1) % all.Count);
     }
 
     private async Task<Answer> TryAsync(
@@ -155,13 +157,13 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         try
         {
             var answer = await server.AskAsync(kind, body, either.Token).ConfigureAwait(false);
-            _silent = _silent == server.Name ? "" : _silent;
+            _silent.TryRemove(server.Name, out _);
             return answer;
         }
         catch (OperationCanceledException)
         {
             // The next operation may have less time than one try takes; it must not spend that on the same server.
-            _silent = server.Name;
+            _silent[server.Name] = time.GetTimestamp();
             _preferred = _preferred == server.Name ? "" : _preferred;
             return cancellationToken.IsCancellationRequested
                 ? throw Late(kind)

@@ -49,6 +49,26 @@ public sealed class TableClientTests
         Assert.Equal((2, 1), (lost.Asked, other.Asked));
     }
 
+    // As the lease's questions are: each has no more time than one try takes.
+    [Fact]
+    public async Task Reads_that_are_given_up_do_not_alternate_between_two_silent_voters_of_five()
+    {
+        var voters = Enumerable
+            .Range(1, 5)
+            .Select(static i => new Server($"s{i}") { Answers = AsFollower, IsSilent = i <= 2 })
+            .ToList();
+        var client = new TableClient(() => voters, TimeProvider.System);
+        for (var question = 0; question < 6; question++)
+        {
+            using var limit = new CancellationTokenSource();
+            var reading = client.ReadAsync(isLinearizable: true, limit.Token);
+            await limit.CancelAsync();
+            await Record.ExceptionAsync(() => reading);
+        }
+
+        Assert.Equal([1, 1, 4, 0, 0], voters.Select(static voter => voter.Asked));
+    }
+
     [Theory]
     [InlineData(2)]
     [InlineData(3)]
