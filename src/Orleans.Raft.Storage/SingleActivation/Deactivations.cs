@@ -5,21 +5,45 @@ namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
 /// Knows the activations whose deactivation has begun. Orleans' directory leaves these out when it recovers a range,
-/// so their grains may be active elsewhere; yet their timers tick until their last call has ended
-/// (docs/safety.md#single-activation).
+/// so their grains may be active elsewhere; yet their timers tick until their last call has ended, and a call that
+/// waited in a filter goes on (docs/safety.md#single-activation).
 /// </summary>
 internal sealed class Deactivations : IActivationWorkingSetObserver
 {
-    // Weak: Orleans abandons an activation whose call never ends without saying so.
-    private readonly ConditionalWeakTable<object, object?> _begun = [];
+    // Weak: Orleans abandons an activation whose call never ends without saying so. The value is the number of
+    // recoveries that had ended when the deactivation began.
+    private readonly ConditionalWeakTable<object, StrongBox<long>> _begun = [];
+    private long _recoveriesBegun;
+    private long _recoveriesEnded;
 
     /// <summary>Whether the deactivation has begun, of a grain that has an entry in the directory.</summary>
     public bool HasBegun(IGrainContext grain) =>
         _begun.TryGetValue(grain, out _)
         && grain.GetComponent<PlacementStrategy>() is not { IsUsingGrainDirectory: false };
 
+    /// <summary>Whether a recovery may have left the grain out, since its deactivation had begun.</summary>
+    public bool MayBeReplaced(IGrainContext grain) =>
+        _begun.TryGetValue(grain, out var ended)
+        && Volatile.Read(ref _recoveriesBegun) > ended.Value
+        && HasBegun(grain);
+
+    /// <summary>Lets Orleans list this silo's grains for a silo that recovers a range.</summary>
+    public async Task AnswerRecoveryAsync(IIncomingGrainCallContext context)
+    {
+        Interlocked.Increment(ref _recoveriesBegun);
+        try
+        {
+            await context.Invoke().ConfigureAwait(true);
+        }
+        finally
+        {
+            Interlocked.Increment(ref _recoveriesEnded);
+        }
+    }
+
     /// <summary>Orleans calls this before it changes the activation's state.</summary>
-    public void OnDeactivating(IActivationWorkingSetMember member) => _begun.TryAdd(member, null);
+    public void OnDeactivating(IActivationWorkingSetMember member) =>
+        _begun.TryAdd(member, new StrongBox<long>(Volatile.Read(ref _recoveriesEnded)));
 
     /// <summary>From here on Orleans runs no tick.</summary>
     public void OnDeactivated(IActivationWorkingSetMember member) => _begun.Remove(member);

@@ -17,15 +17,27 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
 
     private readonly SiloLease _lease;
     private readonly RangeRecoveries _recoveries;
+    private readonly Deactivations _deactivations;
     private readonly DeepCopier<Response> _copier;
     private readonly Action<Task<Response>, object?> _respond;
 
     // Lazy: the list of filters contains this one, so the constructor cannot ask for it.
     private readonly Lazy<bool> _isOnlyFilter;
 
-    public LeaseFilter(SiloLease lease, RangeRecoveries recoveries, DeepCopier copier, IServiceProvider services)
+    public LeaseFilter(
+        SiloLease lease,
+        RangeRecoveries recoveries,
+        Deactivations deactivations,
+        DeepCopier copier,
+        IServiceProvider services
+    )
     {
-        (_lease, _recoveries, _copier) = (lease, recoveries, copier.GetCopier<Response>());
+        (_lease, _recoveries, _deactivations, _copier) = (
+            lease,
+            recoveries,
+            deactivations,
+            copier.GetCopier<Response>()
+        );
         _respond = (call, context) =>
             ((IIncomingGrainCallContext)context!).Response = CopyIfMutable(call.GetAwaiter().GetResult());
         _isOnlyFilter = new Lazy<bool>(() => services.GetServices<IIncomingGrainCallFilter>().Count() == 1);
@@ -44,8 +56,11 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
         }
 
         var hasOtherFilters = !_isOnlyFilter.Value || context.Grain is IIncomingGrainCallFilter;
+
+        // Orleans begins no call on a grain that is being deactivated, but an earlier filter may have held this one.
+        var isReplaced = hasOtherFilters && _deactivations.MayBeReplaced(context.TargetContext);
         if (
-            _lease.IsValid
+            (_lease.IsValid && !isReplaced)
             || IsExempt(context.Grain)
             || context.TargetId.IsClient()
             || context.InterfaceName == TimerTick
@@ -54,8 +69,14 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
             return hasOtherFilters ? context.Invoke() : InvokeMethodAsync(context);
         }
 
-        return Task.FromException(_lease.Refuse());
+        return Task.FromException(isReplaced ? RefuseReplaced(context.TargetId) : _lease.Refuse());
     }
+
+    private static SiloUnavailableException RefuseReplaced(GrainId grain) =>
+        new(
+            $"The call was refused before it began. While it waited in a call filter, {grain} began to deactivate; "
+                + "it may be active on another silo by now. Repeat the call."
+        );
 
     // Calls the method as Orleans does in a silo without filters. The rest of the chain, context.Invoke(), would add an
     // async method and copy every response: together 3 % of an empty call within a silo.

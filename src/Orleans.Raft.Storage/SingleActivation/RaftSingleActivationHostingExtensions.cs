@@ -95,7 +95,8 @@ public static class RaftSingleActivationHostingExtensions
         );
         services.AddSingleton(static services => new RangeRecoveries(
             services.GetRequiredService<IClusterMembershipService>(),
-            services.GetRequiredService<ILocalSiloDetails>().SiloAddress
+            services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
+            services.GetRequiredService<Deactivations>()
         ));
         services.AddSingleton<IConfigureGrainContextProvider, LeasedActivations>();
         services.Replace<IMembershipTable>(

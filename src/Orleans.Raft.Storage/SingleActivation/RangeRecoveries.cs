@@ -8,7 +8,11 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// the entries made there. A silo that recovers a range first asks all others for their grains, so the answer waits until
 /// this one has seen it active, or the asker knows that it is active no more (docs/safety.md#single-activation).
 /// </summary>
-internal sealed class RangeRecoveries(IClusterMembershipService membership, SiloAddress self)
+internal sealed class RangeRecoveries(
+    IClusterMembershipService membership,
+    SiloAddress self,
+    Deactivations deactivations
+)
 {
     // Of Orleans' internal IGrainDirectoryClient: (version, range, asking silo, its partition, cancellation token).
     private const string Question = "RecoverRegisteredActivations";
@@ -83,7 +87,7 @@ internal sealed class RangeRecoveries(IClusterMembershipService membership, Silo
                 request.GetCancellationToken()
             )
             .ConfigureAwait(true);
-        await context.Invoke().ConfigureAwait(true);
+        await deactivations.AnswerRecoveryAsync(context).ConfigureAwait(true);
     }
 
     private async Task HandOverAsync(IIncomingGrainCallContext context)

@@ -23,6 +23,8 @@ public sealed class MissedSiloTests : IDisposable
         static _ => (SkippingTable)DispatchProxy.Create<IMembershipTable, SkippingTable>()
     );
 
+    private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile TaskCompletionSource<IGrainContext>? _held;
     private volatile Task? _answer;
 
     public void Dispose() => _data.Dispose();
@@ -59,6 +61,44 @@ public sealed class MissedSiloTests : IDisposable
         await home.StopAsync();
     }
 
+    [Fact]
+    public async Task A_call_that_waited_in_an_earlier_filter_does_not_begin_on_an_activation_that_was_replaced()
+    {
+        using IHost home = Build(0),
+            owner = Build(1);
+        await home.StartAsync();
+        var held = _held = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        var waiting = WhereAsync(home, "grain");
+        (await held.Task).Deactivate(new(DeactivationReasonCode.ApplicationRequested, "as DeactivateOnIdle does"));
+
+        // The owner recovers its range, without the grains that are being deactivated.
+        _tables["owner"].SkipsOwnStart = true;
+        await owner.StartAsync();
+        Assert.Equal("owner", await WhereAsync(owner, "grain"));
+
+        _released.SetResult();
+        var refused = await Assert.ThrowsAsync<SiloUnavailableException>(() => waiting);
+        Assert.Contains("waited in a call filter", refused.Message, StringComparison.Ordinal);
+        await Task.WhenAll(owner.StopAsync(), SeesAsync(home, active: 1));
+        await home.StopAsync();
+    }
+
+    [Fact]
+    public async Task A_call_that_waited_in_an_earlier_filter_is_served_by_a_deactivating_grain_that_is_still_the_only_one()
+    {
+        using var home = Build(0);
+        await home.StartAsync();
+
+        // Waits for the silo's own recoveries, which come with its start.
+        await WhereAsync(home, "grain");
+        var held = _held = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        var waiting = WhereAsync(home, "grain");
+        (await held.Task).Deactivate(new(DeactivationReasonCode.ApplicationRequested, "as DeactivateOnIdle does"));
+        _released.SetResult();
+        Assert.Equal("home", await waiting);
+        await home.StopAsync();
+    }
+
     /// <summary>Calls a grain, which is placed on the calling silo if the directory does not know it.</summary>
     private static async Task<string> WhereAsync(IHost silo, string key)
     {
@@ -81,6 +121,16 @@ public sealed class MissedSiloTests : IDisposable
             },
             seen => seen == active
         );
+
+    private async Task HoldAsync(IIncomingGrainCallContext context)
+    {
+        if (context.Grain is PlaceGrain && _held?.TrySetResult(context.TargetContext) is true)
+        {
+            await _released.Task;
+        }
+
+        await context.Invoke();
+    }
 
     private IHost Build(int index) =>
         SiloHost.Build(
@@ -119,6 +169,7 @@ public sealed class MissedSiloTests : IDisposable
                 ? _answer = context.Invoke()
                 : context.Invoke()
         );
+        silo.AddIncomingGrainCallFilter(HoldAsync);
         silo.UseRaftSingleActivation(static options => options.Lease = TimeSpan.FromMinutes(1));
     }
 }

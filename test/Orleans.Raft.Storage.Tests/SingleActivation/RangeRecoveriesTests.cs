@@ -14,7 +14,7 @@ public sealed class RangeRecoveriesTests
     private readonly Membership _membership = new();
     private readonly RangeRecoveries _recoveries;
 
-    public RangeRecoveriesTests() => _recoveries = new RangeRecoveries(_membership, Self);
+    public RangeRecoveriesTests() => _recoveries = new RangeRecoveries(_membership, Self, new Deactivations());
 
     [Fact]
     public void A_silo_that_is_known_to_be_active_is_answered_without_the_voters()
