@@ -165,7 +165,11 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
         await InsertAsync("s1", "127.0.0.1:1@1");
 
         // The other two suffice for the write; were they all that ever had it, nothing would be left to protect.
-        await Until.TrueAsync(() => _cluster["s3"].Voter!.Table?.Rows.Count == 1, "s3 has the row");
+        await _cluster.HaveRowsAsync(1, "s3");
+
+        // The commit index goes to the disk with the next entry: only then does s3 apply the row without a leader.
+        await InsertAsync("s1", "127.0.0.1:2@1");
+        await _cluster.HaveRowsAsync(2, "s3");
         foreach (var name in _cluster.Names)
         {
             await _cluster.StopAsync(name);
@@ -188,7 +192,7 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
             () => _cluster["s2"].Voter!.Trouble.Contains("A majority of the voters", StringComparison.Ordinal),
             "s2 is recognized"
         );
-        Assert.Equal(["127.0.0.1:1@1"], _cluster["s3"].Voter!.Table!.Rows.Keys);
+        await _cluster.SeesAsync("s3", static view => view.Rows.ContainsKey("127.0.0.1:1@1"), "s3 has kept the row");
     }
 
     [Fact]
