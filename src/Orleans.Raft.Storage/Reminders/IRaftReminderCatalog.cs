@@ -51,7 +51,9 @@ public interface IRaftReminderCatalog
     /// Writes all reminders to a stream, as <see cref="ExportAsync"/> has them. A backup that was cut off goes on after
     /// the last group that is whole, if its file is opened for reading and writing and passed once more.
     /// </summary>
-    /// <param name="destination">Takes the backup. It is not closed.</param>
+    /// <param name="destination">Takes the backup. It is not closed. Don't open a file with
+    /// <see cref="FileMode.Append"/>: a cut-off backup at its end is not seen, and what follows it can't be
+    /// restored.</param>
     /// <param name="progress">Told after each page; may be null.</param>
     /// <param name="cancellationToken">Ends the backup in the middle.</param>
     /// <returns>What the whole backup has.</returns>

@@ -101,7 +101,9 @@ public interface IRaftStorageCatalog
     /// a backup that was cut off has written is not written again: open its file for reading and writing and pass it
     /// once more, or pass the same such stream again, and it goes on after the last group that is whole.
     /// </summary>
-    /// <param name="destination">Takes the backup. It is not closed.</param>
+    /// <param name="destination">Takes the backup. It is not closed. Don't open a file with
+    /// <see cref="FileMode.Append"/>: a cut-off backup at its end is not seen, and what follows it can't be
+    /// restored.</param>
     /// <param name="progress">Reported to after each page; may be null.</param>
     /// <param name="cancellationToken">Ends the backup in the middle.</param>
     /// <returns>What the whole backup has.</returns>
