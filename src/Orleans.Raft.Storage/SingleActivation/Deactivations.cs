@@ -8,7 +8,8 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// so their grains may be active elsewhere; yet their timers tick until their last call has ended, and a call that
 /// waited in a filter goes on (docs/safety.md#single-activation).
 /// </summary>
-internal sealed class Deactivations : IActivationWorkingSetObserver
+/// <param name="find">The activation to which this silo delivers a grain's calls; null if there is none.</param>
+internal sealed class Deactivations(Func<GrainId, IGrainContext?> find) : IActivationWorkingSetObserver
 {
     // Weak: Orleans abandons an activation whose call never ends without saying so. The value is the number of
     // recoveries that had ended when the deactivation began.
@@ -16,15 +17,30 @@ internal sealed class Deactivations : IActivationWorkingSetObserver
     private long _recoveriesBegun;
     private long _recoveriesEnded;
 
+    /// <summary>
+    /// Looks activations up in Orleans' internal list: nothing public says that one was given up. Where a release of
+    /// Orleans lacks that list none is found, so that all whose deactivation has begun count as replaced.
+    /// </summary>
+    public static Deactivations Create(IServiceProvider services)
+    {
+        var type = typeof(Silo).Assembly.GetType("Orleans.Runtime.ActivationDirectory");
+        return type?.GetMethod("FindTarget", [typeof(GrainId)]) is { } method && services.GetService(type) is { } list
+            ? new Deactivations(method.CreateDelegate<Func<GrainId, IGrainContext?>>(list))
+            : new Deactivations(static _ => null);
+    }
+
     /// <summary>Whether the deactivation has begun, of a grain that has an entry in the directory.</summary>
     public bool HasBegun(IGrainContext grain) =>
         _begun.TryGetValue(grain, out _)
         && grain.GetComponent<PlacementStrategy>() is not { IsUsingGrainDirectory: false };
 
-    /// <summary>Whether a recovery may have left the grain out, since its deactivation had begun.</summary>
+    /// <summary>
+    /// Whether a recovery may have left the grain out, since its deactivation had begun; or Orleans has given it up as
+    /// stuck, which frees its entry while its calls go on.
+    /// </summary>
     public bool MayBeReplaced(IGrainContext grain) =>
         _begun.TryGetValue(grain, out var ended)
-        && Volatile.Read(ref _recoveriesBegun) > ended.Value
+        && (Volatile.Read(ref _recoveriesBegun) > ended.Value || !ReferenceEquals(find(grain.GrainId), grain))
         && HasBegun(grain);
 
     /// <summary>Lets Orleans list this silo's grains for a silo that recovers a range.</summary>

@@ -110,7 +110,7 @@ public static class RaftSingleActivationHostingExtensions
                     services.GetRequiredService<ILogger<LeasedMembershipTable>>()
                 )
         );
-        services.AddSingleton<Deactivations>();
+        services.AddSingleton(Deactivations.Create);
         services.AddSingleton<IActivationWorkingSetObserver>(static services =>
             services.GetRequiredService<Deactivations>()
         );

@@ -26,6 +26,7 @@ public sealed class MissedSiloTests : IDisposable
     private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile TaskCompletionSource<IGrainContext>? _held;
     private volatile Task? _answer;
+    private TimeSpan _stuckAfter = TimeSpan.FromHours(2);
 
     public void Dispose() => _data.Dispose();
 
@@ -99,6 +100,44 @@ public sealed class MissedSiloTests : IDisposable
         await home.StopAsync();
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_call_that_waited_in_an_earlier_filter_does_not_begin_on_an_activation_given_up_as_stuck(
+        bool isDeactivating
+    )
+    {
+        _stuckAfter = TimeSpan.FromMilliseconds(100);
+        using var home = Build(0);
+        await home.StartAsync();
+
+        // Waits for the silo's own recoveries, which come with its start.
+        await WhereAsync(home, "grain");
+        var held = _held = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        var waiting = WhereAsync(home, "grain");
+        var stuck = await held.Task;
+        if (isDeactivating)
+        {
+            stuck.Deactivate(new(DeactivationReasonCode.ApplicationRequested, "as DeactivateOnIdle does"));
+        }
+
+        // Orleans looks for a stuck activation when a call arrives. The next activation answers those that have waited.
+        List<Task<string>> later = [];
+        await Until.AsyncTrue(
+            () =>
+            {
+                later.Add(WhereAsync(home, "grain"));
+                return Task.FromResult(later.Exists(static call => call.IsCompletedSuccessfully));
+            },
+            static isAnswered => isAnswered
+        );
+
+        _released.SetResult();
+        var refused = await Assert.ThrowsAsync<SiloUnavailableException>(() => waiting);
+        Assert.Contains("waited in a call filter", refused.Message, StringComparison.Ordinal);
+        await home.StopAsync();
+    }
+
     /// <summary>Calls a grain, which is placed on the calling silo if the directory does not know it.</summary>
     private static async Task<string> WhereAsync(IHost silo, string key)
     {
@@ -156,6 +195,7 @@ public sealed class MissedSiloTests : IDisposable
         silo.Configure<ClusterMembershipOptions>(static membership =>
             (membership.UseLivenessGossip, membership.NumMissedProbesLimit) = (false, 1_000)
         );
+        silo.Configure<SiloMessagingOptions>(messaging => messaging.MaxRequestProcessingTime = _stuckAfter);
 
         // A range reaches up to the next silo's boundary, so the last active one of the three has nearly all.
         silo.Configure<GrainDirectoryOptions>(directory =>

@@ -17,7 +17,7 @@ public sealed class LeasedTimerRegistryTests : ITimerRegistry, IGrainTimer
     public LeasedTimerRegistryTests()
     {
         var lease = SiloLeaseTests.Lease(_time.AtRate(1), TimeSpan.FromSeconds(5));
-        _timer = new LeasedTimerRegistry(this, lease, new Deactivations()).RegisterGrainTimer(
+        _timer = new LeasedTimerRegistry(this, lease, new Deactivations(static _ => null)).RegisterGrainTimer(
             DispatchProxy.Create<IGrainContext, EmptyProxy>(),
             static (_, _) => throw new InvalidOperationException("A tick ran without a lease."),
             0,

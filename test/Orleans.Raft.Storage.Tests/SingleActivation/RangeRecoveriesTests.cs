@@ -14,7 +14,8 @@ public sealed class RangeRecoveriesTests
     private readonly Membership _membership = new();
     private readonly RangeRecoveries _recoveries;
 
-    public RangeRecoveriesTests() => _recoveries = new RangeRecoveries(_membership, Self, new Deactivations());
+    public RangeRecoveriesTests() =>
+        _recoveries = new RangeRecoveries(_membership, Self, new Deactivations(static _ => null));
 
     [Fact]
     public void A_silo_that_is_known_to_be_active_is_answered_without_the_voters()
