@@ -1,3 +1,4 @@
+using System.Net.Security;
 using Orleans.Configuration;
 
 namespace Orleans.Raft.Storage.Clustering;
@@ -6,6 +7,8 @@ namespace Orleans.Raft.Storage.Clustering;
 internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions options, string? siloName, bool isSilo)
     : IConfigurationValidator
 {
+    private bool IsVoter => siloName is not null && ClusteringNodeSettings.OwnKey(options, siloName) is not null;
+
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
@@ -88,6 +91,32 @@ internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions optio
             "not set",
             "a stable name, the same after each restart (or SiloOptions.SiloName, configuration key Orleans:Name)"
         );
+        if (IsVoter && options.ServerTls is { } tls)
+        {
+            var fault = FindFault(tls);
+            Require(
+                fault is null,
+                nameof(options.ServerTls),
+                $"options with which no connection can be accepted ({fault})",
+                "a certificate with its private key, not disposed, in one of ServerCertificate, "
+                    + "ServerCertificateContext and ServerCertificateSelectionCallback"
+            );
+        }
+    }
+
+    // .NET is asked, since it may find a private key in a store, too. It checks the options before it reads.
+    private static string? FindFault(SslServerAuthenticationOptions tls)
+    {
+        try
+        {
+            using var nobody = new SslStream(new MemoryStream());
+            nobody.AuthenticateAsServer(tls);
+            return null;
+        }
+        catch (Exception failure)
+        {
+            return failure is IOException ? null : failure.Message;
+        }
     }
 
     private static void Require(bool condition, string option, object found, string allowed)
