@@ -71,20 +71,24 @@ internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions optio
             $"'{options.BindAddress}'",
             "an IP address, with a port if it differs from the one in Voters"
         );
+        ValidateTlsHalves();
         if (isSilo)
         {
             ValidateSilo();
         }
     }
 
-    private void ValidateSilo()
-    {
+    private void ValidateTlsHalves() =>
         Require(
-            (options.ServerTls is null) == (options.ClientTls is null),
+            options.ClientTls is null ? options.ServerTls is null : options.ServerTls is not null || !IsVoter,
             options.ServerTls is null ? nameof(options.ServerTls) : nameof(options.ClientTls),
             "not set, although its other half is",
-            "both or neither, on all silos: each voter is server and client of the others"
+            "both or neither on a voter, which is server and client of the others; other silos and clients have TLS "
+                + "by ClientTls"
         );
+
+    private void ValidateSilo()
+    {
         Require(
             !string.IsNullOrWhiteSpace(siloName),
             nameof(options.SiloName),

@@ -53,6 +53,20 @@ public sealed class TlsOptionsTests : IDisposable
         Validate("s2", new(), new());
     }
 
+    [Fact]
+    public void A_client_with_ServerTls_alone_does_not_go_on_without_TLS()
+    {
+        var refused = Assert.Throws<OrleansConfigurationException>(() =>
+            Validate(null, new() { ServerCertificate = _certificate }, null)
+        );
+        Assert.StartsWith("RaftClusteringOptions.ClientTls: found not set", refused.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("s2")]
+    [InlineData(null)]
+    public void Who_does_not_vote_needs_ClientTls_alone(string? silo) => Validate(silo, null, new());
+
     private static void Validate(
         string? silo,
         SslServerAuthenticationOptions? server,
