@@ -164,7 +164,11 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             throw new TransportException($"What answers there is no clustering voter. {PortHint}", failure);
         }
 
-        throw new TransportException("The other end closed the connection instead of sending a challenge.");
+        throw new TransportException(
+            "The other end closed the connection instead of sending a challenge; its log says why. If the voters have "
+                + "ServerTls, this process needs ClientTls, and where they require it, a certificate that they trust, "
+                + "with its private key."
+        );
     }
 
     private (Hello Hello, byte[] Nonce) ReadHello(byte[] message, byte[] mine)

@@ -222,9 +222,7 @@ internal sealed partial class Link(
         await using Stream stream = tls is null ? network : new SslStream(network, leaveInnerStreamOpen: true);
         if (stream is SslStream ssl)
         {
-            await Within(TransportLimits.HandshakeTime)
-                .RunAsync(token => ssl.AuthenticateAsClientAsync(OptionsFor(tls!, host), token))
-                .ConfigureAwait(false);
+            await SecureAsync(ssl, OptionsFor(tls!, host)).ConfigureAwait(false);
         }
 
         const string Hint =
@@ -245,6 +243,24 @@ internal sealed partial class Link(
         _startLogs.End();
         LogConnected(peer.ToString(), address);
         await connection.RunAsync(_stopping.Token).ConfigureAwait(false);
+    }
+
+    private async Task SecureAsync(SslStream ssl, SslClientAuthenticationOptions options)
+    {
+        try
+        {
+            await Within(TransportLimits.HandshakeTime)
+                .RunAsync(token => ssl.AuthenticateAsClientAsync(options, token))
+                .ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            throw TransportException.OfTls(
+                failure,
+                $"The voter needs a certificate that is valid for '{options.TargetHost}' and that ClientTls trusts. "
+                    + "If the voter has no ServerTls, set that or remove ClientTls. Its log may say more."
+            );
+        }
     }
 
     /// <summary>The user's options for one host; the object itself may be in use on another connection.</summary>

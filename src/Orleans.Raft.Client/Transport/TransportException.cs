@@ -11,4 +11,12 @@ internal sealed class TransportException(string message, Exception? inner = null
 
     /// <summary>True where the other end is a voter with another version of the protocol.</summary>
     public bool IsOtherProtocol { get; init; }
+
+    /// <summary>A failed TLS handshake with its cause, which .NET often has in an inner exception only.</summary>
+    public static TransportException OfTls(Exception failure, string hint)
+    {
+        var cause = failure.GetBaseException();
+        var text = cause == failure ? failure.Message : $"{failure.Message} ({cause.Message})";
+        return new TransportException($"TLS failed: {text.TrimEnd('.')}. {hint}", failure);
+    }
 }

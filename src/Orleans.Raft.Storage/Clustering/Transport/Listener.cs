@@ -102,7 +102,7 @@ internal sealed partial class Listener(
             var limit = new StepLimit(TransportLimits.HandshakeTime, LateHandshake, time, _stopping.Token);
             if (secured is SslStream ssl)
             {
-                await limit.RunAsync(token => ssl.AuthenticateAsServerAsync(tls!, token)).ConfigureAwait(false);
+                await SecureAsync(ssl, limit).ConfigureAwait(false);
             }
 
             var frames = new FrameStream(secured);
@@ -125,6 +125,22 @@ internal sealed partial class Listener(
         {
             accepted.Dispose();
             _pending.Remove(pending);
+        }
+    }
+
+    private async Task SecureAsync(SslStream ssl, StepLimit limit)
+    {
+        try
+        {
+            await limit.RunAsync(token => ssl.AuthenticateAsServerAsync(tls!, token)).ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            throw TransportException.OfTls(
+                failure,
+                "This voter has ServerTls, so silos and clients need ClientTls, and each end must accept the other's "
+                    + "certificate."
+            );
         }
     }
 

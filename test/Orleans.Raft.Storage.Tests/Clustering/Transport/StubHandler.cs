@@ -8,9 +8,13 @@ internal sealed class StubHandler : ITransportHandler, IAsyncDisposable
 {
     private readonly Listener _listener;
 
-    public StubHandler(LogLines log, System.Net.Security.SslServerAuthenticationOptions? tls = null)
+    public StubHandler(
+        LogLines log,
+        System.Net.Security.SslServerAuthenticationOptions? tls = null,
+        TimeProvider? time = null
+    )
     {
-        _listener = new Listener(HandshakeOf("s1"), this, tls, TimeProvider.System, log);
+        _listener = new Listener(HandshakeOf("s1"), this, tls, time ?? TimeProvider.System, log);
         _listener.Start(new IPEndPoint(IPAddress.Loopback, 0));
     }
 

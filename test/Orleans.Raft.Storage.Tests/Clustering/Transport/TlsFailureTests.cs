@@ -1,0 +1,124 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Time.Testing;
+using Orleans.Raft.Storage.Clustering;
+using Xunit;
+using Xunit.Abstractions;
+
+namespace Orleans.Raft.Storage.Tests.Clustering;
+
+public sealed class TlsFailureTests(ITestOutputHelper output) : IDisposable
+{
+    private readonly LogLines _log = new();
+    private readonly FakeTimeProvider _time = new();
+    private readonly X509Certificate2 _certificate = TestCertificates.New();
+
+    public void Dispose()
+    {
+        output.WriteLine(_log.ToString());
+        _certificate.Dispose();
+    }
+
+    [Fact]
+    public async Task Both_ends_say_so_where_the_voter_has_no_TLS()
+    {
+        await using var server = new StubHandler(_log);
+        await using var link = Dial(() => server.Port, ClientTls());
+        await BothSayAsync("If the voter has no ServerTls", "speaks TLS, and this voter has no ServerTls");
+    }
+
+    [Fact]
+    public async Task Both_ends_say_so_where_the_client_has_no_TLS()
+    {
+        var time = new FakeTimeProvider();
+        await using var server = new StubHandler(_log, ServerTls(), time);
+        await using var link = Dial(() => server.Port, null);
+        await Until.TrueAsync(
+            () =>
+            {
+                time.Advance(TransportLimits.HandshakeTime);
+                return _log.Warnings.Any();
+            },
+            "the voter gives up first"
+        );
+        await BothSayAsync("this process needs ClientTls", "silos and clients need ClientTls");
+    }
+
+    [Fact]
+    public async Task A_client_whose_certificate_is_missed_is_told_what_it_needs()
+    {
+        using var withoutKey = X509CertificateLoader.LoadCertificate(_certificate.RawData);
+        var tls = ClientTls();
+        tls.ClientCertificates = [withoutKey];
+        await using var server = new StubHandler(_log, ServerTls());
+        await using var link = Dial(() => server.Port, tls);
+        await BothSayAsync("with its private key", "RemoteCertificateNotAvailable");
+    }
+
+    [Fact]
+    public async Task A_client_names_the_host_that_the_voters_certificate_must_be_for()
+    {
+        var tls = ClientTls();
+        tls.TargetHost = "voters.example";
+        await using var server = new StubHandler(_log, ServerTls());
+        await using var link = Dial(() => server.Port, tls);
+        await BothSayAsync("valid for 'voters.example'", "");
+    }
+
+    [Fact]
+    public async Task Both_ends_give_the_cause_that_an_inner_exception_has()
+    {
+        var failure = new AuthenticationException("See inner exception.", new IOException("the cause"));
+        var (serverTls, clientTls) = (ServerTls(), ClientTls());
+        serverTls.RemoteCertificateValidationCallback = (_, _, _, _) => throw failure;
+        clientTls.RemoteCertificateValidationCallback = (_, _, _, _) => throw failure;
+        await using var server = new StubHandler(_log, serverTls);
+        await using var refused = Dial(() => server.Port, ClientTls());
+        await BothSayAsync("", "the cause");
+        await using var refusing = Dial(() => server.Port, clientTls);
+        await Assert.ThrowsAsync<TransportException>(() =>
+            refusing.AskAsync(FrameKind.Read, default, CancellationToken.None)
+        );
+        Assert.Contains("the cause", refusing.Trouble, StringComparison.Ordinal);
+    }
+
+    private SslServerAuthenticationOptions ServerTls() =>
+        new()
+        {
+            ServerCertificate = _certificate,
+            ClientCertificateRequired = true,
+            CertificateChainPolicy = Trust(),
+        };
+
+    private SslClientAuthenticationOptions ClientTls() =>
+        new() { ClientCertificates = [_certificate], CertificateChainPolicy = Trust() };
+
+    private X509ChainPolicy Trust() =>
+        new()
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            CustomTrustStore = { _certificate },
+            RevocationMode = X509RevocationMode.NoCheck,
+        };
+
+    // While the clock stands, it makes one attempt.
+    private Link Dial(Func<int> port, SslClientAuthenticationOptions? tls)
+    {
+        var link = new Link("s1", StubHandler.HandshakeOf("s2"), _ => [$"127.0.0.1:{port()}"], tls, _time, _log);
+        link.Start();
+        return link;
+    }
+
+    private async Task BothSayAsync(string client, string voter)
+    {
+        Assert.Contains(client, await WarningAsync("cannot be reached"), StringComparison.Ordinal);
+        Assert.Contains(voter, await WarningAsync("was closed"), StringComparison.Ordinal);
+    }
+
+    private async Task<string> WarningAsync(string text)
+    {
+        await _log.WarnsAsync(text);
+        return _log.Warnings.First(line => line.Contains(text, StringComparison.Ordinal));
+    }
+}
