@@ -99,14 +99,16 @@ internal sealed partial class Listener(
             accepted.NoDelay = true;
             await using var stream = new NetworkStream(accepted, ownsSocket: true);
             await using Stream secured = tls is null ? stream : new SslStream(stream, leaveInnerStreamOpen: true);
-            var limit = new StepLimit(TransportLimits.HandshakeTime, LateHandshake, time, _stopping.Token);
+            var begun = time.GetTimestamp();
             if (secured is SslStream ssl)
             {
-                await SecureAsync(ssl, limit).ConfigureAwait(false);
+                await SecureAsync(ssl, RestOfHandshake(begun)).ConfigureAwait(false);
             }
 
             var frames = new FrameStream(secured);
-            peer = await limit.RunAsync(token => handshake.AcceptAsync(frames, Admit, token)).ConfigureAwait(false);
+            peer = await RestOfHandshake(begun)
+                .RunAsync(token => handshake.AcceptAsync(frames, Admit, token))
+                .ConfigureAwait(false);
             hadRoom = _pending.Remove(pending);
             await new ServerConnection(frames, peer, handler, time).ServeAsync(_stopping.Token).ConfigureAwait(false);
         }
@@ -126,6 +128,12 @@ internal sealed partial class Listener(
             accepted.Dispose();
             _pending.Remove(pending);
         }
+    }
+
+    private StepLimit RestOfHandshake(long begun)
+    {
+        var rest = TransportLimits.HandshakeTime - time.GetElapsedTime(begun);
+        return new StepLimit(rest > TimeSpan.Zero ? rest : TimeSpan.Zero, LateHandshake, time, _stopping.Token);
     }
 
     private async Task SecureAsync(SslStream ssl, StepLimit limit)

@@ -1,4 +1,6 @@
+using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Time.Testing;
@@ -81,6 +83,25 @@ public sealed class TlsFailureTests(ITestOutputHelper output) : IDisposable
             refusing.AskAsync(FrameKind.Read, default, CancellationToken.None)
         );
         Assert.Contains("the cause", refusing.Trouble, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_time_that_TLS_took_counts_against_the_limit_of_the_handshake()
+    {
+        var tls = ServerTls();
+        tls.RemoteCertificateValidationCallback = (_, _, _, _) =>
+        {
+            _time.Advance(TransportLimits.HandshakeTime / 2);
+            return true;
+        };
+        await using var server = new StubHandler(_log, tls, _time);
+        using var stranger = new TcpClient();
+        await stranger.ConnectAsync(IPAddress.Loopback, server.Port);
+        await using var ssl = new SslStream(stranger.GetStream());
+        await ssl.AuthenticateAsClientAsync(Link.OptionsFor(ClientTls(), "127.0.0.1"));
+        Assert.NotNull(await new FrameStream(ssl).ReadAsync(TransportLimits.MaxHandshakeBytes, CancellationToken.None));
+        _time.Advance(TransportLimits.HandshakeTime / 2);
+        await _log.WarnsAsync("did not end within");
     }
 
     private SslServerAuthenticationOptions ServerTls() =>
