@@ -198,9 +198,12 @@ internal sealed partial class Link(
         }
 
         attempt.TrySetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
+
+        // A voter that was away, and now answers but can't be talked to, is news.
+        var what = isTrouble ? "trouble" : "away";
         if (
             !_stopping.IsCancellationRequested
-            && _startLogs.HasNews("", isTrouble, time.GetElapsedTime(_createdAt), out var isWarning)
+            && _startLogs.HasNews(what, isTrouble, time.GetElapsedTime(_createdAt), out var isWarning)
         )
         {
             LogUnreachable(isWarning ? LogLevel.Warning : LogLevel.Information, Name, trouble);

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Time.Testing;
+using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;
 using Xunit.Abstractions;
@@ -102,6 +103,31 @@ public sealed class TlsFailureTests(ITestOutputHelper output) : IDisposable
         Assert.NotNull(await new FrameStream(ssl).ReadAsync(TransportLimits.MaxHandshakeBytes, CancellationToken.None));
         _time.Advance(TransportLimits.HandshakeTime / 2);
         await _log.WarnsAsync("did not end within");
+    }
+
+    [Fact]
+    public async Task A_voter_that_was_long_away_and_is_back_with_a_bad_certificate_is_warned_of_anew()
+    {
+        using var away = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        away.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        var port = ((IPEndPoint)away.LocalEndPoint!).Port;
+        await using var link = Dial(() => port, ClientTls());
+        await Until.TrueAsync(() => _log.ToString().Length > 0, "the first attempt has failed");
+        _time.Advance(StartLogPolicy.Limit);
+        link.DialNow();
+        await _log.WarnsAsync("cannot be reached");
+
+        using var untrusted = TestCertificates.New();
+        await using var server = new StubHandler(_log, new() { ServerCertificate = untrusted });
+        port = server.Port;
+        await Until.TrueAsync(
+            () =>
+            {
+                link.DialNow();
+                return _log.Warnings.Any(static line => line.Contains("remote certificate", StringComparison.Ordinal));
+            },
+            "the line says why"
+        );
     }
 
     private SslServerAuthenticationOptions ServerTls() =>
