@@ -194,7 +194,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
             + (
                 away.Count == 0
                     ? $"All voters are connected; last answer: {Client.Trouble}"
-                    : $"Not connected: {string.Join(", ", away)}."
+                    : $"Not connected: {string.Join(", ", away)}. Start these, or check their addresses in Voters."
             );
     }
 

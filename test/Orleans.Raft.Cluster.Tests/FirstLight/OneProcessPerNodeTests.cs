@@ -210,7 +210,8 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
 
         // At birth: who waits alone says for whom and ends quietly; a list that most others don't have is refused, and
         // they wait on.
-        await nodes.Start(1).WaitForLineAsync("Not connected: n1");
+        var waiting = await nodes.Start(1).WaitForLineAsync("Not connected: n1");
+        Assert.EndsWith("Start these, or check their addresses in Voters.", waiting, StringComparison.Ordinal);
         Assert.Equal(0, await nodes[1].TerminateAsync());
         Assert.All(LinesOf(nodes[1]), line =>
             Assert.Matches("^Starting n2|^Stopping|^Membership table waits|^Raft on n2: waits", line)
