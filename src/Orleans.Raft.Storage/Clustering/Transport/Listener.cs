@@ -62,7 +62,7 @@ internal sealed partial class Listener(
             {
                 accepted = await _socket!.AcceptAsync(_stopping.Token).ConfigureAwait(false);
             }
-            catch (Exception failure) when (failure is OperationCanceledException or ObjectDisposedException)
+            catch (Exception) when (_stopping.IsCancellationRequested)
             {
                 return;
             }
