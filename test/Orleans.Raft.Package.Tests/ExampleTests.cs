@@ -16,6 +16,7 @@ public sealed partial class ExampleTests
         global using System.Linq;
         global using System.Net;
         global using System.Net.Security;
+        global using System.Security.Cryptography.X509Certificates;
         global using System.Threading;
         global using System.Threading.Tasks;
         global using Microsoft.Extensions.DependencyInjection;
@@ -39,7 +40,7 @@ public sealed partial class ExampleTests
             public static IGrainFactory grains = null!;
             public static IRaftManagementGrain management = null!;
             public static RaftClusteringOptions clustering = null!;
-            public static System.Security.Cryptography.X509Certificates.X509Certificate2 certificate = null!;
+            public static X509Certificate2 certificate = null!, authority = null!;
             public static StackExchange.Redis.ConfigurationOptions redis = null!;
             public static IPAddress address = null!;
             public static string name = "", secret = "";
