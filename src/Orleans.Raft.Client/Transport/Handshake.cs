@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
 using Google.Protobuf;
@@ -55,21 +56,30 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
 
     private readonly byte[] _key = SHA256.HashData(Encoding.UTF8.GetBytes("Orleans.Raft clustering 1\n" + secret));
 
+    /// <summary>The version that this end speaks. A voter speaks an earlier one only before it converts its data.</summary>
+    public int Protocol { get; init; } = TransportLimits.Protocol;
+
     /// <summary>The side that dialed. <paramref name="expected"/> is the voter that must answer.</summary>
     /// <exception cref="TransportException">The other end is not that voter, does not know the secret, or
     /// refuses.</exception>
+    /// <exception cref="SocketException">The voter takes no connections yet.</exception>
     public async Task<PeerIdentity> ConnectAsync(
         FrameStream stream,
         string expected,
         CancellationToken cancellationToken
     )
     {
-        var (protocol, theirs) = await ReadChallengeAsync(stream, cancellationToken).ConfigureAwait(false);
-        if (protocol != TransportLimits.Protocol)
+        var (protocol, theirs, isConverting) = await ReadChallengeAsync(stream, cancellationToken)
+            .ConfigureAwait(false);
+        if (protocol != Protocol && isConverting)
+        {
+            throw new SocketException((int)SocketError.ConnectionRefused, "It is converting its directory.");
+        }
+
+        if (protocol != Protocol)
         {
             throw new TransportException(
-                $"The other end speaks protocol {protocol}, this one {TransportLimits.Protocol}. "
-                    + TransportLimits.ProtocolHint
+                $"The other end speaks protocol {protocol}, this one {Protocol}. {TransportLimits.ProtocolHint}"
             )
             {
                 IsOtherProtocol = true,
@@ -120,8 +130,9 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         var mine = RandomNumberGenerator.GetBytes(NonceBytes);
         var challenge = new Schema.Challenge
         {
-            Protocol = TransportLimits.Protocol,
+            Protocol = (uint)Protocol,
             Nonce = ByteString.CopyFrom(mine),
+            Converting = Protocol != TransportLimits.Protocol,
         }.ToByteArray();
         await stream.WriteAsync(challenge, cancellationToken).ConfigureAwait(false);
         var sealedHello = await ReadAsync(stream, "a handshake", cancellationToken).ConfigureAwait(false);
@@ -141,7 +152,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         await stream.ReadAsync(TransportLimits.MaxHandshakeBytes, cancellationToken).ConfigureAwait(false)
         ?? throw new TransportException($"The other end closed the connection instead of sending {what}.");
 
-    private static async ValueTask<(int Protocol, byte[] Nonce)> ReadChallengeAsync(
+    private static async ValueTask<(int Protocol, byte[] Nonce, bool IsConverting)> ReadChallengeAsync(
         FrameStream stream,
         CancellationToken cancellationToken
     )
@@ -155,7 +166,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             {
                 var challenge = SchemaBytes.Read<Schema.Challenge>(sent);
                 return challenge.Nonce.Length == NonceBytes
-                    ? (challenge.Protocol.ToCount(), challenge.Nonce.ToByteArray())
+                    ? (challenge.Protocol.ToCount(), challenge.Nonce.ToByteArray(), challenge.Converting)
                     : throw new TransportException("The challenge has no nonce.");
             }
         }
@@ -189,9 +200,9 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
 
     private string? Refuse(Hello hello, PeerIdentity me)
     {
-        if (hello.Protocol != TransportLimits.Protocol)
+        if (hello.Protocol != Protocol)
         {
-            return $"protocol {hello.Protocol}, here it is {TransportLimits.Protocol}. {TransportLimits.ProtocolHint}";
+            return $"protocol {hello.Protocol}, here it is {Protocol}. {TransportLimits.ProtocolHint}";
         }
 
         if (hello.Cluster != cluster)
@@ -251,7 +262,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
     private byte[] EncodeHello(PeerIdentity me, string expected, byte[] nonce, string refusal = "") =>
         new Schema.Hello
         {
-            Protocol = TransportLimits.Protocol,
+            Protocol = (uint)Protocol,
             Cluster = cluster,
             Silo = me.Silo,
             Store = me.Store.ToBytes(),

@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
@@ -144,7 +143,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             // The earlier release can't read a converted directory: its cluster would have lost this vote for good.
             if (
                 store.Groups.Contains(EarlierTable.LogGroup)
-                && await node.Links.FindOtherProtocolAsync().ConfigureAwait(false) is { } other
+                && await EarlierSilos.FindAsync(settings, node, cancellationToken).ConfigureAwait(false) is { } other
             )
             {
                 throw new OrleansConfigurationException($"{other} {settings.Directory} was not converted.");
@@ -172,21 +171,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     }
 
     /// <inheritdoc/>
-    public void Listen()
-    {
-        try
-        {
-            _listener.Start(_settings.Listen);
-        }
-        catch (SocketException failure)
-        {
-            throw new InvalidOperationException(
-                $"Clustering voter {Name} cannot listen on {_settings.Listen}: {failure.Message}. Its port is its own, "
-                    + "beside silo and gateway port; see RaftClusteringOptions.Voters and BindAddress.",
-                failure
-            );
-        }
-    }
+    public void Listen() => _settings.StartListening(_listener);
 
     /// <inheritdoc/>
     public void Start()

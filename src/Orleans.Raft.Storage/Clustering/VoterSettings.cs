@@ -44,6 +44,9 @@ internal sealed record VoterSettings
     /// <summary>Entries that are kept for voters that are a little behind.</summary>
     public int TailEntries { get; init; } = 100;
 
+    /// <summary>How long silos of release 0397ad7 are listened for: twice their longest pause between two dialings.</summary>
+    public TimeSpan EarlierSilosTime { get; init; } = TimeSpan.FromSeconds(3);
+
     /// <summary>The settings of a silo's voter; null where the options name the silo as no voter.</summary>
     /// <param name="options">Validated options.</param>
     /// <param name="process">Settings of the silo's process.</param>
@@ -79,6 +82,24 @@ internal sealed record VoterSettings
             RequestTimeout = options.OperationTimeout,
             ReplacementDelay = replacementDelay,
         };
+    }
+
+    /// <summary>Starts a listener at the voter's address.</summary>
+    /// <exception cref="InvalidOperationException">The address cannot be had.</exception>
+    public void StartListening(Listener listener)
+    {
+        try
+        {
+            listener.Start(Listen);
+        }
+        catch (SocketException failure)
+        {
+            throw new InvalidOperationException(
+                $"Clustering voter {Process.Name} cannot listen on {Listen}: {failure.Message}. Its port is its own, "
+                    + "beside silo and gateway port; see RaftClusteringOptions.Voters and BindAddress.",
+                failure
+            );
+        }
     }
 
     private static IPEndPoint Bind(RaftClusteringOptions options, string own)

@@ -42,6 +42,9 @@ internal sealed class VoterCluster : IAsyncDisposable
     /// <summary>Of all nodes that start from now on; by default longer than any test.</summary>
     public TimeSpan ReplacementDelay { get; set; } = TimeSpan.FromHours(1);
 
+    /// <summary>How long a voter listens for silos of the first release before it converts its directory.</summary>
+    public TimeSpan EarlierSilosTime { get; set; }
+
     public TimeProvider Time { get; set; } = TimeProvider.System;
 
     public IEnumerable<string> Names => _voters.Keys.Order();
@@ -104,6 +107,7 @@ internal sealed class VoterCluster : IAsyncDisposable
                 Tick = Tick,
                 ElectionTicks = ElectionTicks,
                 ReplacementDelay = ReplacementDelay,
+                EarlierSilosTime = EarlierSilosTime,
                 SnapshotEntries = 40,
                 TailEntries = 10,
             }

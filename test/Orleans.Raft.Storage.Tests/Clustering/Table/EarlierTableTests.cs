@@ -280,6 +280,31 @@ public sealed class EarlierTableTests
     }
 
     [Fact]
+    public async Task Nothing_is_converted_while_a_silo_of_the_earlier_release_that_is_no_voter_dials()
+    {
+        await using var cluster = new VoterCluster(1) { EarlierSilosTime = TimeSpan.FromHours(1) };
+        await WriteAsync(cluster);
+        var starting = cluster.StartAsync("s1");
+
+        // A silo of this release waits without a warning, and a client of the earlier one is told the remedy.
+        var upgraded = await cluster.StartAsync("s2");
+        await SaysAsync(upgraded.Links.LinkTo("s1")!, "is converting its directory");
+        await using var client = EarlierLink(cluster, "client", voters: "");
+        await SaysAsync(client, "stop all silos");
+        Assert.Empty(cluster.Log.Warnings);
+        Assert.False(starting.IsCompleted);
+
+        await using var silo = EarlierLink(cluster, "s3", voters: "s1");
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => starting.WaitAsync(Until.Limit));
+        Assert.Matches("Silo s3 runs the first release.*stop all silos", refusal.Message);
+        await using var store = await cluster.Stores.OpenAsync(Directory, default);
+        Assert.Equal([EarlierTable.LogGroup, EarlierTable.StateGroup], store.Groups);
+
+        static Task SaysAsync(Link link, string text) =>
+            Until.TrueAsync(() => link.Trouble.Contains(text, StringComparison.Ordinal), $"the link says '{text}'");
+    }
+
+    [Fact]
     public async Task A_voter_dials_those_that_only_its_saved_state_names()
     {
         await using var cluster = new VoterCluster(2);
@@ -295,6 +320,15 @@ public sealed class EarlierTableTests
 
         var node = await cluster.StartAsync("s1", new Dictionary<string, string> { ["s1"] = cluster.AddressOf("s1") });
         Assert.NotNull(node.Links.LinkTo("s2"));
+    }
+
+    private static Link EarlierLink(VoterCluster cluster, string name, string voters)
+    {
+        var self = new PeerIdentity(name, Guid.Empty, 0, Guid.Empty);
+        var handshake = new Handshake(cluster.ClusterId, cluster.Secret, () => self, voters) { Protocol = 1 };
+        var link = new Link("s1", handshake, voter => [cluster.AddressOf(voter)], null, cluster.Time, new LogLines());
+        link.Start();
+        return link;
     }
 
     private static VoterBinding Binding(VoterCluster cluster, long replica, string name, Guid store) =>
