@@ -105,17 +105,17 @@ internal sealed class ChannelHub(
             return;
         }
 
-        if (batch.Items.Length > 0)
-        {
-            // Its receipt may wait for a tick.
-            TicksNeeded?.Invoke();
-        }
-
         // A handshake that names no incarnation carries no items; everything else must be meant for this incarnation
         // (docs/safety.md#incarnations).
         var to = new StoreIdentity(header.ToStore, header.ToOpenCounter);
         var isRefused = to.IsDefault ? batch.Items.Length > 0 : to != settings.Incarnation;
         To(header.FromSilo).OnBatch(header, isRefused);
+        if (batch.Items.Length > 0 || (SiloPhase)header.FromPhase != SiloPhase.Running)
+        {
+            // Its receipt may wait for a tick, and the end of a peer that stops is to be noticed soon.
+            TicksNeeded?.Invoke();
+        }
+
         if (isRefused)
         {
             sink.Refused(header.FromSilo, DropReason.OtherLife, $"a batch for {to}, this is {settings.Incarnation}");

@@ -95,6 +95,17 @@ public sealed class ChannelTests
     }
 
     [Fact]
+    public void An_idle_silo_that_hears_that_its_peer_stops_requests_ticks()
+    {
+        Connect();
+        Assert.Equal(0, _tickRequests);
+        _here.Phase = SiloPhase.Stopping;
+        _scheduler.Run();
+        DeliverAll();
+        Assert.NotEqual(0, _tickRequests);
+    }
+
+    [Fact]
     public void A_silo_that_holds_batches_behind_a_gap_requests_ticks()
     {
         Connect();
