@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
@@ -21,6 +22,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
 
     // Asked for each batch, with its receiver.
     private volatile Func<Node, byte[], bool> _isUnreachable = static (_, _) => false;
+    private volatile Func<string, bool> _isActive = static _ => true;
 
     public async Task InitializeAsync()
     {
@@ -93,6 +95,10 @@ public sealed class RaftSiloTests : IAsyncLifetime
             return false;
         };
 
+        // Nor is it a reason that the third silo leaves just then.
+        var begun = Stopwatch.GetTimestamp();
+        _isActive = silo =>
+            silo == successor.Name || Stopwatch.GetElapsedTime(begun) < Fakes.Silo(silo).ElectionTimeout;
         await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
         await leader.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
         Assert.InRange(transfers, 0, 1);
@@ -323,7 +329,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
 
         public string? Find(string silo) => silo;
 
-        public bool IsActive(string silo) => true;
+        public bool IsActive(string silo) => _test._isActive(silo);
 
         public Task<bool> IsInServiceAsync(string address) => Task.FromResult(true);
 

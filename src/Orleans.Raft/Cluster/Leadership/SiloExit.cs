@@ -31,8 +31,7 @@ internal sealed class SiloExit(
         // Looked at again and again: a successor may have ended unnoticed, and leadership may still be on its way here,
         // by an election or by a transfer that began before. A bound, not a promise: what has not gone by then is
         // elected away.
-        var asked = new Dictionary<RaftGroupId, string[]>();
-        return WaitWhileAsync(() => HandOverAll(asked), settings.ElectionTimeout, cancellationToken);
+        return WaitWhileAsync(HandOverAll, settings.ElectionTimeout, cancellationToken);
     }
 
     /// <summary>
@@ -97,21 +96,13 @@ internal sealed class SiloExit(
         && (members.Find(peer) is null || IsSilentForLong(channel));
 
     // True while this silo leads something that another silo could lead.
-    private bool HandOverAll(Dictionary<RaftGroupId, string[]> asked)
+    private bool HandOverAll()
     {
         var isLeading = false;
         foreach (var group in groups.All.Where(successors.Has))
         {
             isLeading = true;
-
-            // Again only when other silos can lead. Repeating a transfer that has timed out would refuse the last writes
-            // of this silo's grains for another election timeout.
-            string[] candidates = [.. group.Descriptor.Members.Select(member => member.Silo).Where(successors.CanLead)];
-            if (!asked.TryGetValue(group.Descriptor.Id, out var before) || !before.SequenceEqual(candidates))
-            {
-                asked[group.Descriptor.Id] = candidates;
-                successors.HandOver(group, "its silo stops");
-            }
+            group.Replica?.PostLastHandOver(successors.CanLead);
         }
 
         return isLeading;

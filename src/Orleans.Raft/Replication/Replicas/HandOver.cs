@@ -14,11 +14,16 @@ internal sealed class HandOver(ReplicaContext context)
     // The term of the last hand-over that began here; 0 before the first.
     private long _givenAwayTerm;
 
+    // The last term in which a transfer was under way while the silo stopped.
+    private long _stoppingTerm;
+
     /// <summary>
     /// The last term in which this replica led and handed leadership over by itself; 0 if it never did. Read from any
     /// thread.
     /// </summary>
     public long GivenAwayTerm => Volatile.Read(ref _givenAwayTerm);
+
+    private bool IsTransferring => !context.Node.Status().Transferee.IsNone;
 
     /// <summary>The role or the leader has changed.</summary>
     public void OnRoleChanged(bool isApplyBlocked)
@@ -59,6 +64,19 @@ internal sealed class HandOver(ReplicaContext context)
         else
         {
             _policy.Postpone(context.Now);
+        }
+    }
+
+    /// <summary>
+    /// The silo stops: begins a transfer, or looks whether the one under way still has the best successor. One that has
+    /// timed out is not begun anew: it would refuse the last writes of the silo's grains for another election timeout.
+    /// </summary>
+    public void OnSiloStops(Func<string, bool> isEligible)
+    {
+        if (_stoppingTerm != context.Node.Term || IsTransferring)
+        {
+            To(isEligible, "its silo stops");
+            _stoppingTerm = IsTransferring ? context.Node.Term : _stoppingTerm;
         }
     }
 

@@ -31,6 +31,9 @@ internal sealed partial class Replica
     public void PostHandOver(Func<string, bool> isEligible, string reason) =>
         PostAction(() => _handOver.To(isEligible, reason));
 
+    /// <summary>The same because the silo stops; may be repeated (<see cref="HandOver.OnSiloStops"/>).</summary>
+    public void PostLastHandOver(Func<string, bool> isEligible) => PostAction(() => _handOver.OnSiloStops(isEligible));
+
     /// <summary>If this replica leads, hands leadership to another one.</summary>
     public Task<TransferResult> TransferAsync(ReplicaId to) => AskAsync(() => _handOver.To(to));
 

@@ -61,8 +61,22 @@ public sealed class DiskTests
 
         void HandOver(Func<string, bool> isEligible)
         {
-            _cluster.Silos[_leader].Replica!.PostHandOver(isEligible, "its silo stops");
+            _cluster.Silos[_leader].Replica!.PostLastHandOver(isEligible);
             _cluster.Settle();
+        }
+    }
+
+    [Fact]
+    public void Leadership_that_comes_back_to_a_silo_that_stops_is_handed_over_again()
+    {
+        for (var round = 0; round < 2; round++)
+        {
+            _cluster.Silos[_leader].Replica!.PostLastHandOver(silo => silo == $"s{_other}");
+            _cluster.Settle();
+            Assert.Equal(_other, _cluster.Leader);
+            _cluster.Silos[_other].Replica!.PostHandOver(silo => silo == $"s{_leader}", "it is to leave the group");
+            _cluster.Settle();
+            Assert.Equal(_leader, _cluster.Leader);
         }
     }
 
