@@ -49,8 +49,10 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         {
             Answer(silo, item.From, part, isRefused: false);
         }
-        else if (part.Number == _install.Next)
+        else if (part.Number == _install.Next && context.Silo.Store.GetStatus().Shortage is null)
         {
+            // A follower whose disk is full takes no entries, and so comes to need a snapshot. That must not use up the
+            // disk's reserve: the sender repeats the part until there is room.
             _install.IsBusy = true;
             _ = StoreAsync(_install, silo, item.From, part);
         }
