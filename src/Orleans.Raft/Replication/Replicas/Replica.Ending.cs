@@ -29,7 +29,7 @@ internal sealed partial class Replica
         {
             // Another store may take long, or be away; nothing waits for it, and the rows that list what is there go
             // after it.
-            _ = DeleteAfterLastBatchAsync();
+            Delete(_state.Generation);
         }
         else
         {
@@ -150,17 +150,12 @@ internal sealed partial class Replica
         await _compaction.Saving.ConfigureAwait(false);
     }
 
-    // What is still being written would come after its deletion, and stay for ever.
-    private async Task DeleteAfterLastBatchAsync()
-    {
-        await _committing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        Delete(_state.Generation);
-    }
-
     private void Delete(long generation) => _ = DeleteAsync(generation);
 
     private async Task DeleteAsync(long generation)
     {
+        // What is still being written would come after its deletion, and stay.
+        await _committing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
             await _state.ForgetAsync(generation, Silo.Stopping).ConfigureAwait(false);

@@ -28,4 +28,28 @@ public sealed class SnapshotRoomTests
         cluster.TickUntil(() => cluster.Ask(full, node => node.Applied) == cluster.Ask(leader, node => node.Applied));
         Assert.Equal(31, SumMachine.Number(cluster.Finish(cluster.Silos[full].Replica!.QueryAsync(default))));
     }
+
+    [Fact]
+    public void A_batch_that_a_backing_storage_holds_up_leaves_no_rows_beside_the_snapshot_that_overtakes_it()
+    {
+        var taken = new TaskCompletionSource();
+        var heldUp = 0;
+        var cluster = new MiniCluster(machine: silo => new HeldUpSumMachine(
+            () => silo == heldUp ? taken.Task : Task.CompletedTask,
+            () => Task.CompletedTask,
+            () => sizeof(long),
+            () => Task.CompletedTask
+        ));
+        cluster.TickUntil(() => cluster.Leader is not null);
+        heldUp = (cluster.Leader!.Value % 3) + 1;
+        Assert.Equal(heldUp, SnapshotTests.CutOffAndCompact(cluster, out var leader));
+        cluster.Passes = (_, _, _) => true;
+        cluster.TickUntil(() => cluster.Ask(heldUp, node => node.Applied) == cluster.Ask(leader, node => node.Applied));
+
+        taken.SetResult();
+        var replica = cluster.Silos[heldUp].Replica!;
+        cluster.Finish(cluster.AddAsync(leader, 1));
+        cluster.TickUntil(() => cluster.Ask(heldUp, node => node.Applied) == cluster.Ask(leader, node => node.Applied));
+        cluster.TickUntil(() => cluster.States[heldUp].Generations.SequenceEqual([replica.Place!.Generation]));
+    }
 }
