@@ -60,7 +60,7 @@ internal sealed partial class PreferredGroups(
         {
             if (groups.TryFind(id, out var group) && group.Replica is { } replica)
             {
-                var canAsk = LeaderOf(group) is { } leader && router.IsAlive(leader);
+                var canAsk = LeaderOf(group, replica) is { } leader && router.IsAlive(leader);
                 var whyNot = replica.WhyNotReady(GroupRuntime.ReadyLag);
                 views.Add(new LeaderView(id, replica.IsLeader, canAsk, whyNot, replica.GivenAwayTerm));
             }
@@ -72,7 +72,11 @@ internal sealed partial class PreferredGroups(
     /// <inheritdoc/>
     public async Task<string?> ClaimAsync(RaftGroupId group, CancellationToken cancellationToken)
     {
-        if (!groups.TryFind(group, out var own) || own.Replica is not { } replica || LeaderOf(own) is not { } leader)
+        if (
+            !groups.TryFind(group, out var own)
+            || own.Replica is not { } replica
+            || LeaderOf(own, replica) is not { } leader
+        )
         {
             return "its leader is not known any more";
         }
@@ -112,8 +116,8 @@ internal sealed partial class PreferredGroups(
     }
 
     // Null while none is known, or this silo leads.
-    private string? LeaderOf(GroupRuntime group) =>
-        group.Descriptor.SiloOf(group.Replica!.Leader) is { } leader && leader != settings.Silo ? leader : null;
+    private string? LeaderOf(GroupRuntime group, Replica replica) =>
+        group.Descriptor.SiloOf(replica.Leader) is { } leader && leader != settings.Silo ? leader : null;
 
     [LoggerMessage(
         EventId = (int)RaftEvent.LeaderClaimed,

@@ -41,11 +41,7 @@ internal sealed class SiloExit(
     public Task DrainAsync(CancellationToken cancellationToken)
     {
         router.Phase = SiloPhase.Drained;
-        return WaitWhileAsync(
-            () => groups.All.Any(group => group.Replica is { Fault: null } && IsNeeded(group)),
-            MaxDrainTime,
-            cancellationToken
-        );
+        return WaitWhileAsync(() => groups.All.Any(IsNeeded), MaxDrainTime, cancellationToken);
     }
 
     /// <summary>
@@ -77,12 +73,13 @@ internal sealed class SiloExit(
     /// that has just stopped answering both is assumed: that it has such grains, and that it does not vote any more.
     /// </summary>
     public bool IsNeeded(GroupRuntime group) =>
-        group.Descriptor.Members.Any(member =>
+        group.Replica is { Fault: null } replica
+        && group.Descriptor.Members.Any(member =>
             !IsThis(member.Silo)
             && router.To(member.Silo) is { PeerPhase: SiloPhase.Stopping } channel
             && !IsSilentForLong(channel)
         )
-        && !group.Replica!.MayDecide(peer =>
+        && !replica.MayDecide(peer =>
             !IsThis(peer) && router.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: < SiloPhase.Drained }
         );
 
