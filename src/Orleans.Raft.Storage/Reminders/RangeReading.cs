@@ -54,26 +54,27 @@ internal static class RangeReading
         var (query, replica) = (new ReminderQuery(ranges, PageBytes, isExport), default(ReplicaId));
         try
         {
-            do
+            while (true)
             {
                 var answer = await AskAsync(group, query, replica, cancellationToken);
                 var page = Decode(group.Id, answer.Answer);
-                if (!page.IsLast && page.Rows.Count == 0)
+                if (page.IsLast)
                 {
-                    throw Unreadable(group.Id, answer.Answer);
+                    yield return page;
+                    yield break;
                 }
 
-                query = query with { View = page.View, After = page.IsLast ? default : page.Rows[^1].Key };
-                replica = answer.By;
+                var after = page.Rows.Count > 0 ? page.Rows[^1].Key : throw Unreadable(group.Id, answer.Answer);
+                (query, replica) = (query with { View = page.View, After = after }, answer.By);
                 yield return page;
-            } while (query.View != Guid.Empty);
+            }
         }
         finally
         {
             if (query.View != Guid.Empty)
             {
-                // A page of no ranges is the last one, which closes the view. Not awaited, since the replica may be
-                // gone: a view that can't be closed now closes itself.
+                // A query of no ranges closes the view. Not awaited, since the replica may be gone: a view that can't
+                // be closed now closes itself.
                 var last = new ReminderQuery([], PageBytes, View: query.View);
                 AskAsync(group, last, replica, CancellationToken.None).Ignore();
             }

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Reminders;
 /// facts), view (16), bytes of a page (4), the key after which the page begins (4 + n), then of each range its two keys
 /// (4 + n each).
 /// </summary>
-/// <param name="Ranges">In ascending order.</param>
+/// <param name="Ranges">In ascending order. None closes the view.</param>
 /// <param name="PageBytes">Bytes after which a page ends; it has one row at least.</param>
 /// <param name="IsExport">Whether all pages come from a view, so that the answers say as of which index they are.</param>
 /// <param name="AreFactsWanted">Whether the answer has the group's facts as its only row, and no reminders.</param>

@@ -138,13 +138,20 @@ internal sealed class ReminderStateMachine(GroupOrigin origin, TimeProvider time
         }
 
         var held = (GenerationRows)rows;
+        if (query.Ranges.Length == 0)
+        {
+            held.Views.Close(query.View);
+            _reads.Remove(query.View);
+            return ReminderAnswer.Of(ReminderVerdict.Done);
+        }
+
         var view = query.View == Guid.Empty ? HoldView(held) : held.Views.Find(query.View);
         using var scope = held.Views.BeginPage(view);
         var next = scope.Complete(ReminderPage.Read(query, view.Scan, null));
-        if (next.IsLast)
+        if (next.IsLast && query.View == Guid.Empty)
         {
+            // No reader learns of this view. Any other is closed by its reader, who may ask for the last page again.
             held.Views.Close(view.Id);
-            _reads.Remove(view.Id);
         }
         else if (!query.IsExport)
         {

@@ -109,6 +109,17 @@ public sealed class ReminderStateMachineTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    public async Task A_page_whose_answer_is_lost_can_be_read_again_also_the_last_one(bool isExport)
+    {
+        FillThreePages();
+        var group = new Reads(_machine, () => { }) { LosesFirstAnswers = true };
+        var pages = await RangeReading.ReadPagesAsync(group, KeyRange.Of(0, 0), isExport, default).ToArrayAsync();
+        Assert.Equal(20, pages.Sum(page => page.Rows.Count));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
     public async Task A_read_that_is_left_or_cancelled_between_two_pages_gives_its_view_back(bool isCancelled)
     {
         FillThreePages();
@@ -187,6 +198,9 @@ public sealed class ReminderStateMachineTests
 
         public RaftGroupId Id => new(RaftReminderTable.Family, 0);
 
+        /// <summary>Each query is answered twice, as when a client repeats it.</summary>
+        public bool LosesFirstAnswers { get; init; }
+
         public Task<ReplicaAnswer> ReadOnAsync(
             ReadOnlyMemory<byte> query,
             ReplicaId replica,
@@ -198,6 +212,11 @@ public sealed class ReminderStateMachineTests
             {
                 Assert.Equal(Replica, replica);
                 between();
+            }
+
+            if (LosesFirstAnswers)
+            {
+                machine.Query(query);
             }
 
             return Task.FromResult(new ReplicaAnswer(Replica, machine.Query(query)));
