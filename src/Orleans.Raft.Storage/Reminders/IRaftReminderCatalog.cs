@@ -8,7 +8,7 @@ public interface IRaftReminderCatalog
 {
     /// <summary>
     /// Streams all reminders as of one index a group, with every change acknowledged before the group's first reminder
-    /// was asked for. One page is held in memory.
+    /// was asked for. Two pages are held in memory.
     /// </summary>
     /// <param name="progress">Told after each page; may be null.</param>
     /// <param name="cancellationToken">Ends the export in the middle.</param>

@@ -189,7 +189,7 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
                 isExport: true,
                 cancellationToken
             );
-            await foreach (var page in pages)
+            await foreach (var page in pages.OneAheadAsync())
             {
                 var records = new List<RaftStateRecord>(page.Rows.Count);
                 foreach (var (key, row) in page.Rows)

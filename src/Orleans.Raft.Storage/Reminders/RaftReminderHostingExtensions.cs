@@ -69,7 +69,7 @@ public static class RaftReminderHostingExtensions
                     ReplicationFactor = options.ReplicationFactor,
                     RequestTimeout = options.RequestTimeout,
                 },
-                static (silo, origin) => new ReminderStateMachine(origin, silo.GetRequiredService<TimeProvider>())
+                static (_, origin) => new ReminderStateMachine(origin)
             );
         });
     }

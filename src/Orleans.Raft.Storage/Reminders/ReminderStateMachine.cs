@@ -8,13 +8,8 @@ namespace Orleans.Raft.Storage.Reminders;
 /// that every replica comes to the same verdict. In families that place reminders by slots the group refuses those of
 /// slots that it does not own (docs/safety.md#finding-groups).
 /// </summary>
-internal sealed class ReminderStateMachine(GroupOrigin origin, TimeProvider time) : IStoredStateMachine
+internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMachine
 {
-    private static readonly TimeSpan BetweenPages = TimeSpan.FromSeconds(5);
-
-    // When the last page came from each view of a read that is no export.
-    private readonly Dictionary<Guid, long> _reads = [];
-
     // Null in older families: their verdicts must stay what they were, since logs are applied again.
     private readonly StoredFacts? _facts = origin.SlotRule is SlotRule.State ? null : new StoredFacts(origin);
 
@@ -141,11 +136,10 @@ internal sealed class ReminderStateMachine(GroupOrigin origin, TimeProvider time
         if (query.Ranges.Length == 0)
         {
             held.Views.Close(query.View);
-            _reads.Remove(query.View);
             return ReminderAnswer.Of(ReminderVerdict.Done);
         }
 
-        var view = query.View == Guid.Empty ? HoldView(held) : held.Views.Find(query.View);
+        var view = query.View == Guid.Empty ? held.HoldView() : held.Views.Find(query.View, mayPause: query.IsExport);
         using var scope = held.Views.BeginPage(view);
         var next = scope.Complete(ReminderPage.Read(query, view.Scan, null));
         if (next.IsLast && query.View == Guid.Empty)
@@ -153,28 +147,8 @@ internal sealed class ReminderStateMachine(GroupOrigin origin, TimeProvider time
             // No reader learns of this view. Any other is closed by its reader, who may ask for the last page again.
             held.Views.Close(view.Id);
         }
-        else if (!query.IsExport)
-        {
-            _reads[view.Id] = time.GetTimestamp();
-        }
 
         return new ReminderAnswer(ReminderVerdict.Done, next.Rows, next.IsLast ? Guid.Empty : view.Id, view.Index);
-    }
-
-    // A first page that is slow is asked of a second replica, too, and the later answer is dropped with its view's id.
-    // A replica has few views, and a reader asks for its next page at once; only an export may pause.
-    private QueryView HoldView(GenerationRows rows)
-    {
-        foreach (var (view, used) in _reads)
-        {
-            if (time.GetElapsedTime(used) >= BetweenPages)
-            {
-                rows.Views.Close(view);
-                _reads.Remove(view);
-            }
-        }
-
-        return rows.HoldView();
     }
 
     private static void Scan(IStateReader rows, ReadOnlyMemory<byte> from, Func<StateRow, bool> wantsMore)

@@ -114,15 +114,7 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
     {
         private readonly LocalGroup _machine =
             id.Name == RaftReminderTable.Family
-                ? new LocalGroup(
-                    new ReminderStateMachine(
-                        OriginOf(id, owner) with
-                        {
-                            SlotRule = owner.SlotRule,
-                        },
-                        TimeProvider.System
-                    )
-                )
+                ? new LocalGroup(new ReminderStateMachine(OriginOf(id, owner) with { SlotRule = owner.SlotRule }))
                 : new LocalGroup(OriginOf(id, owner));
         private long _index;
 

@@ -62,6 +62,47 @@ public sealed class HeldViewsTests
         Assert.Same(read, _views.Find(read.Id));
     }
 
+    [Fact]
+    public void Views_whose_first_page_reached_nobody_make_room_after_5_s()
+    {
+        for (var view = 0; view < OpenViews.MaxViews; view++)
+        {
+            OpenAndAnswer();
+        }
+
+        _time.Advance(TimeSpan.FromSeconds(4));
+        Assert.Throws<StateElsewhereException>(() => _views.Open(1));
+        _time.Advance(TimeSpan.FromSeconds(1));
+        _views.Open(1);
+    }
+
+    [Fact]
+    public void No_room_is_made_by_a_paused_export_a_reader_that_goes_on_or_a_first_page_that_is_being_read()
+    {
+        var (export, reader, slow, left) = (OpenAndAnswer(), OpenAndAnswer(), _views.Open(1), OpenAndAnswer());
+        _views.Find(export.Id, mayPause: true);
+        _views.Find(left.Id, mayPause: false);
+        _time.Advance(TimeSpan.FromSeconds(30));
+        Read(_views.Find(reader.Id, mayPause: false));
+        for (var view = 4; view < OpenViews.MaxViews; view++)
+        {
+            OpenAndAnswer();
+        }
+
+        _views.Open(1);
+        Assert.Throws<StateElsewhereException>(() => Read(left));
+        Assert.Throws<StateElsewhereException>(() => _views.Open(1));
+        _views.BeginPage(slow).Complete("page");
+        Assert.Throws<StateElsewhereException>(() => _views.Open(1));
+    }
+
+    private QueryView OpenAndAnswer()
+    {
+        var view = _views.Open(1);
+        using var page = _views.BeginPage(view);
+        return page.Complete(view);
+    }
+
     private static string Read(QueryView view)
     {
         var text = "";

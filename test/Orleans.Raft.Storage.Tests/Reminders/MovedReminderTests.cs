@@ -74,7 +74,7 @@ public sealed class MovedReminderTests
     {
         var slot = Grain.GetUniformHashCode() >> ReminderRing.SlotShift;
         var other = LocalGroup.BirthOf(slot < 2048 ? 1 : 0, 2) with { SlotRule = (SlotRule)rule };
-        var machine = new LocalGroup(new ReminderStateMachine(other, TimeProvider.System));
+        var machine = new LocalGroup(new ReminderStateMachine(other));
         var row = new ReminderRow(Guid.NewGuid(), DateTime.UnixEpoch, TimeSpan.FromHours(1));
         var command = new ReminderCommand(ReminderCommandKind.Upsert, ReminderKey.Create(Grain, "r"), row.Encode());
         var position = new CommandPosition(1, 1, 0);

@@ -2,7 +2,6 @@ using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.Tests.Provider;
-using Orleans.Raft.Storage.Tests.SingleActivation;
 using Orleans.Runtime;
 using Xunit;
 
@@ -16,11 +15,8 @@ public sealed class ReminderStateMachineTests
         new DateTime(0x0102030405060708, DateTimeKind.Utc),
         TimeSpan.FromMinutes(1)
     );
-    private readonly HandClock _time = new();
-    private readonly LocalGroup _machine;
+    private readonly LocalGroup _machine = new(new ReminderStateMachine(LocalGroup.Single));
     private long _index;
-
-    public ReminderStateMachineTests() => _machine = new(new ReminderStateMachine(LocalGroup.Single, _time.AtRate(1)));
 
     [Fact]
     public void The_formats_on_disk_are_these()
@@ -136,32 +132,6 @@ public sealed class ReminderStateMachineTests
                 await Assert.ThrowsAsync<OperationCanceledException>(async () => await pages.MoveNextAsync());
             }
         }
-    }
-
-    [Fact]
-    public void Views_whose_first_page_reached_nobody_make_room_after_5_s_and_those_of_readers_and_exports_stay()
-    {
-        FillThreePages();
-        var first = new ReminderQuery(KeyRange.Of(0, 0), RangeReading.PageBytes);
-        var (export, reader) = (Ask(first with { IsExport = true }), Ask(first));
-        for (var view = 2; view < OpenViews.MaxViews; view++)
-        {
-            Ask(first);
-        }
-
-        _time.Advance(TimeSpan.FromSeconds(4));
-        reader = Next(reader, isExport: false);
-        Assert.Throws<StateElsewhereException>(() => Ask(first));
-
-        _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.False(Ask(first).IsLast);
-        Assert.True(Next(reader, isExport: false).IsLast);
-        Assert.False(Next(export, isExport: true).IsLast);
-
-        ReminderAnswer Ask(ReminderQuery query) => Decoded(_machine.Query(query.Encode()));
-
-        ReminderAnswer Next(ReminderAnswer page, bool isExport) =>
-            Ask(first with { IsExport = isExport, View = page.View, After = page.Rows[^1].Key });
     }
 
     private void FillThreePages() =>

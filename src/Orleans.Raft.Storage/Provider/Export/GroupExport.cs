@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 
@@ -6,74 +7,86 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>
 /// Pages of one group as of one index: of a view that stays open on the replica that gave the first one.
 /// </summary>
-internal sealed class GroupExport(IReplicaReads group, int pageBytes) : IAsyncDisposable
+internal static class GroupExport
 {
-    private ReplicaId _replica;
-    private Guid _view;
-    private ReadOnlyMemory<byte> _next;
-    private bool _isOpen;
-
-    /// <summary>The next page.</summary>
+    /// <summary>The pages of a group's states.</summary>
     /// <exception cref="RaftException">The view is gone, with its replica, or because it was not read for a while. The
     /// export must be begun anew.</exception>
-    public async Task<ExportPage> NextAsync(CancellationToken cancellationToken)
+    public static async IAsyncEnumerable<ExportPage> ReadAsync(
+        IReplicaReads group,
+        int pageBytes,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
     {
         cancellationToken.ThrowIfCancellationRequested();
 
         // Only the first page names the view, so its read goes on when the caller stops waiting.
-        var reading = group.ReadOnAsync(
-            GrainQuery.Export(_view, _next, pageBytes).Encode(),
-            _replica,
-            _isOpen ? cancellationToken : CancellationToken.None
-        );
-        ReplicaAnswer answer;
+        var query = GrainQuery.Export(default, default, pageBytes);
+        var first = group.ReadOnAsync(query.Encode(), ReplicaId.None, CancellationToken.None);
         try
         {
-            answer = await (_isOpen ? reading : reading.WaitAsync(cancellationToken));
+            var answer = await first.WaitAsync(cancellationToken);
+            while (true)
+            {
+                var page = ExportPage.Decode(group.Id, answer.Answer);
+                yield return page;
+                if (page.Page.IsLast)
+                {
+                    yield break;
+                }
+
+                query = query with { View = page.View, Key = page.Next };
+                answer = await GoOnAsync(group, query, answer.By, cancellationToken);
+            }
         }
-        catch (OperationCanceledException) when (!_isOpen)
+        finally
         {
-            CloseWhenReadAsync(reading).Ignore();
-            throw;
+            // Not awaited, since the replica may be gone: a view that can't be closed now closes itself.
+            CloseAsync(group, first).Ignore();
         }
-        catch (RaftException exception) when (_isOpen)
+    }
+
+    /// <summary>
+    /// Gives each page when the next one is read. The consumer of an export may pause, and a replica keeps a view for
+    /// that only once it was asked for a second page: until then nothing shows that the first one reached anybody.
+    /// </summary>
+    public static async IAsyncEnumerable<T> OneAheadAsync<T>(this IAsyncEnumerable<T> pages)
+    {
+        await using var reader = pages.GetAsyncEnumerator();
+        for (var hasPage = await reader.MoveNextAsync(); hasPage; )
         {
-            _isOpen = false;
+            var page = reader.Current;
+            hasPage = await reader.MoveNextAsync();
+            yield return page;
+        }
+    }
+
+    private static async Task<ReplicaAnswer> GoOnAsync(
+        IReplicaReads group,
+        GrainQuery query,
+        ReplicaId replica,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            return await group.ReadOnAsync(query.Encode(), replica, cancellationToken);
+        }
+        catch (RaftException exception)
+        {
             throw new RaftException(
-                $"{group.Id}: replica {_replica} can't go on with the export that it began: it has stopped, or the export "
-                    + $"was not read for {OpenViews.IdleLimit}. "
+                $"{group.Id}: replica {replica} can't go on with the export that it began: it has stopped, or the "
+                    + $"export was not read for {OpenViews.IdleLimit}. "
                     + "Begin the export anew; what it gave so far is of another index.",
                 exception
             );
         }
-
-        var page = ExportPage.Decode(group.Id, answer.Answer);
-        (_replica, _view, _next, _isOpen) = (answer.By, page.View, page.Next, true);
-        return page;
     }
 
-    /// <inheritdoc/>
-    public async ValueTask DisposeAsync()
-    {
-        if (_isOpen)
-        {
-            try
-            {
-                await CloseAsync(_view, _replica);
-            }
-            catch (RaftException)
-            {
-                // All pages were read, or the export was given up; a view that can't be closed now closes itself.
-            }
-        }
-    }
-
-    private async Task CloseWhenReadAsync(Task<ReplicaAnswer> firstPage)
+    private static async Task CloseAsync(IReplicaReads group, Task<ReplicaAnswer> firstPage)
     {
         var answer = await firstPage;
-        await CloseAsync(ExportPage.Decode(group.Id, answer.Answer).View, answer.By);
+        var view = ExportPage.Decode(group.Id, answer.Answer).View;
+        await group.ReadOnAsync(GrainQuery.Export(view, default, 0).Encode(), answer.By, CancellationToken.None);
     }
-
-    private Task<ReplicaAnswer> CloseAsync(Guid view, ReplicaId replica) =>
-        group.ReadOnAsync(GrainQuery.Export(view, default, 0).Encode(), replica, CancellationToken.None);
 }

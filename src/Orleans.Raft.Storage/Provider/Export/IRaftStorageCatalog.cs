@@ -21,8 +21,8 @@ public interface IRaftStorageCatalog
     /// <summary>
     /// Streams all existing states as of one index a group, with every write acknowledged before the group's first
     /// state was requested; what is written while the export goes on is not seen. Group after group, each sorted by
-    /// grain type, state name and grain key. One page is held in memory; each group's view of its states stays open on
-    /// one replica until the group's last state is given, and is given up after a minute without a read.
+    /// grain type, state name and grain key. Two pages are held in memory; each group's view of its states stays open
+    /// on one replica until the group's last page is read, and is given up after a minute without a read.
     /// </summary>
     /// <param name="progress">Reported to after each page; may be null.</param>
     /// <param name="cancellationToken">Ends the export in the middle.</param>

@@ -187,11 +187,9 @@ internal sealed class RaftStorageCatalog(
         var (done, states, bytes) = (before.GroupsDone, before.States, before.Bytes);
         foreach (var group in groups.Skip(done))
         {
-            await using var export = new GroupExport((IReplicaReads)group, PageBytes);
-            ExportPage page;
-            do
+            var pages = GroupExport.ReadAsync((IReplicaReads)group, PageBytes, cancellationToken);
+            await foreach (var page in pages.OneAheadAsync())
             {
-                page = await export.NextAsync(cancellationToken);
                 var records = new List<RaftStateRecord>(page.Page.Records.Count);
                 foreach (var item in page.Page.Records)
                 {
@@ -212,7 +210,7 @@ internal sealed class RaftStorageCatalog(
                     page.Page.IsLast,
                     new RaftExportProgress(group.Id, page.Index, done, groups.Count, states, bytes)
                 );
-            } while (!page.Page.IsLast);
+            }
         }
     }
 

@@ -14,6 +14,12 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
     /// <summary>A view that was not used for so long is closed.</summary>
     public static readonly TimeSpan IdleLimit = TimeSpan.FromMinutes(1);
 
+    /// <summary>
+    /// A view that was not used for so long makes room for another, unless its reader may pause. A first page that is
+    /// slow, or finds no room in its channel, is asked for again, and only one answer tells the reader of its view.
+    /// </summary>
+    private static readonly TimeSpan BetweenPages = TimeSpan.FromSeconds(5);
+
     private readonly Lock _gate = new();
     private readonly Dictionary<Guid, QueryView> _views = [];
     private int _reserved;
@@ -66,6 +72,12 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
     {
         lock (_gate)
         {
+            if (_views.Count >= MaxViews && _views.Values.FirstOrDefault(IsAbandoned) is { } abandoned)
+            {
+                _views.Remove(abandoned.Id);
+                abandoned.Dispose();
+            }
+
             if (_isStopped || _views.Count >= MaxViews)
             {
                 throw new StateElsewhereException(
@@ -90,15 +102,18 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
         }
     }
 
-    /// <summary>An open view.</summary>
+    /// <summary>An open view, for a page after the first.</summary>
+    /// <param name="id">Its id.</param>
+    /// <param name="mayPause">Whether its reader may pause for up to <see cref="IdleLimit"/> from now on.</param>
     /// <exception cref="StateElsewhereException">There is none of that id; no other replica has it either.</exception>
-    public QueryView Find(Guid id)
+    public QueryView Find(Guid id, bool mayPause = true)
     {
         lock (_gate)
         {
-            return _views.TryGetValue(id, out var view)
-                ? view
-                : throw new StateElsewhereException($"view {id} is not open any more");
+            var view = _views.GetValueOrDefault(id)
+                ?? throw new StateElsewhereException($"view {id} is not open any more");
+            view.MayPause = mayPause;
+            return view;
         }
     }
 
@@ -122,6 +137,8 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
         Emptied = null;
         CloseAll();
     }
+
+    private static bool IsAbandoned(QueryView view) => view.HasReader && !view.MayPause && view.IdleFor >= BetweenPages;
 
     private void CloseIdle() => Close(static view => view.IdleFor >= IdleLimit);
 
@@ -166,6 +183,7 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
     {
         public T Complete<T>(T page)
         {
+            view.Touch();
             view.HasReader = true;
             return page;
         }
@@ -196,8 +214,14 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
     /// <summary>True once a page was read, which tells a reader the id.</summary>
     public bool HasReader { get; set; }
 
+    /// <summary>True once the reader of an export has come back for a second page.</summary>
+    public bool MayPause { get; set; }
+
     /// <summary>Since its last use.</summary>
     public TimeSpan IdleFor => time.GetElapsedTime(Volatile.Read(ref _usedAt));
+
+    /// <summary>Notes a use.</summary>
+    public void Touch() => Volatile.Write(ref _usedAt, time.GetTimestamp());
 
     /// <summary>Reads user rows from a key on for as long as they are wanted.</summary>
     /// <exception cref="StateElsewhereException">It was closed meanwhile.</exception>
@@ -210,7 +234,7 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
                 throw new StateElsewhereException($"view {Id} is not open any more");
             }
 
-            Volatile.Write(ref _usedAt, time.GetTimestamp());
+            Touch();
             foreach (var row in GenerationRows.Scan(view, from))
             {
                 if (!wantsMore(row))

@@ -18,9 +18,9 @@ public sealed class GroupExportTests : IReplicaReads
     public async Task The_view_of_a_first_page_that_comes_after_the_cancellation_is_closed()
     {
         using var stop = new CancellationTokenSource();
-        await using (var export = new GroupExport(this, pageBytes: 1000))
+        await using (var export = GroupExport.ReadAsync(this, pageBytes: 1000, stop.Token).GetAsyncEnumerator())
         {
-            var reading = export.NextAsync(stop.Token);
+            var reading = export.MoveNextAsync().AsTask();
             await stop.CancelAsync();
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => reading);
         }
@@ -32,6 +32,17 @@ public sealed class GroupExportTests : IReplicaReads
         Assert.Equal(by, replica);
     }
 
+    [Fact]
+    public async Task An_export_has_asked_for_its_second_page_before_its_consumer_can_pause()
+    {
+        var page = new ExportPage(Guid.NewGuid(), 1, new byte[] { 7 }, new([], IsLast: false));
+        _first.SetResult(new ReplicaAnswer(new ReplicaId(2), page.Encode()));
+        await using var export = GroupExport.ReadAsync(this, 1000, default).OneAheadAsync().GetAsyncEnumerator();
+        Assert.True(await export.MoveNextAsync());
+        Assert.True(_next.Task.IsCompleted);
+        Assert.Equal(GrainQuery.Export(page.View, page.Next, 1000).Encode(), (await _next.Task).Query);
+    }
+
     Task<ReplicaAnswer> IReplicaReads.ReadOnAsync(
         ReadOnlyMemory<byte> query,
         ReplicaId replica,
@@ -40,7 +51,7 @@ public sealed class GroupExportTests : IReplicaReads
     {
         if (!replica.IsNone)
         {
-            _next.SetResult((query.ToArray(), replica));
+            _next.TrySetResult((query.ToArray(), replica));
         }
 
         return _first.Task.WaitAsync(cancellationToken);

@@ -26,7 +26,7 @@ public sealed class UnreadablePageTests : IStateStore, IStateView
     public void A_first_page_that_fails_leaves_no_view_open(bool areReminders)
     {
         IStoredStateMachine machine = areReminders
-            ? new ReminderStateMachine(LocalGroup.Single, TimeProvider.System)
+            ? new ReminderStateMachine(LocalGroup.Single)
             : new GrainStateMachine(LocalGroup.Single);
         var query = areReminders
             ? new ReminderQuery(KeyRange.Of(0, 0), PageBytes: 1000, IsExport: true).Encode()
