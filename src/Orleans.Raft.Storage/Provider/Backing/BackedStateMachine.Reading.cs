@@ -104,9 +104,14 @@ internal sealed partial class BackedStateMachine
             // Was it overtaken between the two reads? The engine's row is looked at before the batch under way, which
             // precedes it.
             var now = RecordRow.Find(place.Rows, rowKey);
+            if (_place != place)
+            {
+                throw Replaced();
+            }
+
             if (now is not { Exists: true } present)
             {
-                return _place == place ? now : throw Replaced();
+                return now;
             }
 
             if (present.Version == record.Version && !_decided.TryGet(place, rowKey, out _))

@@ -71,6 +71,25 @@ public sealed class BackedInstallTests
         await Assert.ThrowsAsync<StateElsewhereException>(() => read);
     }
 
+    // A search of the old rows would take the place of that of the new ones, and the replica be no full copy for ever.
+    [Fact]
+    public async Task A_read_that_misses_a_payload_after_a_snapshot_came_does_not_take_it_for_lost()
+    {
+        await Until(() => _behind.IsWhole);
+        await WriteOnBothAsync("first");
+        await _behind.WriteAsync(2, Expectation.Absent, "other");
+        var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _backing.ReadGate = _ => gate.Task;
+        var read = _behind.ReadAsync(1);
+        await _behind.InstallAsync(_ahead, generation: 2);
+
+        // The old payloads are deleted first, the engine's old rows after them.
+        _backing.Rows.Clear();
+        gate.SetResult();
+        var refusal = await Assert.ThrowsAsync<StateElsewhereException>(() => read);
+        Assert.Contains("a snapshot has replaced the rows", refusal.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task An_export_that_waited_for_a_batch_when_a_snapshot_came_does_not_show_what_is_left_of_the_deleted_rows()
     {
