@@ -9,7 +9,8 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 [Collection(nameof(BackedCluster))]
 public sealed class ExportTests(BackedCluster cluster)
 {
-    private const int Grains = 30;
+    // An export reads one page ahead, so one of three groups must have more than two.
+    private const int Grains = 37;
     private const int RecordsPerPage = 6;
 
     private static readonly string Filling = new('x', 40_000);
@@ -42,7 +43,7 @@ public sealed class ExportTests(BackedCluster cluster)
             pages.Add(record);
             if (records.Count % RecordsPerPage == 1)
             {
-                // All that is still to come is overwritten, before its page is asked for.
+                // All that is not read yet is overwritten, before its page is asked for.
                 var done = writer.Done;
                 await Until.AsyncTrue(() => Task.FromResult(writer.Done), now => now >= done + Grains);
             }
