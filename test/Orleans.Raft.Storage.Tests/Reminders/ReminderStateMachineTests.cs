@@ -2,7 +2,6 @@ using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.Tests.Provider;
-using Orleans.Raft.Storage.Tests.SingleActivation;
 using Orleans.Runtime;
 using Xunit;
 
@@ -16,11 +15,8 @@ public sealed class ReminderStateMachineTests
         new DateTime(0x0102030405060708, DateTimeKind.Utc),
         TimeSpan.FromMinutes(1)
     );
-    private readonly HandClock _time = new();
-    private readonly LocalGroup _machine;
+    private readonly LocalGroup _machine = new(new ReminderStateMachine(LocalGroup.Single));
     private long _index;
-
-    public ReminderStateMachineTests() => _machine = new(new ReminderStateMachine(LocalGroup.Single, _time.AtRate(1)));
 
     [Fact]
     public void The_formats_on_disk_are_these()
@@ -109,6 +105,17 @@ public sealed class ReminderStateMachineTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    public async Task A_page_whose_answer_is_lost_can_be_read_again_also_the_last_one(bool isExport)
+    {
+        FillThreePages();
+        var group = new Reads(_machine, () => { }) { LosesFirstAnswers = true };
+        var pages = await RangeReading.ReadPagesAsync(group, KeyRange.Of(0, 0), isExport, default).ToArrayAsync();
+        Assert.Equal(20, pages.Sum(page => page.Rows.Count));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
     public async Task A_read_that_is_left_or_cancelled_between_two_pages_gives_its_view_back(bool isCancelled)
     {
         FillThreePages();
@@ -125,32 +132,6 @@ public sealed class ReminderStateMachineTests
                 await Assert.ThrowsAsync<OperationCanceledException>(async () => await pages.MoveNextAsync());
             }
         }
-    }
-
-    [Fact]
-    public void Views_whose_first_page_reached_nobody_make_room_after_5_s_and_those_of_readers_and_exports_stay()
-    {
-        FillThreePages();
-        var first = new ReminderQuery(KeyRange.Of(0, 0), RangeReading.PageBytes);
-        var (export, reader) = (Ask(first with { IsExport = true }), Ask(first));
-        for (var view = 2; view < OpenViews.MaxViews; view++)
-        {
-            Ask(first);
-        }
-
-        _time.Advance(TimeSpan.FromSeconds(4));
-        reader = Next(reader, isExport: false);
-        Assert.Throws<StateElsewhereException>(() => Ask(first));
-
-        _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.False(Ask(first).IsLast);
-        Assert.True(Next(reader, isExport: false).IsLast);
-        Assert.False(Next(export, isExport: true).IsLast);
-
-        ReminderAnswer Ask(ReminderQuery query) => Decoded(_machine.Query(query.Encode()));
-
-        ReminderAnswer Next(ReminderAnswer page, bool isExport) =>
-            Ask(first with { IsExport = isExport, View = page.View, After = page.Rows[^1].Key });
     }
 
     private void FillThreePages() =>
@@ -187,6 +168,9 @@ public sealed class ReminderStateMachineTests
 
         public RaftGroupId Id => new(RaftReminderTable.Family, 0);
 
+        /// <summary>Each query is answered twice, as when a client repeats it.</summary>
+        public bool LosesFirstAnswers { get; init; }
+
         public Task<ReplicaAnswer> ReadOnAsync(
             ReadOnlyMemory<byte> query,
             ReplicaId replica,
@@ -198,6 +182,11 @@ public sealed class ReminderStateMachineTests
             {
                 Assert.Equal(Replica, replica);
                 between();
+            }
+
+            if (LosesFirstAnswers)
+            {
+                machine.Query(query);
             }
 
             return Task.FromResult(new ReplicaAnswer(Replica, machine.Query(query)));
