@@ -71,6 +71,7 @@ internal sealed partial class BackedStateMachine(
         && !_keepsPayloads
         && RecordRow.Decode(value) is var record
         && record.Payload.Length <= _largest
+        && !_decided.NotStored.Contains(record.Version)
             ? RecordRow.Encode(record, withPayload: false)
             : value;
 
@@ -175,13 +176,22 @@ internal sealed partial class BackedStateMachine(
             (key, stopping) => new ValueTask(backing.ClearAsync(KeyOf(place, key), null, null, stopping))
         );
 
-    private Task ProjectAsync(ReplicaPlace place, byte[] rowKey, in GrainRecord? record)
+    private async Task ProjectAsync(ReplicaPlace place, byte[] rowKey, GrainRecord? record)
     {
         Task Keep(BackedPayload overwritten) => KeepAsync(place, overwritten);
         var key = KeyOf(place, rowKey);
-        return record is { Exists: true } written && written.Payload.Length <= _largest
-            ? backing.WriteAsync(key, written, PayloadOf(rowKey, written), Keep, _stopping.Token)
-            : backing.ClearAsync(key, record?.Version, Keep, _stopping.Token);
+        if (record is not { Exists: true } written || written.Payload.Length > _largest)
+        {
+            await backing.ClearAsync(key, record?.Version, Keep, _stopping.Token).ConfigureAwait(false);
+        }
+        else if (
+            !await backing
+                .WriteAsync(key, written, PayloadOf(rowKey, written), Keep, _stopping.Token)
+                .ConfigureAwait(false)
+        )
+        {
+            _decided.NotStored.Enqueue(written.Version);
+        }
     }
 
     // Whatever the limit is now: the engine's row has a flag for a payload in the storage.
@@ -207,6 +217,12 @@ internal sealed partial class BackedStateMachine(
     /// <summary>What a batch decided, and for which place's rows: it does not count for another generation's.</summary>
     private sealed record DecidedBatch(ReplicaPlace? Place, IReadOnlyDictionary<byte[], GrainRecord?> Rows)
     {
+        /// <summary>
+        /// Writes that met a later row in the storage. Their payloads stay in the engine: after a crash the later entry
+        /// is applied again, but a directory that was put back from a copy never gets it.
+        /// </summary>
+        public ConcurrentQueue<RecordVersion> NotStored { get; } = new();
+
         public bool TryGet(ReplicaPlace place, byte[] rowKey, out GrainRecord? record)
         {
             record = null;

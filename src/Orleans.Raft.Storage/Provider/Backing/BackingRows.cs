@@ -64,20 +64,25 @@ internal sealed partial class BackingRows(
     /// <param name="payload">What is stored.</param>
     /// <param name="keep">Is awaited with what is overwritten, before.</param>
     /// <param name="stopping">Ends the waiting.</param>
-    public Task WriteAsync(
+    /// <returns>False where a later one is there instead.</returns>
+    public async Task<bool> WriteAsync(
         GrainId key,
         GrainRecord record,
         BackedPayload payload,
         Func<BackedPayload, Task>? keep,
         CancellationToken stopping
-    ) =>
-        PersistAsync(
-            key,
-            payload,
-            stored => stored.Matches(record) || stored.IsNewerThan(record.Version),
-            keep,
-            stopping
-        );
+    )
+    {
+        var isLaterThere = false;
+        await PersistAsync(key, payload, Stays, keep, stopping).ConfigureAwait(false);
+        return !isLaterThere;
+
+        bool Stays(BackedPayload stored)
+        {
+            isLaterThere = stored.IsNewerThan(record.Version);
+            return isLaterThere || stored.Matches(record);
+        }
+    }
 
     /// <summary>
     /// Removes a row, unless a write later than a version is there; completes when that is acknowledged.

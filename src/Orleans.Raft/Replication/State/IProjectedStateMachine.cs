@@ -12,7 +12,7 @@ internal interface IProjectedStateMachine : IStoredStateMachine
     /// </summary>
     void Attach(ReplicaPlace place);
 
-    /// <summary>What of a row stays in the state store.</summary>
+    /// <summary>What of a row stays in the state store, once its batch is projected.</summary>
     byte[] Reduce(byte[] key, byte[] value);
 
     /// <summary>What all replicas have of a row in their state stores, wherever each of them keeps the rest.</summary>

@@ -129,6 +129,7 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
             .Rows.Where(row => row.Key[0] == StateKeys.User)
             .Select(row => new DecidedRow(row.Key[1..], row.Value))
             .ToArray();
+        await projected.ProjectAsync(_place, decided).ConfigureAwait(false);
         foreach (var row in decided)
         {
             if (row.Value is not null)
@@ -137,7 +138,6 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
             }
         }
 
-        await projected.ProjectAsync(_place, decided).ConfigureAwait(false);
         await Store.WriteAsync(batch).ConfigureAwait(false);
     }
 

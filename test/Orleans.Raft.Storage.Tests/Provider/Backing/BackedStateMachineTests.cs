@@ -226,6 +226,22 @@ public sealed class BackedStateMachineTests
         Assert.Equal("written again", await _replica.ReadAsync(1));
     }
 
+    // As when a cluster is recovered from a copy of a directory, and the storage has gone on since.
+    [Fact]
+    public async Task A_write_is_not_lost_under_a_later_row_that_no_entry_brings_again()
+    {
+        var copy = _store.Fork();
+        await _replica.WriteAsync(2, Expectation.Absent, "other");
+        await _replica.WriteAsync(1, Expectation.Absent, "forgotten");
+        _replica.Stop();
+
+        _store = copy;
+        _replica = Start();
+        await _replica.WriteAsync(1, Expectation.Absent, "acknowledged");
+        _replica = Start();
+        Assert.Equal("acknowledged", await _replica.ReadAsync(1));
+    }
+
     [Theory]
     [InlineData("deleted")]
     [InlineData("rolled back")]
