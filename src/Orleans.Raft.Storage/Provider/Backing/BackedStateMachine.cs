@@ -71,7 +71,7 @@ internal sealed partial class BackedStateMachine(
         && !_keepsPayloads
         && RecordRow.Decode(value) is var record
         && record.Payload.Length <= _largest
-        && !_decided.NotStored.Contains(record.Version)
+        && !_decided.NotStored.ContainsKey(record.Version)
             ? RecordRow.Encode(record, withPayload: false)
             : value;
 
@@ -190,7 +190,7 @@ internal sealed partial class BackedStateMachine(
                 .ConfigureAwait(false)
         )
         {
-            _decided.NotStored.Enqueue(written.Version);
+            _decided.NotStored[written.Version] = true;
         }
     }
 
@@ -221,7 +221,7 @@ internal sealed partial class BackedStateMachine(
         /// Writes that met a later row in the storage. Their payloads stay in the engine: after a crash the later entry
         /// is applied again, but a directory that was put back from a copy never gets it.
         /// </summary>
-        public ConcurrentQueue<RecordVersion> NotStored { get; } = new();
+        public ConcurrentDictionary<RecordVersion, bool> NotStored { get; } = new();
 
         public bool TryGet(ReplicaPlace place, byte[] rowKey, out GrainRecord? record)
         {
