@@ -164,6 +164,7 @@ internal sealed partial class GroupClient
                         if (kind == RefusalKind.Gone)
                         {
                             read.Lost.Add(by);
+                            read.Cause = answer.IsEmpty ? read.Cause : DescribeLack(by, answer.Span);
                         }
 
                         read.To = ReplicaId.None;
@@ -174,6 +175,10 @@ internal sealed partial class GroupClient
             }
         }
     }
+
+    private static string DescribeLack(ReplicaId replica, ReadOnlySpan<byte> reason) =>
+        $"Replica {replica} can't read its data: {Encoding.UTF8.GetString(reason).TrimEnd('.')}. Check the disks or "
+        + "the backing storage of the group's silos.";
 
     private void End_NeedsGate(OpenRead read, string outcome)
     {
@@ -260,8 +265,9 @@ internal sealed partial class GroupClient
                 End_NeedsGate(read, "unavailable");
                 read.Answer.TrySetException(
                     _settings.Errors.Unavailable(
-                        $"{_group}: no replica could answer the read within {_settings.Budget}. Is a majority of the "
-                            + $"group's silos running? {DescribeTarget_NeedsGate()}"
+                        $"{_group}: no replica could answer the read within {_settings.Budget}. "
+                            + $"{read.Cause ?? "Is a majority of the group's silos running?"} "
+                            + DescribeTarget_NeedsGate()
                     )
                 );
             }
@@ -342,6 +348,9 @@ internal sealed partial class GroupClient
         public HashSet<ReplicaId> Lost => _lost ??= [];
 
         public bool HasLost(ReplicaId replica) => _lost is not null && _lost.Contains(replica);
+
+        /// <summary>The last reason that a replica gave for lacking the requested rows; null if none did.</summary>
+        public string? Cause { get; set; }
 
         /// <summary>Number of replicas that have timed out in a row.</summary>
         public int SilentCount { get; set; }

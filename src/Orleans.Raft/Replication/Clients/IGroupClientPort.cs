@@ -15,7 +15,7 @@ internal enum RefusalKind : byte
     /// <summary>It leads but is too busy; nothing was proposed. Try again there, later.</summary>
     Busy = 2,
 
-    /// <summary>It has faulted or is stopping; ask another.</summary>
+    /// <summary>It has faulted, is stopping, or lacks the rows of a read (the answer says why); ask another.</summary>
     Gone = 3,
 
     /// <summary>The state machine refused the query by throwing.</summary>

@@ -251,14 +251,14 @@ internal sealed class ReplicaReads(
         catch (StateElsewhereException exception)
         {
             ReplicaEvents.LogElsewhere(context.Logger, context.Group, context.Id, exception.Message);
-            return (RefusalKind.Gone, default);
+            return (RefusalKind.Gone, Encoding.UTF8.GetBytes(exception.Message));
         }
         catch (CorruptionException exception) when (hasOthers())
         {
             // This silo's disk is damaged, not the state: the other replicas have it. Any other IOException is the
             // state machine's own, and would be thrown by all of them.
             ReplicaEvents.LogUnreadable(context.Logger, context.Group, context.Id, exception);
-            return (RefusalKind.Gone, default);
+            return (RefusalKind.Gone, Encoding.UTF8.GetBytes(exception.Message));
         }
         catch (Exception exception)
         {

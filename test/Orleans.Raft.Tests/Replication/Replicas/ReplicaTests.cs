@@ -349,6 +349,16 @@ public sealed class ReplicaTests
     }
 
     [Fact]
+    public void A_read_of_what_no_replica_can_give_names_the_damage_and_not_a_missing_majority()
+    {
+        var cluster = new MiniCluster(machine: _ => new DamagedMachine(static () => true));
+        cluster.Finish(cluster.AddAsync(1, 1));
+        var failure = Assert.Throws<RaftUnavailableException>(() => cluster.Finish(cluster.ReadAsync(2)));
+        Assert.Matches("Replica [123] can't read its data: .*000007.sst", failure.Message);
+        Assert.DoesNotContain("majority", failure.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void An_answer_that_fits_no_message_between_silos_ends_its_read_with_the_reason()
     {
         var cluster = new MiniCluster(machine: _ => new ThriftyMachine());
