@@ -10,7 +10,8 @@ namespace Orleans.Raft.Storage.Clustering;
 /// </summary>
 internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, TimeProvider time)
 {
-    // After as many attempts a read takes any voter's table, and a writer's read does not wait for its turn.
+    // After as many attempts a read takes any voter's table, a writer's read does not wait for its turn, and a busy
+    // voter is left for the next.
     private const int StrictAttempts = 8;
     private static readonly TimeSpan TryTime = TimeSpan.FromSeconds(2.5);
     private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(20);
@@ -115,7 +116,9 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
 
             redirected = "";
             isRepeated |= answer.Status is AnswerStatus.Busy || answer.IsRepeated;
-            _preferred = answer.Status is AnswerStatus.Busy ? _preferred : "";
+
+            // A voter is busy for a moment during an election, and for good while it is cut off from the others.
+            _preferred = answer.Status is AnswerStatus.Busy && attempt <= StrictAttempts ? _preferred : "";
             Trouble = $"{server?.Name}: {answer}";
             await PauseAsync(pause, kind, cancellationToken).ConfigureAwait(false);
             pause = pause * 1.5 < MaxPause ? pause * 1.5 : MaxPause;

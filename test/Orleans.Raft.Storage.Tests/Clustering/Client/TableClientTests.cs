@@ -32,6 +32,20 @@ public sealed class TableClientTests
         Assert.Equal(1, other.Asked);
     }
 
+    // As one that is cut off from the others, or that the replacement has removed from the group.
+    [Fact]
+    public async Task A_replacement_is_not_left_to_a_voter_that_stays_busy()
+    {
+        var (cutOff, other) = (new Server("s1"), new Server("s2"));
+        var client = new TableClient(() => [cutOff, other], TimeProvider.System);
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        await client.ChangeAsync(Alive(1), limit.Token);
+
+        cutOff.Answers = static _ => Answer.Busy("the group has no leader");
+        await client.AskAsync(FrameKind.Replace, default, limit.Token);
+        Assert.Equal(1, other.Asked);
+    }
+
     // A machine without power keeps its connections for seconds, and a silo that stops has less for each operation.
     [Fact]
     public async Task A_leader_that_does_not_answer_one_operation_in_time_is_not_the_first_to_be_asked_in_the_next()
