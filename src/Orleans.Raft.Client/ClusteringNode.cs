@@ -291,7 +291,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
         _voter = null;
     }
 
-    // The own voter first: it answers without a connection.
+    // The own voter first: it answers without a connection. A voter that is frozen, or has no power, would take the
+    // whole time of an attempt, so those that are not heard are asked only where there is no other.
     private List<ITableServer> Servers()
     {
         var servers = new List<ITableServer>();
@@ -300,7 +301,12 @@ internal sealed class ClusteringNode : IAsyncDisposable
             servers.Add(voter);
         }
 
-        servers.AddRange(Links.All.OrderBy(static link => link.Peer is null));
+        servers.AddRange(Links.All.Where(static link => link.IsHeard));
+        if (servers.Count == 0)
+        {
+            servers.AddRange(Links.All);
+        }
+
         if (servers.Count == 0 && _voter is { } alone)
         {
             servers.Add(alone);

@@ -10,10 +10,14 @@ internal sealed class ClientConnection(FrameStream stream, PeerIdentity peer, Ti
     private readonly FrameConnection _frames = new(stream, time);
     private readonly ConcurrentDictionary<long, TaskCompletionSource<Answer>> _waiting = new();
     private long _lastId;
+    private long _heard = time.GetTimestamp();
     private volatile bool _hasEnded;
 
     /// <summary>Identity of the voter at the other end.</summary>
     public PeerIdentity Peer { get; } = peer;
+
+    /// <summary>False while the answer to a heartbeat is overdue.</summary>
+    public bool IsHeard => time.GetElapsedTime(Volatile.Read(ref _heard)) < TransportLimits.HeartbeatOverdue;
 
     /// <summary>Sends a frame, or drops it when too much waits.</summary>
     public bool TrySend(in Frame frame) => _frames.TrySend(frame);
@@ -68,6 +72,7 @@ internal sealed class ClientConnection(FrameStream stream, PeerIdentity peer, Ti
 
     private void OnFrame(Frame frame, CancellationToken ending)
     {
+        Volatile.Write(ref _heard, time.GetTimestamp());
         if (frame.Kind is FrameKind.Answer && _waiting.TryGetValue(frame.Id, out var waiting))
         {
             waiting.TrySetResult(Answer.Decode(frame.Body));

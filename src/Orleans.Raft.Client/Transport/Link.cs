@@ -40,6 +40,9 @@ internal sealed partial class Link(
     /// <summary>Identity of the voter while a connection stands; null without one.</summary>
     public PeerIdentity? Peer => Current?.Peer;
 
+    /// <summary>Whether a connection stands, and the voter answers its heartbeats.</summary>
+    public bool IsHeard => Current is { IsHeard: true };
+
     /// <summary>Why it could not be reached the last time; empty while a connection stands.</summary>
     public string Trouble { get; private set; } = "not dialed yet";
 

@@ -46,6 +46,9 @@ internal static class TransportLimits
     /// <summary>Time between two heartbeats of the side that dialed.</summary>
     public static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 
+    /// <summary>A voter that has sent nothing for so long is not asked for the table while another can be.</summary>
+    public static readonly TimeSpan HeartbeatOverdue = HeartbeatInterval * 1.25;
+
     /// <summary>A connection on which no whole frame has arrived for so long is closed.</summary>
     public static readonly TimeSpan SilenceTime = TimeSpan.FromSeconds(6);
 

@@ -22,6 +22,8 @@ internal sealed class StubHandler : ITransportHandler, IAsyncDisposable
 
     public Action OnMessage { get; set; } = static () => { };
 
+    public Action OnRequest { get; set; } = static () => { };
+
     public Task<Answer> Answer { get; set; } = Task.FromResult(new Answer(AnswerStatus.Ok));
 
     public static Handshake HandshakeOf(string name)
@@ -39,7 +41,11 @@ internal sealed class StubHandler : ITransportHandler, IAsyncDisposable
         FrameKind kind,
         ReadOnlyMemory<byte> body,
         CancellationToken cancellationToken
-    ) => Answer;
+    )
+    {
+        OnRequest();
+        return Answer;
+    }
 
     public ValueTask DisposeAsync() => _listener.DisposeAsync();
 }
