@@ -305,6 +305,50 @@ public sealed class EarlierTableTests
     }
 
     [Fact]
+    public async Task A_start_that_is_cancelled_or_finds_its_port_taken_converts_nothing_and_the_next_one_does()
+    {
+        await using var cluster = new VoterCluster(1) { EarlierSilosTime = TimeSpan.FromHours(1) };
+        await WriteAsync(cluster);
+        using (var other = new TcpListener(IPAddress.Loopback, cluster.PortOf("s1")))
+        {
+            other.Start();
+            await using var refused = cluster.NewNode("s1");
+            await Assert.ThrowsAsync<InvalidOperationException>(() => refused.StartAsync(default));
+        }
+
+        using var cancellation = new CancellationTokenSource();
+        await using var cancelled = cluster.NewNode("s1");
+        var starting = cancelled.StartAsync(cancellation.Token);
+        await using var client = EarlierLink(cluster, "client", voters: "");
+        await Until.TrueAsync(() => client.Refusal is not null, "the voter listens");
+        await cancellation.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => starting.WaitAsync(Until.Limit));
+        await using (var store = await cluster.Stores.OpenAsync(Directory, default))
+        {
+            Assert.Equal([EarlierTable.LogGroup, EarlierTable.StateGroup], store.Groups);
+        }
+
+        cluster.EarlierSilosTime = TimeSpan.Zero;
+        await cluster.StartAsync("s1");
+        await cluster.HaveRowsAsync(2, "s1");
+    }
+
+    [Fact]
+    public async Task An_earlier_silo_is_found_over_tls_also_where_it_spells_the_name_of_the_voter_otherwise()
+    {
+        using var certificate = TestCertificates.New();
+        await using var cluster = new VoterCluster(1)
+        {
+            EarlierSilosTime = TimeSpan.FromHours(1),
+            ServerTls = new() { ServerCertificate = certificate },
+            ClientTls = new() { RemoteCertificateValidationCallback = (_, found, _, _) => certificate.Equals(found) },
+        };
+        await WriteAsync(cluster);
+        await using var silo = EarlierLink(cluster, "s3", voters: "S1");
+        await Assert.ThrowsAsync<OrleansConfigurationException>(() => cluster.StartAsync("s1").WaitAsync(Until.Limit));
+    }
+
+    [Fact]
     public async Task A_voter_dials_those_that_only_its_saved_state_names()
     {
         await using var cluster = new VoterCluster(2);
@@ -326,7 +370,14 @@ public sealed class EarlierTableTests
     {
         var self = new PeerIdentity(name, Guid.Empty, 0, Guid.Empty);
         var handshake = new Handshake(cluster.ClusterId, cluster.Secret, () => self, voters) { Protocol = 1 };
-        var link = new Link("s1", handshake, voter => [cluster.AddressOf(voter)], null, cluster.Time, new LogLines());
+        var link = new Link(
+            "S1",
+            handshake,
+            _ => [cluster.AddressOf("s1")],
+            cluster.ClientTls,
+            cluster.Time,
+            new LogLines()
+        );
         link.Start();
         return link;
     }

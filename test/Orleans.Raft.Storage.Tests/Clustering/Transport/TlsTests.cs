@@ -42,6 +42,28 @@ public sealed class TlsTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.Equal(3, table.Voters.Count);
     }
 
+    [Fact]
+    public async Task A_snapshot_of_the_table_that_is_longer_than_a_record_of_tls_arrives()
+    {
+        await _cluster.StopAsync("s3");
+        var client = _cluster["s1"].Client;
+        for (var i = 1; i <= 60; i++)
+        {
+            var table = await client.ReadAsync(true, CancellationToken.None);
+            var insert = new TableCommand
+            {
+                Kind = TableCommandKind.Insert,
+                Row = new SiloRow { Silo = $"127.0.0.1:{i}@1", SiloName = new string('n', 1000) },
+                Version = table.Version + 1,
+                VersionETag = table.VersionETag,
+            };
+            Assert.Equal(TableResult.Done, await client.ChangeAsync(insert, CancellationToken.None));
+        }
+
+        await _cluster.StartAsync("s3");
+        await _cluster.HaveRowsAsync(60, "s3");
+    }
+
     [Theory]
     [InlineData("without TLS")]
     [InlineData("without a certificate")]
