@@ -8,7 +8,7 @@ public sealed class TableClientTests
     [Fact]
     public async Task A_change_whose_time_ends_while_another_one_opens_the_session_ends_as_any_that_got_no_answer()
     {
-        var client = new TableClient(static () => [new Silent()], TimeProvider.System);
+        var client = new TableClient(static () => [new Server("s1") { IsSilent = true }], TimeProvider.System);
         var command = new TableCommand { Kind = TableCommandKind.DeleteAll };
         using var later = new CancellationTokenSource();
         var opening = client.ChangeAsync(command, later.Token);
@@ -90,7 +90,6 @@ public sealed class TableClientTests
     [InlineData(5)]
     public async Task Who_does_not_reach_the_leader_reads_from_another_voter(int voters)
     {
-        // As links are ordered: who isn't connected is last.
         var leader = new Server("leader") { Answers = static _ => new Answer(AnswerStatus.NotReady) };
         var followers = Enumerable
             .Range(1, voters - 1)
@@ -150,13 +149,5 @@ public sealed class TableClientTests
                 ? new TaskCompletionSource<Answer>().Task.WaitAsync(cancellationToken)
                 : Task.FromResult(Answers(body));
         }
-    }
-
-    private sealed class Silent : ITableServer
-    {
-        public string Name => "s1";
-
-        public Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
-            new TaskCompletionSource<Answer>().Task.WaitAsync(cancellationToken);
     }
 }

@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;
@@ -18,15 +17,6 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
     private readonly LogLines _log = new();
 
     public void Dispose() => output.WriteLine(_log.ToString());
-
-    private static X509Certificate2 Certificate()
-    {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        return new CertificateRequest("CN=clustering", key, HashAlgorithmName.SHA256).CreateSelfSigned(
-            DateTimeOffset.UtcNow.AddDays(-1),
-            DateTimeOffset.UtcNow.AddDays(1)
-        );
-    }
 
     [Fact]
     public async Task A_connection_that_stood_and_broke_is_dialed_again_without_a_growing_pause()
@@ -62,7 +52,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
     [Fact]
     public async Task A_check_of_certificates_that_throws_costs_an_attempt_and_a_line_on_either_side_and_not_the_link()
     {
-        using var certificate = Certificate();
+        using var certificate = TestCertificates.New();
         var (clientChecks, serverChecks) = (0, 0);
         var serverTls = new SslServerAuthenticationOptions
         {
@@ -105,7 +95,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         ) => local[0];
 
         // None of them as it is by default; what a platform or this list lacks is seen below.
-        using var certificate = Certificate();
+        using var certificate = TestCertificates.New();
         var given = new SslClientAuthenticationOptions
         {
             TargetHost = "voters.example",

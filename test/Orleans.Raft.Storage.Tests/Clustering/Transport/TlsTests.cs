@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;
@@ -10,8 +9,8 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 public sealed class TlsTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private readonly VoterCluster _cluster = new(3);
-    private readonly X509Certificate2 _certificate = Certificate("CN=clustering");
-    private readonly X509Certificate2 _stranger = Certificate("CN=stranger");
+    private readonly X509Certificate2 _certificate = TestCertificates.New();
+    private readonly X509Certificate2 _stranger = TestCertificates.New();
 
     public async Task InitializeAsync()
     {
@@ -95,15 +94,6 @@ public sealed class TlsTests(ITestOutputHelper output) : IAsyncLifetime
                     line.Contains("certificate", StringComparison.OrdinalIgnoreCase)
                 ),
             "the line says why"
-        );
-    }
-
-    private static X509Certificate2 Certificate(string subject)
-    {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        return new CertificateRequest(subject, key, HashAlgorithmName.SHA256).CreateSelfSigned(
-            DateTimeOffset.UtcNow.AddDays(-1),
-            DateTimeOffset.UtcNow.AddDays(1)
         );
     }
 
