@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;
@@ -10,8 +9,8 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 public sealed class TlsTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private readonly VoterCluster _cluster = new(3);
-    private readonly X509Certificate2 _certificate = Certificate("CN=clustering");
-    private readonly X509Certificate2 _stranger = Certificate("CN=stranger");
+    private readonly X509Certificate2 _certificate = TestCertificates.New();
+    private readonly X509Certificate2 _stranger = TestCertificates.New();
 
     public async Task InitializeAsync()
     {
@@ -40,6 +39,28 @@ public sealed class TlsTests(ITestOutputHelper output) : IAsyncLifetime
         var client = await _cluster.ClientAsync();
         var table = await client.Client.ReadAsync(true, CancellationToken.None);
         Assert.Equal(3, table.Voters.Count);
+    }
+
+    [Fact]
+    public async Task A_snapshot_of_the_table_that_is_longer_than_a_record_of_tls_arrives()
+    {
+        await _cluster.StopAsync("s3");
+        var client = _cluster["s1"].Client;
+        for (var i = 1; i <= 60; i++)
+        {
+            var table = await client.ReadAsync(true, CancellationToken.None);
+            var insert = new TableCommand
+            {
+                Kind = TableCommandKind.Insert,
+                Row = new SiloRow { Silo = $"127.0.0.1:{i}@1", SiloName = new string('n', 1000) },
+                Version = table.Version + 1,
+                VersionETag = table.VersionETag,
+            };
+            Assert.Equal(TableResult.Done, await client.ChangeAsync(insert, CancellationToken.None));
+        }
+
+        await _cluster.StartAsync("s3");
+        await _cluster.HaveRowsAsync(60, "s3");
     }
 
     [Theory]
@@ -73,15 +94,6 @@ public sealed class TlsTests(ITestOutputHelper output) : IAsyncLifetime
                     line.Contains("certificate", StringComparison.OrdinalIgnoreCase)
                 ),
             "the line says why"
-        );
-    }
-
-    private static X509Certificate2 Certificate(string subject)
-    {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        return new CertificateRequest(subject, key, HashAlgorithmName.SHA256).CreateSelfSigned(
-            DateTimeOffset.UtcNow.AddDays(-1),
-            DateTimeOffset.UtcNow.AddDays(1)
         );
     }
 
