@@ -13,12 +13,16 @@ internal static class Inspection
         orleans-raft inspect dump DIR [GROUP]    segments, groups and state as tables; with GROUP (orders/17) its entries
 
         DIR is one silo's data directory, for instance raft-data/silo-1. Nothing may have it open, and nothing is
-        changed. Every byte of the log and every row of the state store is read.
+        changed. Every byte of the log and every row of the state store is read, those of a voter's folder clustering
+        too; name that folder to see its tables.
 
         It exits with 0 when the directory is clean, 1 with a torn tail (a crash interrupted the last batch, which was
         never acknowledged; the next start cuts it), 2 when it is corrupt, 3 when it can't be read (no such directory or
         group, in use, written by a newer version, or a disk error), 64 when the command line is wrong.
         """;
+
+    /// <summary>The folder of a voter's membership table within a data directory.</summary>
+    public const string VoterFolder = "clustering";
 
     /// <summary>Runs what stands behind <c>orleans-raft inspect</c>.</summary>
     /// <returns>The exit code.</returns>
@@ -30,9 +34,9 @@ internal static class Inspection
     public static int? TryRun(IReadOnlyList<string> arguments, TextWriter output, TextWriter errors) =>
         arguments switch
         {
-            ["check", var directory] => Check(EngineInspector.Inspect(directory), output),
-            ["status", var directory] => Status(EngineInspector.Inspect(directory), output),
-            ["dump", var directory] => Dump(EngineInspector.Inspect(directory), output),
+            ["check", var directory] => Check(Inspect(directory), output),
+            ["status", var directory] => Status(Inspect(directory), output),
+            ["dump", var directory] => Dump(Inspect(directory), output),
             ["dump", var directory, var text] when RaftGroupId.TryParse(text, out var group) => DumpEntries(
                 directory,
                 group,
@@ -41,6 +45,30 @@ internal static class Inspection
             ),
             _ => null,
         };
+
+    // A silo starts only if both its stores are whole. One without Raft storage has the voter's alone.
+    private static EngineReport Inspect(string directory)
+    {
+        var folder = Path.Combine(directory, VoterFolder);
+        if (!File.Exists(Path.Combine(folder, "identity")) && !Directory.Exists(Path.Combine(folder, "log")))
+        {
+            return EngineInspector.Inspect(directory);
+        }
+
+        var voter = EngineInspector.Inspect(folder);
+        if (Directory.GetFileSystemEntries(directory).Length == 1)
+        {
+            return voter;
+        }
+
+        var silo = EngineInspector.Inspect(directory);
+        return silo with
+        {
+            Condition = voter.Condition > silo.Condition ? voter.Condition : silo.Condition,
+            Problems = [.. silo.Problems, .. voter.Problems],
+            Notes = [.. silo.Notes, $"{voter.Directory}: {Verdict(voter)}"],
+        };
+    }
 
     private static string MistakeIn(IReadOnlyList<string> arguments) =>
         arguments switch

@@ -40,6 +40,23 @@ public sealed class InspectorTests(ITestOutputHelper output) : IDisposable
         Assert.Equal(EngineCondition.Clean, report.Condition);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_verdict_covers_the_folder_of_the_silos_voter(bool hasStorage)
+    {
+        var voter = Path.Combine(_directory.Path, "clustering");
+        await (hasStorage ? EngineDirectory.MakeAsync(_directory.Path) : Task.CompletedTask);
+        await EngineDirectory.MakeAsync(voter);
+        Assert.Equal(0, Run("check", _directory.Path).Code);
+
+        var segment = Path.Combine(voter, "log", Path.GetFileName(EngineInspector.Inspect(voter).Segments[0].File));
+        await File.WriteAllBytesAsync(segment, new byte[new FileInfo(segment).Length]);
+        var (code, text) = Run("check", _directory.Path);
+        Assert.Equal(2, code);
+        Assert.Contains(segment, text, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_whole_directory_is_shown_and_not_changed()
     {
