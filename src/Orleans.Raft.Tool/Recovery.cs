@@ -77,6 +77,15 @@ internal static class Recovery
             return ExitCode.Failed;
         }
 
+        if (IsVoterFolder(settings.Directory))
+        {
+            await errors.WriteLineAsync(
+                $"{settings.Directory} holds the membership table, which is not recovered but begun anew. Name the "
+                    + "silo's data directory, one above it. Nothing was changed."
+            );
+            return ExitCode.Failed;
+        }
+
         var engine = new StorageEngine(new RaftEngineOptions());
         try
         {
@@ -95,6 +104,11 @@ internal static class Recovery
             return ExitCode.Failed;
         }
     }
+
+    // A silo's own directory may have that name, too, and has more groups than the control group.
+    private static bool IsVoterFolder(string directory) =>
+        new DirectoryInfo(Path.TrimEndingDirectorySeparator(directory)).Name == Inspection.VoterFolder
+        && EngineInspector.Inspect(directory).Groups.Count <= 1;
 
     private static string? FindMistake(IReadOnlyList<string> arguments, Dictionary<string, string> values)
     {

@@ -65,6 +65,17 @@ public sealed class CommandLineTests : IDisposable
     }
 
     [Fact]
+    public async Task Recovering_from_a_voters_folder_is_refused()
+    {
+        var folder = Path.Combine(_directory.Path, "clustering");
+        var engine = new Storage.Engine.StorageEngine(EngineDirectory.Options);
+        await (await engine.OpenAsync(EngineDirectory.Settings(folder), default)).DisposeAsync();
+        var (code, _, errors) = await RecoverAsync(folder + Path.DirectorySeparatorChar, "silo-1");
+        Assert.Equal(1, code);
+        Assert.Contains("holds the membership table", errors, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Recovering_under_another_silos_name_is_refused_and_says_whose_directory_it_is()
     {
         await EngineDirectory.MakeAsync(_directory.Path);
