@@ -35,6 +35,7 @@ internal sealed class RaftOptionsValidator(
         Range(value.LeaderBalancingInterval, TimeSpan.FromMilliseconds(100), TimeSpan.FromHours(1));
         ValidateNames(value);
         ValidateFamilies();
+        ValidateDirectory(value);
         if (!value.InMemory && !stores.Any())
         {
             throw new OrleansConfigurationException(
@@ -121,6 +122,35 @@ internal sealed class RaftOptionsValidator(
             );
         }
     }
+
+    private void ValidateDirectory(RaftOptions value)
+    {
+        if (value is { InMemory: false, DataDirectory: "" })
+        {
+            throw new OrleansConfigurationException(
+                "RaftOptions.DataDirectory is empty. Name a directory, or leave the option out for raft-data/{SiloName}."
+            );
+        }
+
+        var name = silo.Value.SiloName;
+        if (value is { InMemory: false, DataDirectory: null } && FindOtherSpelling(name) is { } other)
+        {
+            throw new OrleansConfigurationException(
+                $"SiloOptions.SiloName is {name}, which has no data directory yet, and {other} is there. Letter case "
+                    + "counts in a silo's name: this one would start empty. Spell the name as before; for a new silo "
+                    + "choose another name, or set RaftOptions.DataDirectory."
+            );
+        }
+    }
+
+    private static string? FindOtherSpelling(string? name) =>
+        name is null
+        || !Directory.Exists(RaftSettings.DataRoot)
+        || Directory.Exists(Path.Combine(RaftSettings.DataRoot, name))
+            ? null
+            : Directory
+                .EnumerateDirectories(RaftSettings.DataRoot)
+                .FirstOrDefault(other => name.Equals(Path.GetFileName(other), StringComparison.OrdinalIgnoreCase));
 
     private bool IsSeveral(string name) =>
         (name.Contains(',') || name.Trim().Length < name.Length) && name != silo.Value.SiloName;

@@ -18,6 +18,9 @@ internal static class RaftSettings
     /// </summary>
     public const int AppendBytes = 64 * 1024;
 
+    /// <summary>Where silos without a configured data directory have theirs, each under its name.</summary>
+    public const string DataRoot = "raft-data";
+
     /// <summary>Bytes that a message between silos may have beside a command or query.</summary>
     private const int EnvelopeBytes = 32 * 1024;
 
@@ -36,7 +39,7 @@ internal static class RaftSettings
             Silo = silo.Name,
             Address = silo.SiloAddress.ToParsableString(),
             ServiceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
-            DataDirectory = options.DataDirectory ?? Path.Combine("raft-data", silo.Name),
+            DataDirectory = options.DataDirectory ?? Path.Combine(DataRoot, silo.Name),
             InitialSilos = [.. options.InitialSilos],
             Voters = services.GetService<ClusteringVoters>()?.SeenBy(silo.Name) ?? [],
             Families = families.Values.ToDictionary(

@@ -47,6 +47,17 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_silo_whose_name_differs_from_a_known_one_only_in_letter_case_does_not_join_and_says_why()
+    {
+        var twin = new Node(this, "S3");
+        await twin.StartAsync();
+        await UntilAsync(() => twin.Silo.Progress.WaitsFor.Contains("has a silo s3", StringComparison.Ordinal));
+        Assert.False(twin.Silo.Progress.IsSettled);
+        Assert.Null((await _nodes["s2"].Silo.Control.ReadAsync(CancellationToken.None)).BindingOf("S3"));
+        await twin.Silo.CloseAsync();
+    }
+
+    [Fact]
     public async Task A_silo_that_stops_hands_over_and_the_others_go_on_without_it()
     {
         var leader = await LeaderAsync();

@@ -189,6 +189,40 @@ public sealed class RaftOptionsTests
         Assert.Equal(expected, options.SiloName);
     }
 
+    [Fact]
+    public void An_empty_data_directory_is_refused_by_its_option()
+    {
+        var refusal = Assert.Throws<OrleansConfigurationException>(() =>
+            Validate(new() { ["InMemory"] = "false", ["DataDirectory"] = "" })
+        );
+        Assert.StartsWith("RaftOptions.DataDirectory is empty", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_name_that_misses_its_data_directory_only_by_letter_case_is_refused()
+    {
+        var name = $"silo-{Guid.NewGuid():N}";
+        var (path, other) = (Path.Combine(RaftSettings.DataRoot, name), name.ToUpperInvariant());
+        Directory.CreateDirectory(path);
+        try
+        {
+            // Where the file system ignores case the directory is found, and refused by its identity.
+            var isFound = Directory.Exists(Path.Combine(RaftSettings.DataRoot, other));
+            var refusal = Assert.Throws<OrleansConfigurationException>(() =>
+                Validate(new() { ["InMemory"] = "false" }, siloName: other)
+            );
+            Assert.Contains(
+                isFound ? "no storage engine" : $"{path} is there",
+                refusal.Message,
+                StringComparison.Ordinal
+            );
+        }
+        finally
+        {
+            Directory.Delete(path);
+        }
+    }
+
     private static IConfiguration Section(Dictionary<string, string?> values) =>
         new ConfigurationBuilder().AddInMemoryCollection(values).Build();
 

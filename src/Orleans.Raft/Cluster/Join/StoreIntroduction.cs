@@ -57,7 +57,7 @@ internal sealed partial class StoreIntroduction(
         // the control group will say so, which knows more than the catalog at hand may.
         var binding = known.BindingOf(settings.Silo);
         var isOther = IsOther(binding);
-        if ((binding is null || isOther) && FindReasonToWait(binding) is { } reason)
+        if ((binding is null || isOther) && (FindReasonToWait(binding) ?? FindOtherSpelling(known)) is { } reason)
         {
             Wait(reason);
             return;
@@ -214,6 +214,17 @@ internal sealed partial class StoreIntroduction(
                 + $"replicas are replaced when it has run for {settings.ReplacementDelay} "
                 + $"(RaftOptions.ReplacementDelay)"
         : null;
+
+    // As a new silo it would be ready without a replica, and a rolling restart would go on with the next one.
+    private string? FindOtherSpelling(Catalog known) =>
+        known.BindingOf(settings.Silo) is null
+        && known.Silos.FirstOrDefault(other =>
+            !other.IsRetired && string.Equals(other.Silo, settings.Silo, StringComparison.OrdinalIgnoreCase)
+        )
+            is { } twin
+            ? $"the cluster has a silo {twin.Silo}, and letter case counts in a silo's name. Spell this one's name so "
+                + $"(SiloOptions.SiloName), or remove {twin.Silo} first (RemoveSiloAsync)"
+            : null;
 
     private void Refuse(string reason)
     {
