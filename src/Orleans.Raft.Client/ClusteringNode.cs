@@ -163,13 +163,18 @@ internal sealed class ClusteringNode : IAsyncDisposable
         );
 
     /// <summary>
-    /// Why the bootstrap will not use this process's list of voters: a majority of the voters that it names has another
-    /// list. Null while that is not known.
+    /// Why this process can't start as it is configured: its voter's directory has another cluster id, or a majority of
+    /// the voters that it names has another list for the bootstrap. Null while neither is known.
     /// </summary>
     /// <param name="hasWaited">True when all have had time to start: then it is enough that more of those that run have
     /// another list than have this one.</param>
-    public string? FindWrongList(bool hasWaited)
+    public string? FindMisconfiguration(bool hasWaited)
     {
+        if (_voter?.OtherCluster is { } other)
+        {
+            return $"Clustering voter {Name}: {other}";
+        }
+
         var differences = Links.All.Select(static link => link.Difference).OfType<string>().ToList();
         var alike = Links.All.Count(static link => link.Peer is not null) + (_voter is null ? 0 : 1);
         return differences.Count * 2 > _settings.Voters.Count || (hasWaited && differences.Count > alike)

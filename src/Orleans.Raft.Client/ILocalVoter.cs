@@ -12,6 +12,9 @@ internal interface ILocalVoter : ITableServer, IAsyncDisposable
     /// <summary>Why the voter takes no part in the group; empty while it does.</summary>
     string Trouble { get; }
 
+    /// <summary>How the voter's directory belongs to another cluster id; null while that has not shown.</summary>
+    string? OtherCluster { get; }
+
     /// <summary>Whether the voter has a replica of the table and knows a leader.</summary>
     bool HasLeader { get; }
 

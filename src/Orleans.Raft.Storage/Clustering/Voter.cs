@@ -95,6 +95,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
                 : _silo.Progress.WaitsFor
             );
 
+    /// <inheritdoc/>
+    public string? OtherCluster => _machine?.OtherCluster;
+
     /// <summary>Whether it votes and knows a leader.</summary>
     public bool HasLeader => Replica?.WhyNotReady(long.MaxValue) is null && Replica is not null;
 

@@ -38,6 +38,10 @@ public sealed class ClusteringNodeTests
             () => node.Voter!.Trouble.Contains("ClusterId must not change", StringComparison.Ordinal),
             "s1 names the reason"
         );
+        var refusal = await Assert.ThrowsAsync<Runtime.OrleansConfigurationException>(() =>
+            cluster.Table("s1").InitializeMembershipTableAsync(true, default).WaitAsync(Until.Limit)
+        );
+        Assert.Contains("of the cluster 'test', this is 'other'", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

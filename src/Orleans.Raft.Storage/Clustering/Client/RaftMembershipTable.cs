@@ -35,7 +35,7 @@ internal sealed partial class RaftMembershipTable(
     /// whom.
     /// </summary>
     /// <exception cref="OrleansConfigurationException">The group does not exist yet, and most of the voters are
-    /// configured with another list of voters.</exception>
+    /// configured with another list of voters; or the own voter's directory has another cluster id.</exception>
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
     {
         var hasWaited = false;
@@ -52,7 +52,7 @@ internal sealed partial class RaftMembershipTable(
                         .ConfigureAwait(false) != reading
                 )
                 {
-                    if (node.FindWrongList(hasWaited) is not null)
+                    if (node.FindMisconfiguration(hasWaited) is not null)
                     {
                         await round.CancelAsync().ConfigureAwait(false);
                     }
@@ -62,7 +62,7 @@ internal sealed partial class RaftMembershipTable(
                 return;
             }
             catch (TableUnavailableException)
-                when (!cancellationToken.IsCancellationRequested && node.FindWrongList(hasWaited) is { } reason)
+                when (!cancellationToken.IsCancellationRequested && node.FindMisconfiguration(hasWaited) is { } reason)
             {
                 throw new OrleansConfigurationException(reason);
             }

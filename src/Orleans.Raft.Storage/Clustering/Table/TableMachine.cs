@@ -43,6 +43,9 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     /// <summary>The table as applied here; read from any thread.</summary>
     public TableView View { get; private set; }
 
+    /// <summary>Set when the stored table has turned out to be another cluster's; read from any thread.</summary>
+    public string? OtherCluster { get; private set; }
+
     /// <summary>A command of the table as the group takes it.</summary>
     public static byte[] Wrap(ReadOnlySpan<byte> command) => [Mark, .. command];
 
@@ -145,10 +148,11 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     {
         if (stored != _cluster)
         {
-            throw new InvalidOperationException(
+            OtherCluster =
                 $"the directory holds the membership table of the cluster '{stored}', this is '{_cluster}'. "
-                    + "ClusterId must not change with the data directory kept."
-            );
+                + "ClusterId must not change with the data directory kept: change it back, or empty the folder "
+                + "clustering of every voter.";
+            throw new InvalidOperationException(OtherCluster);
         }
     }
 

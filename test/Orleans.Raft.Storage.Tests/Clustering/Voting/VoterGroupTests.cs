@@ -78,11 +78,11 @@ public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
             .ToDictionary(static name => name, _cluster.AddressOrNowhere);
         await _cluster.StartAsync("s3", five);
         await Until.TrueAsync(
-            () => _cluster["s3"].FindWrongList(hasWaited: true) is not null,
+            () => _cluster["s3"].FindMisconfiguration(hasWaited: true) is not null,
             "s3 finds that both others have another list"
         );
-        Assert.Null(_cluster["s3"].FindWrongList(hasWaited: false));
-        Assert.Null(_cluster["s1"].FindWrongList(hasWaited: true));
+        Assert.Null(_cluster["s3"].FindMisconfiguration(hasWaited: false));
+        Assert.Null(_cluster["s1"].FindMisconfiguration(hasWaited: true));
         await _cluster.StopAsync("s3");
 
         await _cluster.StartAsync("s3");
