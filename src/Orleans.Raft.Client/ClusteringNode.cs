@@ -191,16 +191,34 @@ internal sealed class ClusteringNode : IAsyncDisposable
                     + "(a voter's name is its SiloOptions.SiloName). "
             : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
             : "";
-        var away = Links
-            .All.Where(static link => link.Peer is null)
-            .Select(static link => $"{link.Name} ({link.Trouble})")
+        var voters = (_voter?.Table ?? _last)?.Voters.Values.ToLookup(
+            static voter => voter.Name,
+            StringComparer.OrdinalIgnoreCase
+        );
+
+        // Links outlive the votes of their voters.
+        var links = Links.All.Where(link => voters?.Contains(link.Name) ?? true).ToList();
+        var emptied = links
+            .Where(link => link.Peer is { } peer && voters?[link.Name].All(voter => voter.Store != peer.Store) is true)
+            .Select(static link => link.Name)
+            .Order(StringComparer.Ordinal)
             .ToList();
-        return own
-            + (
-                away.Count == 0
-                    ? $"All voters are connected; last answer: {Client.Trouble}"
-                    : $"Not connected: {string.Join(", ", away)}. Start these, or check their addresses in Voters."
-            );
+        if (emptied.Count > 0)
+        {
+            own +=
+                $"Without the folder clustering that votes: {string.Join(", ", emptied)}. If the others are no "
+                + "majority, read \"When a majority is lost\" in docs/operations.md. ";
+        }
+
+        var away = links.FindAll(static link => link.Peer is null);
+        return away.Count == 0
+            ? $"{own}All voters are connected; last answer: {Client.Trouble}"
+            : $"{own}Not connected: {string.Join(", ", away.Select(static link => $"{link.Name} ({link.Trouble})"))}."
+                + (
+                    away.Exists(static link => link.Refusal is null)
+                        ? " Start these, or check their addresses in Voters."
+                        : ""
+                );
     }
 
     /// <summary>

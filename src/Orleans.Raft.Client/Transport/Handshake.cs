@@ -207,7 +207,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
 
         if (hello.Cluster != cluster)
         {
-            return $"it belongs to cluster '{hello.Cluster}', this is '{cluster}'.";
+            return $"{hello.Peer.Silo} has the ClusterId '{hello.Cluster}', {me.Silo} has '{cluster}'.";
         }
 
         if (!IsSame(hello.Expected, me.Silo))

@@ -91,7 +91,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
                 Replica is not null ? ""
                 : _silo.Introduction.IsDone
                     ? "it is none of the group's voters. It votes when it takes another one's place "
-                        + "(IRaftClusteringManagement.ReplaceVoterAsync)"
+                        + "(IRaftClusteringManagement.ReplaceVoterAsync); for more voters see \"Adding a silo\" in "
+                        + "docs/operations.md"
                 : _silo.Progress.WaitsFor
             );
 
@@ -243,7 +244,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         )
         {
             return $"store {peer.Store:N} was opened as number {last.OpenCounter} before and comes as "
-                + $"{peer.OpenCounter}: its directory was restored or copied.";
+                + $"{peer.OpenCounter}: its directory was restored or copied. Empty its folder clustering.";
         }
 
         _voters.OnConnected(peer);

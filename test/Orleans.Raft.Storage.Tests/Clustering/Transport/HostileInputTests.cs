@@ -164,7 +164,7 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
             what switch
             {
                 "wrong secret" => "does not prove that it knows the secret",
-                "another cluster" => "it belongs to cluster 'other'",
+                "another cluster" => "has the ClusterId 'other'",
                 "another version" => "protocol 1",
                 "another voter" => "it looks for voter 's9'",
                 _ => "bytes was announced",

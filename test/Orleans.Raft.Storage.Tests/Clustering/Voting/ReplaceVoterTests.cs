@@ -327,6 +327,27 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_waiting_voter_names_those_that_have_lost_their_folders_and_not_those_that_were_replaced()
+    {
+        _cluster.Add("s4");
+        await _cluster.StartAsync("s4");
+        await ReplaceAsync("s2", "s1", "s4");
+        await _cluster.SeesAsync("s2", static table => !table.Voters.ContainsKey(1), "s1 has left");
+        foreach (var name in (string[])["s1", "s3", "s4"])
+        {
+            await _cluster.StopAsync(name);
+            _cluster.Stores.Wipe(name);
+        }
+
+        await Task.WhenAll(_cluster.StartAsync("s3"), _cluster.StartAsync("s4"));
+        await Until.TrueAsync(
+            () => _cluster["s2"].DescribeWaiting().Contains("that votes: s3, s4.", StringComparison.Ordinal),
+            "s2 names both"
+        );
+        Assert.DoesNotContain("Start these", _cluster["s2"].DescribeWaiting(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Who_cannot_take_the_place_is_refused_and_the_reason_is_said()
     {
         Assert.Contains("already", await RefusedAsync("s1", "s2"), StringComparison.Ordinal);
