@@ -18,13 +18,15 @@ public interface IRaftClusteringManagement
 
     /// <summary>
     /// Replaces a voter: one whose data directory is lost, by itself under the same name; or one that is to go, by
-    /// another silo. The newcomer must run and be named in its own <c>Voters</c>. It needs a
-    /// majority of the present voters. Returns when the newcomer votes and the old replica doesn't any more; safe to
-    /// repeat.
+    /// another silo. The newcomer must run and be named in its own <c>Voters</c>. It needs a majority of the present
+    /// voters. Waits for both, with a warning in the log every ten seconds. Returns when the newcomer votes and the old
+    /// replica doesn't any more; safe to repeat.
     /// </summary>
     /// <param name="name">The voter to replace.</param>
     /// <param name="newName">Name of the silo that takes its place; may be the same.</param>
     /// <param name="newAddress">Its <c>host:port</c>, if the other voters' configuration does not name it.</param>
     /// <param name="cancellationToken">Ends the wait; what was begun goes on with the next call.</param>
+    /// <exception cref="ArgumentException"><paramref name="name"/> is no voter: it is misspelled, or its replacement by
+    /// another silo is complete. The message names the voters.</exception>
     Task ReplaceVoterAsync(string name, string newName, string? newAddress, CancellationToken cancellationToken);
 }

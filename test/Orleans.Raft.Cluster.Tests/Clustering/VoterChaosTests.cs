@@ -193,7 +193,10 @@ public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
     /// </summary>
     private async Task ReplaceAsync(string name)
     {
-        var management = new RaftClusteringManagement(_clients[0]);
+        var management = new RaftClusteringManagement(
+            _clients[0],
+            Microsoft.Extensions.Logging.Abstractions.NullLogger<RaftClusteringManagement>.Instance
+        );
         long? old = null;
         var watch = Stopwatch.StartNew();
         while (true)

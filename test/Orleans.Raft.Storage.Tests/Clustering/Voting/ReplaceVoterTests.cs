@@ -348,6 +348,18 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_replacement_that_waits_for_its_newcomer_says_so_in_the_log()
+    {
+        _cluster.Time = new HastyTime();
+        await _cluster.ClientAsync();
+        _cluster.Add("s4");
+        var replacing = ReplaceAsync("client", "s1", "s4");
+        await _cluster.Log.WarnsAsync("s1 is not yet replaced by s4");
+        await _cluster.StartAsync("s4");
+        await replacing;
+    }
+
+    [Fact]
     public async Task Who_cannot_take_the_place_is_refused_and_the_reason_is_said()
     {
         Assert.Contains("already", await RefusedAsync("s1", "s2"), StringComparison.Ordinal);
@@ -355,19 +367,14 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         var unknown = await Assert.ThrowsAsync<ArgumentException>(() => ReplaceAsync("s2", "s9", "s1"));
         Assert.Contains("'s9' is no voter; voters are s1, s2, s3", unknown.Message, StringComparison.Ordinal);
         var noAddress = await Assert.ThrowsAsync<ArgumentException>(() =>
-            new RaftClusteringManagement(_cluster["s2"]).ReplaceVoterAsync("s1", "s4", "nowhere", _limit.Token)
+            ManagementOf("s2").ReplaceVoterAsync("s1", "s4", "nowhere", _limit.Token)
         );
         Assert.Contains("host:port", noAddress.Message, StringComparison.Ordinal);
 
         // Nobody is there: it waits, and the caller's limit ends it with what it waits for.
         using var shortly = new CancellationTokenSource(TimeSpan.FromSeconds(3));
         var nobody = await Assert.ThrowsAsync<TableUnavailableException>(() =>
-            new RaftClusteringManagement(_cluster["s2"]).ReplaceVoterAsync(
-                "s1",
-                "s4",
-                $"127.0.0.1:{VoterCluster.FreePort()}",
-                shortly.Token
-            )
+            ManagementOf("s2").ReplaceVoterAsync("s1", "s4", $"127.0.0.1:{VoterCluster.FreePort()}", shortly.Token)
         );
         Assert.Contains("s4 does not answer", nobody.Message, StringComparison.Ordinal);
         Assert.Equal([1, 2, 3], (await VotersAsync("s3")).Select(voter => voter.Replica));
@@ -401,11 +408,14 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     private Dictionary<string, string> Known(params string[] names) =>
         names.ToDictionary(name => name, _cluster.AddressOf);
 
+    private RaftClusteringManagement ManagementOf(string node) =>
+        new(_cluster[node], new Microsoft.Extensions.Logging.Logger<RaftClusteringManagement>(_cluster.Log));
+
     private Task ReplaceAsync(string at, string name, string by) =>
-        new RaftClusteringManagement(_cluster[at]).ReplaceVoterAsync(name, by, _cluster.AddressOf(by), _limit.Token);
+        ManagementOf(at).ReplaceVoterAsync(name, by, _cluster.AddressOf(by), _limit.Token);
 
     private Task<IReadOnlyList<RaftClusteringVoter>> VotersAsync(string at) =>
-        new RaftClusteringManagement(_cluster[at]).GetVotersAsync(_limit.Token);
+        ManagementOf(at).GetVotersAsync(_limit.Token);
 
     private async Task<TableView> ReadAsync(string at) => (await _cluster[at].Client.ReadAsync(true, _limit.Token));
 
@@ -430,5 +440,14 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
             VersionETag = view.VersionETag,
         };
         Assert.Equal(TableResult.Done, await _cluster[at].Client.ChangeAsync(insert, _limit.Token));
+    }
+
+    /// <summary>Timers of ten seconds that repeat do so every 50 ms.</summary>
+    private sealed class HastyTime : TimeProvider
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            period == TimeSpan.FromSeconds(10)
+                ? base.CreateTimer(callback, state, dueTime / 200, period / 200)
+                : base.CreateTimer(callback, state, dueTime, period);
     }
 }
