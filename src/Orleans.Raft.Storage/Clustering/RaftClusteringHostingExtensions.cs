@@ -54,6 +54,11 @@ public static class RaftClusteringHostingExtensions
                 [.. Options(services).Voters.Keys],
                 Options(services).SiloName
             ));
+            services.AddSingleton(static services => new VoterPort(
+                ClusteringNodeSettings.OwnKey(Options(services), NameOfSilo(services)) is { } own
+                    ? VoterSettings.Bind(Options(services), Options(services).Voters[own])
+                    : null
+            ));
             services.AddSingleton(NewNode);
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ClusteringLifecycle>();
             services.AddSingleton<IRaftClusteringManagement, RaftClusteringManagement>();

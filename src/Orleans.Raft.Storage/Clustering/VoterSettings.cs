@@ -102,7 +102,8 @@ internal sealed record VoterSettings
         }
     }
 
-    private static IPEndPoint Bind(RaftClusteringOptions options, string own)
+    /// <summary>The address to listen on, of a voter that has <paramref name="own"/> in the list of voters.</summary>
+    public static IPEndPoint Bind(RaftClusteringOptions options, string own)
     {
         VoterAddress.TryParse(own, out var host, out var port);
         if (options.BindAddress is not null && VoterAddress.TryParseBind(options.BindAddress, port, out var bind))

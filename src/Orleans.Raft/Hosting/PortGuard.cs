@@ -48,6 +48,15 @@ internal sealed partial class PortGuard(
         }
 
         var silo = endpoints.Value.SiloListeningEndpoint ?? local.SiloAddress.Endpoint;
+        var gateway = endpoints.Value.GatewayListeningEndpoint ?? local.GatewayAddress?.Endpoint;
+        if (services.GetService<VoterPort>() is { } voter && (voter.Overlaps(silo) || voter.Overlaps(gateway)))
+        {
+            throw new OrleansConfigurationException(
+                $"RaftClusteringOptions.Voters gives this silo the port {voter.Listen!.Port}, which is its silo or gateway "
+                    + "port (EndpointOptions). Clustering needs a third one."
+            );
+        }
+
         var begin = time.GetTimestamp();
         while (IsTaken(silo))
         {
@@ -63,10 +72,7 @@ internal sealed partial class PortGuard(
             await Task.Delay(BetweenTries, time, cancellationToken);
         }
 
-        if (
-            (endpoints.Value.GatewayListeningEndpoint ?? local.GatewayAddress?.Endpoint) is { } gateway
-            && IsTaken(gateway)
-        )
+        if (gateway is not null && IsTaken(gateway))
         {
             LogGatewayTaken(gateway.ToString());
         }
@@ -95,6 +101,20 @@ internal sealed partial class PortGuard(
             + "this silo a gateway port of its own (EndpointOptions.GatewayPort, Orleans:Endpoints:GatewayPort)."
     )]
     private partial void LogGatewayTaken(string gateway);
+}
+
+/// <summary>Where the silo's clustering voter is going to listen; null in a silo that does not vote.</summary>
+internal sealed record VoterPort(IPEndPoint? Listen)
+{
+    /// <summary>Whether the voter and another listener would need the same port of one address.</summary>
+    public bool Overlaps(IPEndPoint? other) =>
+        Listen is not null
+        && other?.Port == Listen.Port
+        && (
+            Listen.Address.Equals(other.Address)
+            || Listen.Address.Equals(IPAddress.Any)
+            || other.Address.Equals(IPAddress.Any)
+        );
 }
 
 /// <summary>Adds it, once.</summary>

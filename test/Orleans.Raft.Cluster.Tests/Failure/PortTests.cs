@@ -61,6 +61,23 @@ public sealed class PortTests
         await silo.StopAsync(timeout.Token);
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task A_voter_on_its_own_silo_or_gateway_port_is_refused_by_the_option(int port)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.UseOrleans(orleans =>
+            orleans
+                .ConfigureEndpoints(IPAddress.Loopback, _ports[0], _ports[1])
+                .Configure<SiloOptions>(options => options.SiloName = "s1")
+                .UseRaftClustering(options => options.Voters["s1"] = $"127.0.0.1:{_ports[port]}")
+        );
+        using var silo = builder.Build();
+        var refused = await Assert.ThrowsAsync<OrleansConfigurationException>(() => silo.StartAsync());
+        Assert.Contains($"Voters gives this silo the port {_ports[port]}", refused.Message, StringComparison.Ordinal);
+    }
+
     private IHost Build(string name, int gatewayPort)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
