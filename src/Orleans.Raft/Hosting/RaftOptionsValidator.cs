@@ -136,8 +136,8 @@ internal sealed class RaftOptionsValidator(
         if (value is { InMemory: false, DataDirectory: null } && FindOtherSpelling(name) is { } other)
         {
             throw new OrleansConfigurationException(
-                $"SiloOptions.SiloName is {name}, which has no data directory yet, and {other} is there. Letter case "
-                    + "counts in a silo's name: this one would start empty. Spell the name as before; for a new silo "
+                $"SiloOptions.SiloName is {name}, which has no data directory yet, and {other} is there: letter case "
+                    + "counts in a silo's name, and this one would start empty. Spell the name as before; for a new silo "
                     + "choose another name, or set RaftOptions.DataDirectory."
             );
         }
