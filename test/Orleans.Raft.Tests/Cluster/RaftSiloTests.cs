@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Orleans.Raft.Cluster;
@@ -11,14 +12,14 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Silos without Orleans and without families of groups: a control group, and whatever state machine is put around the
-/// catalog.
+/// Silos without Orleans: a control group, and the families of groups that a test adds.
 /// </summary>
 public sealed class RaftSiloTests : IAsyncLifetime
 {
     // The first one's name contains the name of a refusal.
     private static readonly string[] Names = ["Learner1", "s2", "s3"];
     private readonly Dictionary<string, Node> _nodes = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, FamilySettings> _families = new(StringComparer.Ordinal);
 
     // Asked for each batch, with its receiver.
     private volatile Func<Node, byte[], bool> _isUnreachable = static (_, _) => false;
@@ -190,6 +191,25 @@ public sealed class RaftSiloTests : IAsyncLifetime
         }
     }
 
+    [Fact]
+    public async Task A_group_comes_to_life_though_its_first_replica_is_to_leave_before_its_silo_has_heard_of_it()
+    {
+        var (silo, id) = (_nodes["s2"].Silo, new RaftGroupId("sums", 0));
+        _families[id.Name] = new FamilySettings(id.Name, 1, 1, TimeSpan.FromSeconds(10), static _ => new SumMachine());
+
+        // Both at once, as a silo gets them that was away or fetches the catalog.
+        var command = new MetaCommand
+        {
+            Create = new CatalogFamily(id.Name, 1, 1, 0, []),
+            Changes = [new PlacementChange(id, ["s2"], ["Learner1"])],
+        };
+        await silo.Control.ProposeAsync(command, CancellationToken.None);
+
+        GroupRuntime? group = null;
+        await UntilAsync(() => silo.Groups.TryFind(id, out group));
+        Assert.Equal(7, SumMachine.Number(await group!.Client.ProposeAsync(SumMachine.Bytes(7), default)));
+    }
+
     private static bool HasTimeoutNow(byte[] batch) =>
         ChannelCodec
             .Read(batch)
@@ -278,6 +298,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
             var settings = Fakes.Silo(name) with
             {
                 InitialSilos = Names,
+                Families = test._families,
                 Time = Time,
                 SleepAfterTicks = 40,
                 Node = static _ => new RaftConfig

@@ -229,7 +229,7 @@ internal sealed partial class ReplicaKeeper(
         {
             var placement = known.PlacementOf(new RaftGroupId(family.Name, index))!;
             if (
-                FindOwn(placement) is not { } own
+                FindOwn(known, placement.Group) is not { } own
                 || own.Replica.Value > family.Silos.Length
                 || groups.TryFind(placement.Group, out _)
             )
@@ -309,18 +309,15 @@ internal sealed partial class ReplicaKeeper(
     )
     {
         var id = placement.Group;
-        if (
-            group.Replica is not null
-            || FindOwn(placement) is not { } own
-            || store.GetRemovedReplicas(id).Contains(own.Replica)
-        )
+        if (group.Replica is not null || FindOwn(known, id) is not { } own)
         {
             return;
         }
 
         if (id == CatalogGroups.MetaId)
         {
-            if (!record.Value.Genesis.Silos.Any(binding => binding.Replica == own.Replica))
+            // A first replica comes with the record; a later one that has never run has no vote that could be needed.
+            if (!own.IsLeaving && !record.Value.Genesis.Silos.Any(binding => binding.Replica == own.Replica))
             {
                 await record.AddReplicaAsync(own.Replica);
                 StartControlReplica(group);
@@ -365,12 +362,15 @@ internal sealed partial class ReplicaKeeper(
         batch.SetMetadata(log, MetaCodec.Encode(note));
     }
 
-    private PlacedReplica? FindOwn(GroupPlacement placement) =>
-        progress.Refusal is not null
-            ? null
-            : placement.Replicas.FirstOrDefault(replica =>
-                !replica.IsLeaving && replica.Store == store.Identity.StoreId && replica.Silo == settings.Silo
-            );
+    // One that is to leave counts, too: it leaves only through a leader, which may need its vote, and no command is
+    // passed over without its promise. One that was erased here does not, though an older catalog names it.
+    private PlacedReplica? FindOwn(Catalog known, RaftGroupId group) =>
+        progress.Refusal is null
+        && known.MayRun(group).LastOrDefault(replica => replica.Silo == settings.Silo) is { } own
+        && own.Store == store.Identity.StoreId
+        && !store.GetRemovedReplicas(group).Contains(own.Replica)
+            ? own
+            : null;
 
     private void ReportDifference(CatalogFamily created)
     {
