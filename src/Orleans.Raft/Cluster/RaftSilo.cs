@@ -305,7 +305,7 @@ internal sealed partial class RaftSilo
         {
             // Groups that are open go on; new ones will not come. Shown in status and log, since only a restart
             // helps.
-            Progress.WaitsFor = $"it has stopped following the catalog: {exception.Message}";
+            Progress.WaitsFor = Progress.Failure = $"it has stopped following the catalog: {exception.Message}";
             LogFollowingFailed(_settings.Logger, _settings.Silo, exception);
         }
     }

@@ -210,6 +210,20 @@ public sealed class RaftSiloTests : IAsyncLifetime
         Assert.Equal(7, SumMachine.Number(await group!.Client.ProposeAsync(SumMachine.Bytes(7), default)));
     }
 
+    [Fact]
+    public async Task A_silo_that_has_stopped_following_the_catalog_is_not_ready_and_says_why()
+    {
+        var silo = _nodes["s2"].Silo;
+        _families["sums"] = new FamilySettings("sums", 1, 3, TimeSpan.FromSeconds(10), static _ =>
+            throw new InvalidOperationException("a service is missing")
+        );
+        await silo.Control.ProposeAsync(new MetaCommand { Create = new CatalogFamily("sums", 1, 3, 0, []) }, default);
+
+        await UntilAsync(() => silo.Progress.Waiting is not null);
+        var report = Assert.Single(await silo.Peers.ReportAsync(["s2"]));
+        Assert.Contains("a service is missing", report.Waits, StringComparison.Ordinal);
+    }
+
     private static bool HasTimeoutNow(byte[] batch) =>
         ChannelCodec
             .Read(batch)

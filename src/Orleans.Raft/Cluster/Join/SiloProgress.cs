@@ -11,6 +11,9 @@ internal sealed class SiloProgress
     /// <summary>Why the silo's store does not belong to the cluster any more; null while it does.</summary>
     public string? Refusal { get; set; }
 
+    /// <summary>Why the silo makes and erases no replicas any more until its restart; null while it does.</summary>
+    public string? Failure { get; set; }
+
     /// <summary>The silo has introduced itself and has made every replica that the catalog gives it.</summary>
     public bool IsSettled { get; set; }
 
@@ -25,5 +28,5 @@ internal sealed class SiloProgress
     /// long before it is given replicas again. Were it taken for ready, the next one would be taken down, and with it
     /// a majority.
     /// </summary>
-    public string? Waiting => Refusal ?? (IsSettled ? null : WaitsFor);
+    public string? Waiting => Refusal ?? Failure ?? (IsSettled ? null : WaitsFor);
 }
