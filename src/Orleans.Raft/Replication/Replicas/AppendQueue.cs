@@ -178,6 +178,21 @@ internal sealed class AppendQueue(ReplicaContext context)
         }
     }
 
+    /// <summary>Snapshots whose writes were begun and are not taken out yet.</summary>
+    public List<SnapshotInstall> FindInstalls()
+    {
+        var installs = new List<SnapshotInstall>();
+        for (var append = _first; append is not null; append = append.Next)
+        {
+            if (append.Install is { } install)
+            {
+                installs.Add(install);
+            }
+        }
+
+        return installs;
+    }
+
     /// <summary>Takes a write back that is done with.</summary>
     public void Recycle(PendingAppend append)
     {

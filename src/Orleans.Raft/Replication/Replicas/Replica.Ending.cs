@@ -25,6 +25,12 @@ internal sealed partial class Replica
     {
         PostStop();
         await Stopped.ConfigureAwait(false);
+        foreach (var install in _appends.FindInstalls())
+        {
+            install.Dispose();
+            Delete(install.Generation);
+        }
+
         if (_state.IsProjected)
         {
             // Another store may take long, or be away; nothing waits for it, and the rows that list what is there go

@@ -264,12 +264,20 @@ internal sealed partial class Replica
     private void SwitchTo(SnapshotInstall install)
     {
         var former = _state.Generation;
-        var stored = _state.Load(install.Generation);
-        _applied = stored.Position.Index;
-        Configure(stored.ConfState);
-        install.Dispose();
-        ReplicaEvents.LogInstalled(_context.Logger, Group, Id, Node.Term, stored.Position);
-        Delete(former);
+        try
+        {
+            var stored = _state.Load(install.Generation);
+            _applied = stored.Position.Index;
+            Configure(stored.ConfState);
+            ReplicaEvents.LogInstalled(_context.Logger, Group, Id, Node.Term, stored.Position);
+        }
+        finally
+        {
+            // Also where the state machine does not take it: the log no longer fits the former state.
+            install.Dispose();
+            Delete(former);
+        }
+
         _tasks?.Reads.OnApplied(_applied);
     }
 

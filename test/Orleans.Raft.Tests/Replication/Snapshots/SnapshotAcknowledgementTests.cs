@@ -40,6 +40,41 @@ public sealed class SnapshotAcknowledgementTests
         );
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_replica_that_is_erased_before_it_has_switched_to_a_snapshot_leaves_no_rows(bool isRefused)
+    {
+        var cluster = new MiniCluster(
+            machine: silo => silo == 2 && isRefused ? new RefusingMachine() : new SumMachine(),
+            members: new ConfState { Voters = [new ReplicaId(1)], Learners = [Learner] }
+        );
+        var learner = cluster.Silos[2].Replica!;
+        cluster.Finish(cluster.AddAsync(1, 1));
+        cluster.TickUntil(() => cluster.Ask(2, node => node.Applied) > 0);
+        cluster.Compact(2);
+        cluster.Cut(2);
+        for (var i = 0; i < 10; i++)
+        {
+            cluster.Finish(cluster.AddAsync(1, 1));
+        }
+
+        cluster.Compact(1);
+        cluster.Passes = (_, _, _) => true;
+        if (!isRefused)
+        {
+            // The log's record of the snapshot stays on its way.
+            cluster.Disks[2].Hang();
+        }
+
+        cluster.TickUntil(() => isRefused ? learner.Fault is not null : cluster.Ask(2, node => node.Committed) > 10);
+        var erasing = learner.EraseAsync();
+        cluster.Settle();
+        cluster.Disks[2].LetGo();
+        await erasing;
+        Assert.Empty(cluster.States[2].Generations);
+    }
+
     private sealed class RefusingMachine : ISnapshotStateMachine
     {
         public ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command) => default;
