@@ -95,7 +95,7 @@ internal sealed partial class RaftSilo
         Exit = new SiloExit(settings, groups, Router, members, Successors);
         Disk = new DiskWatch(settings, store, groups, Successors);
         Compactor = new LogCompactor(settings, Shared, groups);
-        _placement = new PlacementController(settings, Catalog, groups, Control, Peers);
+        _placement = new PlacementController(settings, Catalog, groups, Control, Peers, progress);
         _balancer = settings.LeaderBalancingInterval is { } interval ? NewBalancer(interval) : null;
         Router.ProcessChanged += (peer, source) => members.Heard(peer, source.Address);
         store.Failed += Disk.OnFailed;

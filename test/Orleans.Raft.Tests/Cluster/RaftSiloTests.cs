@@ -222,6 +222,30 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_leader_changes_no_members_by_a_catalog_that_may_be_older_than_its_start()
+    {
+        // As after a restart: the silos have a catalog, and none has followed one with its introduction.
+        _families["sums"] = new FamilySettings("sums", 1, 3, TimeSpan.FromSeconds(10), static _ =>
+            throw new InvalidOperationException("stops following")
+        );
+        var control = _nodes["s2"].Silo.Control;
+        await control.ProposeAsync(new MetaCommand { Create = new CatalogFamily("sums", 1, 3, 0, []) }, default);
+        await UntilAsync(() => _nodes.Values.All(node => node.Silo.Progress.Failure is not null));
+        _nodes.Values.ToList().ForEach(node => node.Silo.Progress.IsSettled = false);
+
+        var leader = await LeaderAsync();
+        var other = Names.First(name => name != leader.Name);
+        var leave = new MetaCommand { Changes = [new PlacementChange(CatalogGroups.MetaId, [], [other])] };
+        await control.ProposeAsync(leave, default);
+        var ticks = leader.Time.Ticks;
+        await UntilAsync(() => leader.Time.Ticks > ticks + 16);
+        Assert.Equal(3, await leader.Replica.AskAsync(static node => node.Status().ConfState.Voters.Length));
+
+        _nodes.Values.ToList().ForEach(node => node.Silo.Progress.IsSettled = true);
+        await UntilAsync(() => leader.Silo.Catalog.Current!.PlacementOf(CatalogGroups.MetaId)!.Removed.Length == 1);
+    }
+
+    [Fact]
     public async Task A_silo_that_has_stopped_following_the_catalog_is_not_ready_and_says_why()
     {
         var silo = _nodes["s2"].Silo;
@@ -273,11 +297,14 @@ public sealed class RaftSiloTests : IAsyncLifetime
     private sealed class WatchedTime : TimeProvider, ITimer
     {
         private ITimer? _ticker;
+        private int _ticks;
         private volatile bool _isIdle;
         private volatile bool _wasResumed;
         private volatile Thread? _ticking;
 
         public bool IsIdle => _isIdle;
+
+        public int Ticks => Volatile.Read(ref _ticks);
 
         /// <summary>Whether idleness has ended between two ticks.</summary>
         public bool WasResumed => _wasResumed;
@@ -297,6 +324,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
                 _ticking = Thread.CurrentThread;
                 callback(ticker);
                 _ticking = null;
+                Interlocked.Increment(ref _ticks);
             }
         }
 

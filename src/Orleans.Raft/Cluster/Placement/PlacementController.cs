@@ -16,12 +16,14 @@ namespace Orleans.Raft.Cluster;
 /// <param name="groups">The silo's groups.</param>
 /// <param name="control">Takes note of replicas that have left.</param>
 /// <param name="peers">Fetches the replicas' state.</param>
+/// <param name="progress">Shows whether the catalog is as new as the silo's start.</param>
 internal sealed partial class PlacementController(
     RaftSiloSettings settings,
     CatalogView catalog,
     GroupRegistry groups,
     ControlGroup control,
-    PeerClient peers
+    PeerClient peers,
+    SiloProgress progress
 )
 {
     private const int TicksPerRound = 4;
@@ -55,6 +57,12 @@ internal sealed partial class PlacementController(
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
+        if (!progress.IsSettled)
+        {
+            // After a start the catalog may be older than a group's configuration (docs/safety.md#replacement).
+            return;
+        }
+
         foreach (var placement in catalog.Current?.Placements.Values ?? [])
         {
             if (groups.ReplicaOf(placement.Group) is not { Fault: null, IsLeader: true } replica)
