@@ -48,7 +48,7 @@ internal static class GroupExport
 
     /// <summary>
     /// Gives each page when the next one is read. The consumer of an export may pause, and a replica keeps a view for
-    /// that only once it was asked for a second page: until then nothing shows that the first one reached anybody.
+    /// that only once it was asked for a second page: until then nothing shows that the first one reached its reader.
     /// </summary>
     public static async IAsyncEnumerable<T> OneAheadAsync<T>(this IAsyncEnumerable<T> pages)
     {
