@@ -56,7 +56,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
 
     private readonly byte[] _key = SHA256.HashData(Encoding.UTF8.GetBytes("Orleans.Raft clustering 1\n" + secret));
 
-    /// <summary>The version that this end speaks. A voter speaks an earlier one only before it converts its data.</summary>
+    /// <summary>The version that this end speaks. An earlier one only before a voter converts its data.</summary>
     public int Protocol { get; init; } = TransportLimits.Protocol;
 
     /// <summary>The side that dialed. <paramref name="expected"/> is the voter that must answer.</summary>

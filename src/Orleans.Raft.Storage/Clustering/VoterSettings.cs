@@ -44,7 +44,7 @@ internal sealed record VoterSettings
     /// <summary>Entries that are kept for voters that are a little behind.</summary>
     public int TailEntries { get; init; } = 100;
 
-    /// <summary>How long silos of release 0397ad7 are listened for: twice their longest pause between two dialings.</summary>
+    /// <summary>How long silos of release 0397ad7 are listened for: twice their longest pause in dialing.</summary>
     public TimeSpan EarlierSilosTime { get; init; } = TimeSpan.FromSeconds(3);
 
     /// <summary>The settings of a silo's voter; null where the options name the silo as no voter.</summary>

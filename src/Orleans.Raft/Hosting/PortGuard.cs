@@ -52,8 +52,8 @@ internal sealed partial class PortGuard(
         if (services.GetService<VoterPort>() is { } voter && (voter.Overlaps(silo) || voter.Overlaps(gateway)))
         {
             throw new OrleansConfigurationException(
-                $"RaftClusteringOptions.Voters gives this silo the port {voter.Listen!.Port}, which is its silo or gateway "
-                    + "port (EndpointOptions). Clustering needs a third one."
+                $"RaftClusteringOptions.Voters gives this silo the port {voter.Listen!.Port}, which is its silo or "
+                    + "gateway port (EndpointOptions). Clustering needs a third one."
             );
         }
 

@@ -128,7 +128,7 @@ internal sealed class RaftOptionsValidator(
         if (value is { InMemory: false, DataDirectory: "" })
         {
             throw new OrleansConfigurationException(
-                "RaftOptions.DataDirectory is empty. Name a directory, or leave the option out for raft-data/{SiloName}."
+                "RaftOptions.DataDirectory is empty. Name a directory, or leave it out for raft-data/{SiloName}."
             );
         }
 
@@ -137,8 +137,8 @@ internal sealed class RaftOptionsValidator(
         {
             throw new OrleansConfigurationException(
                 $"SiloOptions.SiloName is {name}, which has no data directory yet, and {other} is there: letter case "
-                    + "counts in a silo's name, and this one would start empty. Spell the name as before; for a new silo "
-                    + "choose another name, or set RaftOptions.DataDirectory."
+                    + "counts in a silo's name, and this one would start empty. Spell the name as before; for a new "
+                    + "silo choose another name, or set RaftOptions.DataDirectory."
             );
         }
     }

@@ -33,7 +33,7 @@ internal sealed class EarlierSilos : ITransportHandler
         return silos._found.Task.IsCompleted ? await silos._found.Task.ConfigureAwait(false) : null;
     }
 
-    /// <summary>Refuses every peer. A client of that release has no data, and does not prevent the conversion.</summary>
+    /// <summary>Refuses every peer. A client has no data, and does not prevent the conversion.</summary>
     public string Admit(PeerIdentity peer)
     {
         if (peer.IsSilo)
