@@ -14,6 +14,7 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 
 /// <summary>Voters that are lost or go, and those that take their places (docs/safety.md#openings,
 /// #finding-groups).</summary>
+[Trait("Pace", "Waiting")]
 public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private readonly VoterCluster _cluster = new(3);

@@ -5,6 +5,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Storage.Tests.Clustering;
 
+[Trait("Pace", "Waiting")]
 public sealed class VoterGroupTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private readonly VoterCluster _cluster = new(3);
