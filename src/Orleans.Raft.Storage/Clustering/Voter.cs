@@ -283,7 +283,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             {
                 var (voter, batch) = ((Voter, byte[]))state!;
                 Interlocked.Decrement(ref voter._queued);
-                voter._silo.Router.Channels?.Receive(batch);
+                voter._silo.Channels.Receive(batch);
             },
             (this, body.ToArray())
         );

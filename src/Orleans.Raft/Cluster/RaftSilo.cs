@@ -57,16 +57,17 @@ internal sealed partial class RaftSilo
             settings.Metrics,
             settings.Logger
         );
-        _requests = new ReplicaRequests(settings, groups, Router, progress);
+        Channels = new ChannelHub(settings.Clock, Router, Router);
+        _requests = new ReplicaRequests(settings, groups, Channels, progress);
         Peers = new PeerClient(settings, members, peers, AnswerItselfAsync);
         Catalog = new CatalogView(settings, members, Peers, progress);
-        Successors = new Successors(settings, members, Router);
+        Successors = new Successors(settings, members, Channels);
         Shared = ShareSettings();
         Replicas = new ReplicaFactory(
             Shared,
             NewClientSettings,
             NewNode,
-            Router,
+            Channels,
             _unstarted,
             settings.Clock,
             settings.Logger
@@ -92,7 +93,7 @@ internal sealed partial class RaftSilo
         var creator = new FamilyCreator(settings, Control, members, Peers, progress);
         _follower = new CatalogFollower(settings, Record, Catalog, Introduction, _keeper, skipper, creator);
 
-        Exit = new SiloExit(settings, groups, Router, members, Successors);
+        Exit = new SiloExit(settings, groups, Channels, members, Successors);
         Disk = new DiskWatch(settings, store, groups, Successors);
         Compactor = new LogCompactor(settings, Shared, groups);
         _placement = new PlacementController(settings, Catalog, groups, Control, Peers, progress);
@@ -106,6 +107,9 @@ internal sealed partial class RaftSilo
     public GroupRegistry Groups { get; }
 
     /// <summary>Its channels.</summary>
+    public ChannelHub Channels { get; }
+
+    /// <summary>Hands what arrives on them to the groups.</summary>
     public ChannelRouter Router { get; }
 
     /// <summary>Sends requests to other silos.</summary>
@@ -206,10 +210,11 @@ internal sealed partial class RaftSilo
             _settings.Time,
             _settings.TickInterval,
             () => Groups.IsSpread,
-            () => Groups.IsIdle ? Router.Channels?.BeginIdle() : null,
+            () => Groups.IsIdle ? Channels.BeginIdle() : null,
             OnSlot
         );
         Groups.TicksNeeded += _ticker.Resume;
+        Channels.TicksNeeded += _ticker.Resume;
         Router.TicksNeeded += _ticker.Resume;
         _background = Task.WhenAll(
             FollowAsync(),
@@ -262,7 +267,7 @@ internal sealed partial class RaftSilo
 
         // Nor for ever for them: one may be inside a read on a disk that hangs, or in a command of its state machine.
         await WithinAsync(Task.WhenAll(Groups.Replicas.Select(replica => replica.Stopped)), ReplicaLimit);
-        Router.Channels?.Close();
+        Channels.Close();
         try
         {
             await _states.DisposeAsync();
@@ -352,7 +357,7 @@ internal sealed partial class RaftSilo
                 && SenderGuard.IsEarlierCopy(binding, store, introduced),
             Metrics = _settings.Metrics,
         };
-        Router.Open(settings, _transport, _scheduler, genesis.Silos.Select(binding => binding.Silo));
+        Channels.Open(settings, _transport, _scheduler, genesis.Silos.Select(binding => binding.Silo));
         Progress.WaitsFor = "the meta group has no leader yet, or has not created the family";
     }
 
@@ -371,7 +376,8 @@ internal sealed partial class RaftSilo
         if (slot == 0)
         {
             Disk.Watch();
-            Router.Tick();
+            Router.WatchSilos(Channels);
+            Channels.PostTick();
             Exit.FailCallsWithoutMajority();
             _placement.OnTick();
             Ticked?.Invoke();
@@ -396,7 +402,7 @@ internal sealed partial class RaftSilo
                 / _settings.TickInterval
             ),
             MayLead = Successors.CanLead,
-            IsAlive = Router.IsAlive,
+            IsAlive = Channels.IsAlive,
             FeatureLevelOf = peer =>
                 Catalog.Current is { } catalog ? CatalogGroups.BindingOf(catalog, peer)?.FeatureLevel ?? 0 : 0,
             SleepAfterTicks = _settings.SleepAfterTicks,
@@ -407,7 +413,7 @@ internal sealed partial class RaftSilo
 
     private LeaderBalancer NewBalancer(TimeSpan interval)
     {
-        var preferred = new PreferredGroups(_settings, Catalog, Groups, Router, Peers, () =>
+        var preferred = new PreferredGroups(_settings, Catalog, Groups, Channels, Peers, () =>
             IsInService && Progress.Refusal is null && !Disk.IsStalled
         );
         return new LeaderBalancer(preferred, _settings.Clock, interval);

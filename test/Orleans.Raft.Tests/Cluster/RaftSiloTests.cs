@@ -126,8 +126,8 @@ public sealed class RaftSiloTests : IAsyncLifetime
             leader = await LeaderAsync();
         }
 
-        _nodes["Learner1"].Silo.Router.Phase = SiloPhase.Stopping;
-        await UntilAsync(() => leader.Silo.Router.To("Learner1")!.PeerPhase == SiloPhase.Stopping);
+        _nodes["Learner1"].Silo.Channels.Phase = SiloPhase.Stopping;
+        await UntilAsync(() => leader.Silo.Channels.To("Learner1")!.PeerPhase == SiloPhase.Stopping);
         var refused = await TransferAsync(leader, 1);
         Assert.Equal(GroupOutcome.Types.Verdict.Refused, refused.Verdict);
         Assert.Contains("Learner1 stops", refused.Reason, StringComparison.Ordinal);
@@ -422,7 +422,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
                 throw new IOException($"{peer} has closed the connection.");
             }
 
-            node._scheduler.Post(_ => node.Silo.Router.Channels?.Receive(batch), null);
+            node._scheduler.Post(_ => node.Silo.Channels.Receive(batch), null);
         }
     }
 }

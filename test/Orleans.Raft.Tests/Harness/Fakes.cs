@@ -148,6 +148,20 @@ internal static class Channels
     public static readonly StoreIdentity Here = new(new Guid(1, 0, 0, new byte[8]), 5);
     public static readonly StoreIdentity There = new(new Guid(2, 0, 0, new byte[8]), 7);
 
+    public static ChannelHub Open(
+        ChannelSettings settings,
+        IChannelTransport transport,
+        IReplicaScheduler scheduler,
+        IReplicaClock clock,
+        IChannelEvents events,
+        IChannelSink sink
+    )
+    {
+        var hub = new ChannelHub(clock, events, sink);
+        hub.Open(settings, transport, scheduler);
+        return hub;
+    }
+
     private static readonly ConcurrentDictionary<int, byte[]> Zeros = new();
 
     public static ChannelSettings Settings(StoreIdentity life, string name) =>

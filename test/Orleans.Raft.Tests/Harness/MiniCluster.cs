@@ -405,6 +405,7 @@ internal sealed class MiniCluster
                     }
                 ),
                 Log = log,
+                NeedTicks = runtime.NeedTicks,
                 State = ReplicaState.Of(
                     _machine?.Invoke(silo) ?? (_isStored ? new StoredSumMachine() : Machines[silo]),
                     LateStates[silo],
@@ -449,7 +450,7 @@ internal sealed class MiniCluster
             Metrics = _metrics,
         };
 
-    private sealed class Outlet(MiniCluster cluster, int silo) : IReplicaOutlet
+    private sealed class Outlet(MiniCluster cluster, int silo) : IFrameOutlet
     {
         public bool TrySend(string to, in ChannelFrame frame)
         {
@@ -480,7 +481,5 @@ internal sealed class MiniCluster
             cluster._network.Enqueue((silo, to[1] - '0', item));
             return true;
         }
-
-        public void NeedTicks(RaftGroupId group) => cluster.Silos[silo].NeedTicks();
     }
 }

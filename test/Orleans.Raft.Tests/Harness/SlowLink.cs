@@ -28,9 +28,9 @@ internal sealed class SlowLink : IChannelTransport, IChannelSink
     {
         _latency = TimeSpan.FromMilliseconds(latencyMilliseconds);
         _bytesPerMillisecond = bytesPerMillisecond;
-        _here = new ChannelHub(Default(Channels.Here, "s1"), this, _scheduler, _clock, Recorder, Recorder);
-        _there = new ChannelHub(Default(Channels.There, "s2"), new WayBack(this), _scheduler, _clock, Recorder, this);
-        Channel = _here.To("s2");
+        _here = Channels.Open(Default(Channels.Here, "s1"), this, _scheduler, _clock, Recorder, Recorder);
+        _there = Channels.Open(Default(Channels.There, "s2"), new WayBack(this), _scheduler, _clock, Recorder, this);
+        Channel = _here.To("s2")!;
         Run(100);
     }
 

@@ -354,7 +354,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         Assert.False(_host.Opened.Exit.IsGone("s2"));
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
         Assert.False(_host.Opened.Exit.IsNeeded(meta));
-        PhaseOf(_host.Opened.Router.To("s2")!) = SiloPhase.Stopping;
+        PhaseOf(_host.Opened.Channels.To("s2")!) = SiloPhase.Stopping;
         Assert.True(_host.Opened.Exit.IsNeeded(meta));
         await _host.DisposeAsync();
     }
@@ -402,7 +402,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         IsStopping("s2");
         IsStopping("s3");
         Assert.True(_host.Opened.Exit.IsNeeded(meta));
-        PhaseOf(_host.Opened.Router.To("s2")!) = PhaseOf(_host.Opened.Router.To("s3")!) = SiloPhase.Drained;
+        PhaseOf(_host.Opened.Channels.To("s2")!) = PhaseOf(_host.Opened.Channels.To("s3")!) = SiloPhase.Drained;
         Assert.False(_host.Opened.Exit.IsNeeded(meta));
         await _host.DisposeAsync();
     }
@@ -410,7 +410,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     // It has answered, and said so.
     private void IsStopping(string silo)
     {
-        var channel = _host.Opened.Router.To(silo)!;
+        var channel = _host.Opened.Channels.To(silo)!;
         LifeOf(channel) = new StoreIdentity(Guid.NewGuid(), 1);
         PhaseOf(channel) = SiloPhase.Stopping;
     }
@@ -450,7 +450,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         Assert.True(SpinWait.SpinUntil(() => meta.Replica!.IsLeader, TimeSpan.FromSeconds(10)));
 
         // As at each tick while the silo stops.
-        _host.Opened.Router.Phase = SiloPhase.Stopping;
+        _host.Opened.Channels.Phase = SiloPhase.Stopping;
         _host.Opened.Exit.FailCallsWithoutMajority();
         await meta.Client.ProposeAsync(MetaCodec.Encode(new MetaCommand()), CancellationToken.None);
         await _host.DisposeAsync();

@@ -48,7 +48,7 @@ public sealed class OtherProtocolTests : IDisposable
     {
         var recorder = new ChannelRecorder();
         var settings = Channels.Settings(Channels.There, "s2");
-        var hub = new ChannelHub(
+        var hub = Channels.Open(
             settings with
             {
                 Header = settings.Header with { ClusterIncarnation = new Guid(7, 0, 0, new byte[8]) },

@@ -42,21 +42,21 @@ public sealed class ChannelRouterTests : IChannelTransport
     [Fact]
     public void Before_the_channels_are_open_nothing_is_accepted_and_nothing_is_sent()
     {
-        Assert.Null(_silos["s2"].Router.Channels);
+        _silos["s2"].Hub.Receive(new byte[] { 0xFF });
         Assert.Empty(_silos["s2"].Refusals);
-        Assert.False(_silos["s2"].Router.TrySend("s1", default));
-        Assert.False(_silos["s2"].Router.IsAlive("s1"));
+        Assert.False(_silos["s2"].Hub.TrySend("s1", default));
+        Assert.False(_silos["s2"].Hub.IsAlive("s1"));
     }
 
     [Fact]
     public void The_other_silos_learn_with_each_batch_how_far_a_silo_is_on_its_way_out()
     {
-        _silos["s2"].Router.Phase = SiloPhase.Stopping;
+        _silos["s2"].Hub.Phase = SiloPhase.Stopping;
         Open();
-        Assert.Equal(SiloPhase.Stopping, _silos["s1"].Router.To("s2")!.PeerPhase);
-        _silos["s2"].Router.Phase = SiloPhase.Drained;
+        Assert.Equal(SiloPhase.Stopping, _silos["s1"].Hub.To("s2")!.PeerPhase);
+        _silos["s2"].Hub.Phase = SiloPhase.Drained;
         Pass();
-        Assert.Equal(SiloPhase.Drained, _silos["s1"].Router.To("s2")!.PeerPhase);
+        Assert.Equal(SiloPhase.Drained, _silos["s1"].Hub.To("s2")!.PeerPhase);
     }
 
     [Fact]
@@ -80,13 +80,13 @@ public sealed class ChannelRouterTests : IChannelTransport
 
     // As by a network: it arrives when the scheduler comes to it.
     void IChannelTransport.Send(string peer, byte[] batch) =>
-        _scheduler.Post(_ => _silos[peer].Router.Channels?.Receive(batch), null);
+        _scheduler.Post(_ => _silos[peer].Hub.Receive(batch), null);
 
     private void Open()
     {
         foreach (var (name, silo) in _silos)
         {
-            silo.Router.Open(
+            silo.Hub.Open(
                 new ChannelSettings
                 {
                     Header = new ChannelHeader(
@@ -119,7 +119,8 @@ public sealed class ChannelRouterTests : IChannelTransport
             _clock.Advance(50);
             foreach (var silo in _silos.Values)
             {
-                silo.Router.Tick();
+                silo.Router.WatchSilos(silo.Hub);
+                silo.Hub.PostTick();
             }
 
             _scheduler.Run();
@@ -133,7 +134,7 @@ public sealed class ChannelRouterTests : IChannelTransport
         var item = new ChannelItem(group.Name, group.Index, incarnation, from, new ReplicaId(2), life, default);
         _silos["s2"].Refusals.Clear();
         Assert.True(
-            _silos["s1"].Router.TrySend("s2", ChannelFrame.Of(item, ChannelItemKind.Wake, ReadOnlyMemory<byte>.Empty))
+            _silos["s1"].Hub.TrySend("s2", ChannelFrame.Of(item, ChannelItemKind.Wake, ReadOnlyMemory<byte>.Empty))
         );
         Pass();
         return Assert.Single(_silos["s2"].Refusals)!;
@@ -167,13 +168,14 @@ public sealed class ChannelRouterTests : IChannelTransport
                 new RaftMetrics(meter),
                 NullLogger.Instance
             );
+            Hub = new ChannelHub(test._clock, Router, Router);
             Group = new GroupRuntime(
                 new GroupDescriptor(Id, 7, [new(new ReplicaId(1), "s1"), new(new ReplicaId(2), "s2")])
                 {
                     Removed = [new ReplicaId(9)],
                 },
                 new GroupClientSettings { Silo = name, Errors = RaftErrors.Instance },
-                Router,
+                Hub,
                 Incarnation,
                 test._scheduler,
                 test._clock
@@ -184,6 +186,8 @@ public sealed class ChannelRouterTests : IChannelTransport
         public StoreIdentity Incarnation { get; } = new(Guid.NewGuid(), 1);
 
         public ChannelRouter Router { get; }
+
+        public ChannelHub Hub { get; }
 
         public GroupRuntime Group { get; }
 

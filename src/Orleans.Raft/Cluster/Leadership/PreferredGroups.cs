@@ -12,14 +12,14 @@ namespace Orleans.Raft.Cluster;
 /// <param name="settings">This silo.</param>
 /// <param name="catalog">What is decided.</param>
 /// <param name="groups">The silo's groups.</param>
-/// <param name="router">Knows which silos answer.</param>
+/// <param name="channels">Knows which silos answer.</param>
 /// <param name="peers">Sends requests to the leaders.</param>
 /// <param name="mayLead">Whether this silo is well enough to ask for leadership.</param>
 internal sealed partial class PreferredGroups(
     RaftSiloSettings settings,
     CatalogView catalog,
     GroupRegistry groups,
-    ChannelRouter router,
+    ChannelHub channels,
     PeerClient peers,
     Func<bool> mayLead
 ) : ILeaderBalancingPort
@@ -60,7 +60,7 @@ internal sealed partial class PreferredGroups(
         {
             if (groups.TryFind(id, out var group) && group.Replica is { } replica)
             {
-                var canAsk = LeaderOf(group, replica) is { } leader && router.IsAlive(leader);
+                var canAsk = LeaderOf(group, replica) is { } leader && channels.IsAlive(leader);
                 var whyNot = replica.WhyNotReady(GroupRuntime.ReadyLag);
                 views.Add(new LeaderView(id, replica.IsLeader, canAsk, whyNot, replica.GivenAwayTerm));
             }

@@ -9,13 +9,13 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="groups">Its groups.</param>
-/// <param name="router">Knows which silos answer, and which stop.</param>
+/// <param name="channels">Knows which silos answer, and which stop.</param>
 /// <param name="members">Knows which silos are gone.</param>
 /// <param name="successors">Take leadership over.</param>
 internal sealed class SiloExit(
     RaftSiloSettings settings,
     GroupRegistry groups,
-    ChannelRouter router,
+    ChannelHub channels,
     IClusterMembers members,
     Successors successors
 )
@@ -26,7 +26,7 @@ internal sealed class SiloExit(
     /// <summary>Hands all leadership over.</summary>
     public Task HandOverAsync(CancellationToken cancellationToken)
     {
-        router.Phase = SiloPhase.Stopping;
+        channels.Phase = SiloPhase.Stopping;
 
         // Looked at again and again: a successor may have ended unnoticed, and leadership may still be on its way here,
         // by an election or by a transfer that began before. A bound, not a promise: what has not gone by then is
@@ -40,7 +40,7 @@ internal sealed class SiloExit(
     /// </summary>
     public Task DrainAsync(CancellationToken cancellationToken)
     {
-        router.Phase = SiloPhase.Drained;
+        channels.Phase = SiloPhase.Drained;
         return WaitWhileAsync(() => groups.All.Any(IsNeeded), MaxDrainTime, cancellationToken);
     }
 
@@ -50,7 +50,7 @@ internal sealed class SiloExit(
     /// </summary>
     public void FailCallsWithoutMajority()
     {
-        if (router.Phase == SiloPhase.Running)
+        if (channels.Phase == SiloPhase.Running)
         {
             return;
         }
@@ -76,11 +76,11 @@ internal sealed class SiloExit(
         group.Replica is { Fault: null } replica
         && group.Descriptor.Members.Any(member =>
             !IsThis(member.Silo)
-            && router.To(member.Silo) is { PeerPhase: SiloPhase.Stopping } channel
+            && channels.To(member.Silo) is { PeerPhase: SiloPhase.Stopping } channel
             && !IsSilentForLong(channel)
         )
         && !replica.MayDecide(peer =>
-            !IsThis(peer) && router.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: < SiloPhase.Drained }
+            !IsThis(peer) && channels.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: < SiloPhase.Drained }
         );
 
     /// <summary>
@@ -89,7 +89,7 @@ internal sealed class SiloExit(
     /// </summary>
     public bool IsGone(string peer) =>
         !IsThis(peer)
-        && router.To(peer) is { SilentSince: not null } channel
+        && channels.To(peer) is { SilentSince: not null } channel
         && (members.Find(peer) is null || IsSilentForLong(channel));
 
     // True while this silo leads something that another silo could lead.

@@ -5,14 +5,14 @@ namespace Orleans.Raft.Cluster;
 /// <summary>Hands this silo's leadership to replicas on other silos that can lead.</summary>
 /// <param name="settings">This silo.</param>
 /// <param name="members">Knows which silos are in service.</param>
-/// <param name="router">Knows which answer, and which stop.</param>
-internal sealed class Successors(RaftSiloSettings settings, IClusterMembers members, ChannelRouter router)
+/// <param name="channels">Knows which answer, and which stop.</param>
+internal sealed class Successors(RaftSiloSettings settings, IClusterMembers members, ChannelHub channels)
 {
     /// <summary>Whether a silo can take leadership: another one that runs, answers and does not stop.</summary>
     public bool CanLead(string peer) =>
         peer != settings.Silo
         && members.IsActive(peer)
-        && router.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: SiloPhase.Running };
+        && channels.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: SiloPhase.Running };
 
     /// <summary>
     /// Whether this silo leads a group that another silo could lead. The replica decides, not the client: a client

@@ -10,12 +10,12 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="groups">Its groups.</param>
-/// <param name="router">Knows which silos stop.</param>
+/// <param name="channels">Knows which silos stop.</param>
 /// <param name="progress">Holds what this silo waits for.</param>
 internal sealed class ReplicaRequests(
     RaftSiloSettings settings,
     GroupRegistry groups,
-    ChannelRouter router,
+    ChannelHub channels,
     SiloProgress progress
 )
 {
@@ -89,7 +89,7 @@ internal sealed class ReplicaRequests(
         if (
             group!.Descriptor.SiloOf(to) is { } target
             && target != settings.Silo
-            && router.To(target)?.PeerPhase is > SiloPhase.Running
+            && channels.To(target)?.PeerPhase is > SiloPhase.Running
         )
         {
             return Refused($"{target} stops and takes no leadership");

@@ -56,7 +56,7 @@ internal static class RaftFigures
 
         IEnumerable<KeyValuePair<string, double>> OfChannels(Func<ChannelSender, double> figure) =>
             silo
-                .Router.Senders.Where(channel => channel.Value.SilentSince is null || !HasLeft(channel.Key))
+                .Channels.Senders.Where(channel => channel.Value.SilentSince is null || !HasLeft(channel.Key))
                 .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
 
         // An alert on a silo that was removed would never end.

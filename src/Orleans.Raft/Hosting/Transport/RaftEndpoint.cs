@@ -23,7 +23,7 @@ internal sealed class RaftEndpoint(GrainId id, Silo silo, ILoggerFactory loggers
     /// <inheritdoc/>
     public Task DeliverAsync(byte[] batch)
     {
-        _host.Opened.Router.Channels?.Receive(batch);
+        _host.Opened.Channels.Receive(batch);
         return Task.CompletedTask;
     }
 

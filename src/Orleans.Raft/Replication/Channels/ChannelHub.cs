@@ -3,19 +3,20 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
-/// <summary>All channels of a silo: one per peer, made when first needed.</summary>
-internal sealed class ChannelHub(
-    ChannelSettings settings,
-    IChannelTransport transport,
-    IReplicaScheduler scheduler,
-    IReplicaClock clock,
-    IChannelEvents events,
-    IChannelSink sink
-)
+/// <summary>
+/// All channels of a silo: one per peer, made when first needed. They open when the silo knows its cluster; before
+/// that nothing is sent, and no batch can mean this silo.
+/// </summary>
+internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, IChannelSink sink) : IFrameOutlet
 {
     private readonly ConcurrentDictionary<string, ChannelSender> _senders = new(StringComparer.Ordinal);
     private readonly Dictionary<string, ChannelReceiver> _receivers = new(StringComparer.Ordinal);
+    private volatile Opening? _open;
+    private volatile SiloPhase _phase;
     private volatile bool _isClosed;
+
+    /// <summary>Raised on any thread when the channels need the next tick soon, also after an idle time.</summary>
+    public event Action? TicksNeeded;
 
     /// <summary>The sending halves, for ticks and figures.</summary>
     public IEnumerable<KeyValuePair<string, ChannelSender>> Senders => _senders;
@@ -23,10 +24,10 @@ internal sealed class ChannelHub(
     /// <summary>How far this silo's shutdown has come; each batch carries it, and one leaves now.</summary>
     public SiloPhase Phase
     {
-        get;
+        get => _phase;
         set
         {
-            field = value;
+            _phase = value;
             foreach (var (_, sender) in _senders)
             {
                 sender.SendPhase();
@@ -36,8 +37,26 @@ internal sealed class ChannelHub(
         }
     }
 
-    /// <summary>Called when the channels need the next tick soon, also after <see cref="BeginIdle"/>.</summary>
-    public Action? TicksNeeded { get; init; }
+    /// <summary>Opens the channels: from now on batches come and go.</summary>
+    /// <param name="settings">Identity of this silo, and limits.</param>
+    /// <param name="transport">Carries the batches.</param>
+    /// <param name="scheduler">Runs the channels, one piece of work at a time.</param>
+    /// <param name="peers">Silos to which a channel is made at once.</param>
+    public void Open(
+        ChannelSettings settings,
+        IChannelTransport transport,
+        IReplicaScheduler scheduler,
+        params IEnumerable<string> peers
+    )
+    {
+        var open = new Opening(settings with { Phase = () => _phase }, transport, scheduler);
+        foreach (var peer in peers.Except([settings.Header.FromSilo], StringComparer.Ordinal))
+        {
+            To(peer, open);
+        }
+
+        _open = open;
+    }
 
     /// <summary>
     /// If no channel needs ticks but for heartbeats: makes all heartbeats due with the coming tick, and returns the time
@@ -45,7 +64,7 @@ internal sealed class ChannelHub(
     /// </summary>
     public TimeSpan? BeginIdle()
     {
-        if (Phase != SiloPhase.Running || !_senders.All(static sender => sender.Value.IsIdle))
+        if (_open is not { } open || _phase != SiloPhase.Running || !_senders.All(static pair => pair.Value.IsIdle))
         {
             return null;
         }
@@ -55,19 +74,25 @@ internal sealed class ChannelHub(
             sender.MakeHeartbeatDue();
         }
 
-        return settings.IdleInterval;
+        return open.Settings.IdleInterval;
     }
 
     /// <summary>Drops all batches that arrive from now on: with receipts a closed silo would count as alive.</summary>
     public void Close() => _isClosed = true;
 
-    /// <summary>The channel to a silo.</summary>
-    public ChannelSender To(string peer) => _senders.GetOrAdd(peer, static (name, hub) => hub.NewSender(name), this);
+    /// <summary>The channel to a silo; null before the channels are open.</summary>
+    public ChannelSender? To(string peer) => _open is { } open ? To(peer, open) : null;
 
-    /// <summary>Takes a batch from the transport. Runs on the endpoint's scheduler.</summary>
+    /// <summary>Whether a silo answers on its channel.</summary>
+    public bool IsAlive(string peer) => To(peer) is { SilentSince: null };
+
+    /// <inheritdoc/>
+    public bool TrySend(string silo, in ChannelFrame frame) => To(silo)?.TrySend(frame) ?? false;
+
+    /// <summary>Takes a batch from the transport. Runs on the channels' scheduler.</summary>
     public void Receive(ReadOnlyMemory<byte> bytes)
     {
-        if (_isClosed)
+        if (_isClosed || _open is not { Settings: var settings } open)
         {
             return;
         }
@@ -109,7 +134,7 @@ internal sealed class ChannelHub(
         // (docs/safety.md#incarnations).
         var to = new StoreIdentity(header.ToStore, header.ToOpenCounter);
         var isRefused = to.IsDefault ? batch.Items.Length > 0 : to != settings.Incarnation;
-        To(header.FromSilo).OnBatch(header, isRefused);
+        To(header.FromSilo, open).OnBatch(header, isRefused);
         if (batch.Items.Length > 0 || (SiloPhase)header.FromPhase != SiloPhase.Running)
         {
             // Its receipt may wait for a tick, and the end of a peer that stops is to be noticed soon.
@@ -125,7 +150,10 @@ internal sealed class ChannelHub(
         receiver.Receive(batch);
     }
 
-    /// <summary>One tick. Runs on the endpoint's scheduler.</summary>
+    /// <summary>Posts a tick to the channels' scheduler.</summary>
+    public void PostTick() => _open?.Scheduler.Post(static hub => ((ChannelHub)hub!).OnTick(), this);
+
+    /// <summary>One tick. Runs on the channels' scheduler.</summary>
     public void OnTick()
     {
         foreach (var receiver in _receivers.Values)
@@ -143,6 +171,20 @@ internal sealed class ChannelHub(
         }
     }
 
-    private ChannelSender NewSender(string peer) =>
-        new(peer, settings with { Phase = () => Phase }, transport, scheduler, clock, events);
+    private ChannelSender To(string peer, Opening open) =>
+        _senders.TryGetValue(peer, out var sender)
+            ? sender
+            : _senders.GetOrAdd(
+                peer,
+                new ChannelSender(peer, open.Settings, open.Transport, open.Scheduler, clock, events)
+            );
+
+    private sealed record Opening(ChannelSettings Settings, IChannelTransport Transport, IReplicaScheduler Scheduler);
+}
+
+/// <summary>What replicas and clients send through.</summary>
+internal interface IFrameOutlet
+{
+    /// <summary>Queues a frame for a silo. False when it was refused; Raft repeats what matters.</summary>
+    bool TrySend(string silo, in ChannelFrame frame);
 }

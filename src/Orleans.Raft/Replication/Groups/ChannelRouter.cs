@@ -11,8 +11,8 @@ namespace Orleans.Raft.Replication;
 internal delegate string? SenderCheck(GroupDescriptor group, in ChannelItem item, PeerProcess source);
 
 /// <summary>
-/// Connects the groups of a silo with its channels: hands arriving items to replicas and clients, sends frames, and
-/// notifies replicas of silos that do not answer. What it refuses is counted by reason, and logged now and then.
+/// Connects the groups of a silo with its channels: hands arriving items to replicas and clients, and notifies
+/// replicas of silos that do not answer. What it refuses is counted by reason, and logged now and then.
 /// </summary>
 /// <param name="silo">This silo's name.</param>
 /// <param name="incarnation">This incarnation of the silo's store.</param>
@@ -32,7 +32,7 @@ internal sealed partial class ChannelRouter(
     IReplicaClock clock,
     RaftMetrics metrics,
     ILogger logger
-) : IReplicaOutlet, IChannelSink, IChannelEvents
+) : IChannelSink, IChannelEvents
 {
     private readonly DropLog _dropLog = new(clock);
 
@@ -44,87 +44,32 @@ internal sealed partial class ChannelRouter(
 
     // Silos that the groups count as lost; used by the ticker only.
     private readonly HashSet<string> _lost = new(StringComparer.Ordinal);
-    private IReplicaScheduler _scheduler = PoolScheduler.Instance;
-    private volatile ChannelHub? _channels;
-    private volatile SiloPhase _phase;
-
-    /// <summary>How far this silo is on its way out; the other silos learn it with each answer.</summary>
-    public SiloPhase Phase
-    {
-        get => _phase;
-        set
-        {
-            _phase = value;
-            if (_channels is { } channels)
-            {
-                channels.Phase = value;
-            }
-        }
-    }
-
-    /// <summary>The sending halves of the channels; none before they are open.</summary>
-    public IEnumerable<KeyValuePair<string, ChannelSender>> Senders => _channels?.Senders ?? [];
-
-    /// <summary>Opens the channels: from now on items come and go.</summary>
-    /// <param name="settings">Identity of this silo, and limits.</param>
-    /// <param name="transport">Carries the batches.</param>
-    /// <param name="scheduler">Runs the channels, one piece of work at a time.</param>
-    /// <param name="peers">Silos to which a channel is made at once.</param>
-    public void Open(
-        ChannelSettings settings,
-        IChannelTransport transport,
-        IReplicaScheduler scheduler,
-        IEnumerable<string> peers
-    )
-    {
-        _scheduler = scheduler;
-        var channels = new ChannelHub(settings, transport, scheduler, clock, this, this)
-        {
-            Phase = _phase,
-            TicksNeeded = () => TicksNeeded?.Invoke(),
-        };
-        foreach (var peer in peers.Where(peer => !string.Equals(peer, silo, StringComparison.Ordinal)))
-        {
-            channels.To(peer);
-        }
-
-        _channels = channels;
-    }
-
-    /// <summary>The channel to a silo; null before the channels are open.</summary>
-    public ChannelSender? To(string peer) => _channels?.To(peer);
-
-    /// <summary>Whether a silo answers on its channel.</summary>
-    public bool IsAlive(string peer) => To(peer) is { SilentSince: null };
 
     /// <summary>Raised on the channels' scheduler when the first batch of a silo's new process arrives.</summary>
     public event Action<string, PeerProcess>? ProcessChanged;
 
-    /// <summary>Raised on any thread when the channels need the next tick soon.</summary>
+    /// <summary>Raised on any thread when a channel has broken: ticks decide whether its silo is lost.</summary>
     public event Action? TicksNeeded;
 
     /// <summary>
-    /// The channels, which take what arrives; null before they are open, when no batch can mean this silo.
+    /// Tells replicas of silos that have become silent. Liveness is per silo pair (docs/safety.md#sleeping-groups): a
+    /// sleeping group has no heartbeats of its own, and the others need not wait for a timeout of their own. Called by
+    /// the ticker only.
     /// </summary>
-    public ChannelHub? Channels => _channels;
-
-    /// <summary>One tick of the channels. Called by the ticker only.</summary>
-    public void Tick()
+    public void WatchSilos(ChannelHub channels)
     {
-        WatchSilos();
-        _scheduler.Post(static router => ((ChannelRouter)router!)._channels?.OnTick(), this);
-    }
-
-    /// <inheritdoc/>
-    public bool TrySend(string silo, in ChannelFrame frame) =>
-        _channels is { } channels && channels.To(silo).TrySend(frame);
-
-    /// <inheritdoc/>
-    public void NeedTicks(RaftGroupId group)
-    {
-        if (groups.TryFind(group, out var runtime))
+        foreach (var (peer, channel) in channels.Senders)
         {
-            runtime.NeedTicks();
+            // The channel has waited for half an election timeout by then, longer for a silo that always takes its
+            // time, or the silo's process is known to be gone.
+            if (channel.SilentSince is not { } since)
+            {
+                _lost.Remove(peer);
+            }
+            else if (clock.Now - since >= lostAfter && _lost.Add(peer))
+            {
+                PostSiloChanged(peer, isLost: true);
+            }
         }
     }
 
@@ -236,25 +181,6 @@ internal sealed partial class ChannelRouter(
         else
         {
             Refused(peer, DropReason.NoReplica, $"{id} has no replica here");
-        }
-    }
-
-    // Liveness is per silo pair (docs/safety.md#sleeping-groups): a sleeping group has no heartbeats of its own, and
-    // the others need not wait for a timeout of their own.
-    private void WatchSilos()
-    {
-        foreach (var (peer, channel) in Senders)
-        {
-            // The channel has waited for half an election timeout by then, longer for a silo that always takes its
-            // time, or the silo's process is known to be gone.
-            if (channel.SilentSince is not { } since)
-            {
-                _lost.Remove(peer);
-            }
-            else if (clock.Now - since >= lostAfter && _lost.Add(peer))
-            {
-                PostSiloChanged(peer, isLost: true);
-            }
         }
     }
 

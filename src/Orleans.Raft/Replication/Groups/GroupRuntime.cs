@@ -13,7 +13,7 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// </summary>
     public const long ReadyLag = 1_000;
 
-    private readonly IReplicaOutlet _outlet;
+    private readonly IFrameOutlet _outlet;
     private readonly ReplicaIncarnation _incarnation;
     private readonly string _silo;
     private volatile GroupDescriptor _descriptor;
@@ -27,7 +27,7 @@ internal sealed class GroupRuntime : IGroupRoutes
     public GroupRuntime(
         GroupDescriptor descriptor,
         GroupClientSettings settings,
-        IReplicaOutlet outlet,
+        IFrameOutlet outlet,
         StoreIdentity incarnation,
         IReplicaScheduler scheduler,
         IReplicaClock clock

@@ -17,7 +17,7 @@ internal sealed class ReplicaFactory(
     SiloSettings silo,
     Func<string, GroupClientSettings> client,
     Func<string, RaftConfig> node,
-    IReplicaOutlet outlet,
+    IFrameOutlet outlet,
     IReplicaScheduler scheduler,
     IReplicaClock clock,
     ILogger logger
@@ -59,6 +59,7 @@ internal sealed class ReplicaFactory(
             ),
             Skipped = group.Skipped,
             FirstReadContext = RandomNumber(),
+            NeedTicks = group.NeedTicks,
             Silo = silo,
         };
         var replica = new Replica(settings, outlet, clock, Scheduler, group.Client, logger);

@@ -153,7 +153,7 @@ internal sealed partial class Replica
         }
 
         _isAsleep = false;
-        _context.Outlet.NeedTicks(Group);
+        _context.Settings.NeedTicks();
         ReplicaEvents.LogSleep(
             _context.Logger,
             Group,

@@ -71,7 +71,7 @@ internal sealed partial class Replica : IReplicaLoop
 
     public Replica(
         ReplicaSettings settings,
-        IReplicaOutlet outlet,
+        IFrameOutlet outlet,
         IReplicaClock clock,
         IReplicaScheduler scheduler,
         IGroupClientPort client,
@@ -197,7 +197,7 @@ internal sealed partial class Replica : IReplicaLoop
             _scheduler.Post(static replica => ((Replica)replica!).Drain(), this);
             if (_isAsleep)
             {
-                _context.Outlet.NeedTicks(Group);
+                _context.Settings.NeedTicks();
             }
         }
     }

@@ -24,7 +24,7 @@ internal interface IReplicaLoop
 internal sealed class ReplicaContext(
     ReplicaSettings settings,
     IReplicaLoop loop,
-    IReplicaOutlet outlet,
+    IFrameOutlet outlet,
     IReplicaClock clock,
     IGroupClientPort client,
     ILogger logger
@@ -44,7 +44,7 @@ internal sealed class ReplicaContext(
     public IReplicaLoop Loop { get; } = loop;
 
     /// <summary>The ways to other silos.</summary>
-    public IReplicaOutlet Outlet { get; } = outlet;
+    public IFrameOutlet Outlet { get; } = outlet;
 
     /// <summary>Time of the process.</summary>
     public IReplicaClock Clock { get; } = clock;

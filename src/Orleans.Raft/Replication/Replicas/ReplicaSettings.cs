@@ -30,6 +30,9 @@ internal sealed record ReplicaSettings
     /// </summary>
     public required long FirstReadContext { get; init; }
 
+    /// <summary>Called when a replica that slept is awake, or at work.</summary>
+    public required Action NeedTicks { get; init; }
+
     /// <summary>What all replicas of the silo have in common.</summary>
     public required SiloSettings Silo { get; init; }
 }

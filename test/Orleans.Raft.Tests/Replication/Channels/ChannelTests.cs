@@ -163,7 +163,7 @@ public sealed class ChannelTests
         _here.Phase = SiloPhase.Drained;
         _scheduler.Run();
         DeliverAll();
-        Assert.Equal(SiloPhase.Drained, _there.To("s1").PeerPhase);
+        Assert.Equal(SiloPhase.Drained, _there.To("s1")!.PeerPhase);
     }
 
     [Fact]
@@ -478,7 +478,7 @@ public sealed class ChannelTests
         _scheduler.Run();
         Assert.Empty(_wayBack.Held);
 
-        Assert.True(_there.To("s1").TrySend(Channels.Frame(9)));
+        Assert.True(_there.To("s1")!.TrySend(Channels.Frame(9)));
         _scheduler.Run();
         var answer = ChannelCodec.Read(Assert.Single(_wayBack.Held));
         Assert.Single(answer.Items);
@@ -528,10 +528,10 @@ public sealed class ChannelTests
     public void A_peer_that_stops_says_so_with_its_batches_and_its_next_life_runs_again()
     {
         Connect();
-        Assert.True(_there.To("s1").TrySend(Channels.Frame(1)));
+        Assert.True(_there.To("s1")!.TrySend(Channels.Frame(1)));
         _scheduler.Run();
         _there.Phase = SiloPhase.Stopping;
-        Assert.True(_there.To("s1").TrySend(Channels.Frame(2)));
+        Assert.True(_there.To("s1")!.TrySend(Channels.Frame(2)));
         _scheduler.Run();
         _here.Receive(_wayBack.Take(1));
         Assert.Equal(SiloPhase.Stopping, _channel.PeerPhase);
@@ -542,7 +542,7 @@ public sealed class ChannelTests
         Assert.Null(_channel.SilentSince);
 
         var restarted = Start(Channels.There with { OpenCounter = Channels.There.OpenCounter + 1 });
-        restarted.To("s1").OnTick();
+        restarted.To("s1")!.OnTick();
         _scheduler.Run();
         _here.Receive(_wayBack.Take());
         Assert.Equal(SiloPhase.Running, _channel.PeerPhase);
@@ -661,7 +661,7 @@ public sealed class ChannelTests
     [MemberNotNull(nameof(_here), nameof(_channel))]
     private void Configure(Func<ChannelSettings, ChannelSettings> change)
     {
-        _here = new ChannelHub(
+        _here = Channels.Open(
             change(Channels.Settings(Channels.Here, "s1")),
             _transport,
             _scheduler,
@@ -669,12 +669,13 @@ public sealed class ChannelTests
             _sender,
             _sender
         );
-        _channel = _here.To("s2");
+        _channel = _here.To("s2")!;
     }
 
-    private ChannelHub Start(StoreIdentity life) =>
-        new(Channels.Settings(life, "s2"), _wayBack, _scheduler, _clock, _receiver, _receiver)
-        {
-            TicksNeeded = () => _tickRequests++,
-        };
+    private ChannelHub Start(StoreIdentity life)
+    {
+        var hub = Channels.Open(Channels.Settings(life, "s2"), _wayBack, _scheduler, _clock, _receiver, _receiver);
+        hub.TicksNeeded += () => _tickRequests++;
+        return hub;
+    }
 }
