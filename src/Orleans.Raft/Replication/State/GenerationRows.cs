@@ -28,9 +28,6 @@ internal sealed class GenerationRows(
     /// <inheritdoc/>
     public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from) => view is null ? ScanNow(from) : Scan(view, from);
 
-    /// <summary>A view of all rows at one moment.</summary>
-    public IStateView OpenView() => store.OpenView(generation);
-
     /// <summary>User rows of a view.</summary>
     public static IEnumerable<StateRow> Scan(IStateView view, ReadOnlyMemory<byte> from)
     {

@@ -27,10 +27,6 @@ internal static class ChannelCodec
     // An item's own fields; its two incarnations cannot be resolved before the batch's head is complete.
     private const int MinItemBytes = 8;
 
-    /// <summary>Encoded length of an item within a batch: what a channel's byte window counts.</summary>
-    public static int Size(in ChannelHeader header, in ChannelItem item) =>
-        WireWriter.BytesFieldSize(WireWriter.Size((header, item), WriteItem));
-
     /// <summary>Encodes a batch.</summary>
     public static byte[] Encode(in ChannelHeader header, ReadOnlySpan<ChannelItem> items)
     {
