@@ -117,13 +117,13 @@ public sealed partial class RaftNode
         }
     }
 
-    // Timeouts are counted in ticks; a group that hibernated has not been waiting.
+    // Timeouts are counted in ticks; a group that slept has not been waiting.
     private void OnWake(bool isLeaderLost)
     {
         _electionElapsed = 0;
         if (Role is RaftRole.Leader)
         {
-            // No heartbeats were sent while the group hibernated, so a missing answer means nothing.
+            // No heartbeats were sent while the group slept, so a missing answer means nothing.
             foreach (var peer in _tracker.Peers)
             {
                 peer.IsRecentlyActive = true;

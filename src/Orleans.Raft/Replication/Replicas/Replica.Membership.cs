@@ -153,7 +153,7 @@ internal sealed partial class Replica
 
         if (!step.IsDone && Node.Role == RaftRole.Leader)
         {
-            // Hibernating it would get no messages, and wait for ever for the replica that is to catch up or to answer.
+            // A sleeping leader sends nothing, so the replica that is to catch up or to answer never would.
             WakeUp(isLeaderLost: false);
         }
 

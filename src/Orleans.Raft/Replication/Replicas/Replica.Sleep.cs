@@ -99,7 +99,7 @@ internal sealed partial class Replica
             && _context.Peers.TryFind(item.From, out var peer)
             && peer.Incarnation == item.FromIncarnation;
 
-        // That a silo is lost is reported once only: if it was meanwhile, the group would hibernate without a leader.
+        // A silo's loss is reported only once: after that report, the group would fall asleep without a leader.
         if (Node.Role == RaftRole.Follower && isOwnLeaders && body.LastIndex == Node.LastIndex && Silo.IsAlive(silo))
         {
             _tasks?.Receiver.ForgetUnfinished();

@@ -65,7 +65,7 @@ internal sealed partial class Replica : IReplicaLoop
 
     private volatile bool _isAsleep;
 
-    // The tick of its last work decides when it may hibernate.
+    // The tick of its last work decides when it may sleep.
     private long _lastWorkTick;
     private long _leaderContactTick;
 

@@ -87,10 +87,10 @@ internal enum ChannelItemKind
     /// <summary>Answer to a part of a snapshot.</summary>
     SnapshotPartAnswer = 7,
 
-    /// <summary>A leader lets its idle group hibernate.</summary>
+    /// <summary>A leader lets its idle group sleep.</summary>
     Sleep = 8,
 
-    /// <summary>A replica has left hibernation.</summary>
+    /// <summary>A replica has woken.</summary>
     Wake = 9,
 }
 
