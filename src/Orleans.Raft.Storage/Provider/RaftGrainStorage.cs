@@ -124,9 +124,9 @@ internal sealed partial class RaftGrainStorage(
     }
 
     /// <summary>
-    /// A caller that has restored the ETag from before a lost operation takes what is read now for its outcome, as
-    /// Orleans' transactions do: they report to others that it was not done. So what was found gets a new version, on
-    /// top of which the lost one can't be done any more.
+    /// Makes a read final after an operation with unknown outcome. A caller that has restored the earlier ETag, as
+    /// Orleans' transactions do, takes this read for the outcome and may report that the operation was not done. So the
+    /// record is rewritten under a new version, to which the lost operation can no longer apply.
     /// </summary>
     private async Task<GrainRecord?> SettleAsync(
         GrainRecord? found,

@@ -246,8 +246,8 @@ internal sealed partial class RaftSilo
             return;
         }
 
-        // However they end, the replicas have to stop and the stores have to be closed. And not for ever: on a disk
-        // that hangs a write ends only when the store is closed, below.
+        // The replicas are stopped and the stores closed however the background work ends. The wait is bounded: on a
+        // hanging disk a write ends only when the store is closed, below.
         await WithinAsync(Task.WhenAll(CancelAsync(), _background), BackgroundLimit);
         if (_ticker is not null)
         {
@@ -265,7 +265,7 @@ internal sealed partial class RaftSilo
             group.Replica?.PostStop();
         }
 
-        // Nor for ever for them: one may be inside a read on a disk that hangs, or in a command of its state machine.
+        // Bounded too: a replica may be in a read on a hanging disk, or in a command of its state machine.
         await WithinAsync(Task.WhenAll(Groups.Replicas.Select(replica => replica.Stopped)), ReplicaLimit);
         Channels.Close();
         try

@@ -78,7 +78,8 @@ internal sealed partial class PortGuard(
         }
     }
 
-    // A socket of .NET without port sharing can't be bound where another one listens, and can be where one has.
+    // Without port sharing, binding fails where another socket listens, and succeeds where one has only listened
+    // before.
     private static bool IsTaken(IPEndPoint endpoint)
     {
         using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
@@ -89,7 +90,7 @@ internal sealed partial class PortGuard(
         }
         catch (SocketException failure)
         {
-            // What else is wrong with the address Orleans' own listener will say.
+            // Orleans' own listener reports any other problem with the address.
             return failure.SocketErrorCode is SocketError.AddressAlreadyInUse;
         }
     }

@@ -66,7 +66,8 @@ public sealed class RaftOptions
         get => string.Join(',', InitialSilos);
         set
         {
-            // Binding a list writes back what it has read here; names with blanks must not be parted by that.
+            // Binding a list writes back the text that it has read here, which must not split names that contain
+            // blanks.
             if (
                 value != InitialSilosText
                 && value?.Split([.. ",; \t\r\n\"'[]"], StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } names
@@ -134,9 +135,7 @@ public sealed class RaftOptions
     /// <value>5 s; 100 ms to 1 h.</value>
     public TimeSpan LeaderBalancingInterval { get; set; } = DefaultLeaderBalancingInterval;
 
-    /// <summary>
-    /// How long a write or a read may take, elections included, before its caller gets the error that it did not end.
-    /// </summary>
+    /// <summary>How long a write or a read may take, elections included, before its caller gets an error.</summary>
     /// <value>10 s; 1 s to 5 min. Keep it below the caller's own response timeout.</value>
     public TimeSpan RequestTimeout { get; set; } = DefaultRequestTimeout;
 

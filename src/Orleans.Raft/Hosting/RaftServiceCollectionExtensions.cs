@@ -96,9 +96,9 @@ public static class RaftServiceCollectionExtensions
     }
 
     /// <summary>
-    /// Lets the errors of an assembly reach callers in other processes, by themselves or as the cause of another error.
-    /// Orleans has no codec for them; and a type's full name makes a reader load the assembly, which callers may lack,
-    /// while a name that it does not know is only passed on.
+    /// Lets the exceptions of an assembly reach callers in other processes, also as inner exceptions. Orleans has no
+    /// codec for them. Their names must not load the assembly, which callers may lack: a reader only passes on a name
+    /// that it does not know.
     /// </summary>
     internal static IServiceCollection AddErrorsOf(this IServiceCollection services, Assembly assembly)
     {

@@ -14,8 +14,8 @@ internal static class FeatureLevels
     public const int SkippedCommands = 2;
 
     /// <summary>
-    /// Directories note their introductions. No format that others must read, but what binaries of a lower level
-    /// introduced is not noted.
+    /// Directories record their introductions. Other silos need not read this, but binaries of a lower level record
+    /// none.
     /// </summary>
     public const int NotedIntroductions = 2;
 

@@ -53,7 +53,8 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
             catch (Exception exception)
                 when (exception is StateElsewhereException or CorruptionException or RaftException)
             {
-                // This replica lacks it for now, can't read it, or has just stopped; another one has it.
+                // This replica lacks the rows for now, can't read them, or has just stopped; the read goes to another
+                // one.
             }
             catch (TimeoutException exception)
             {
@@ -137,8 +138,8 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         await host.Management.MoveAsync(change, _runtime, progress, cancellationToken);
     }
 
-    // Async, so that the span is the current one only in here. Left to the caller it would be the parent of the next
-    // one, and keep all before it in memory, for as long as the caller goes on.
+    // Async, so that Activity.Current is restored on return. Otherwise each span would be the parent of the caller's
+    // next one, and the whole chain would stay in memory.
     private async Task<ReadOnlyMemory<byte>> ProposeObservedAsync(
         ReadOnlyMemory<byte> command,
         CancellationToken cancellationToken

@@ -5,8 +5,7 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Runs each replica on the scheduler of its grain while that lives. Before, and after, and while the grain is away,
-/// the replica runs on the thread pool.
+/// Runs each replica on its grain's scheduler while the grain is active, and on the thread pool at all other times.
 /// </summary>
 /// <param name="raft">The silo's replicas.</param>
 /// <param name="silo">Its name.</param>
@@ -57,7 +56,7 @@ internal sealed partial class GrainAdoption(
             && Interlocked.Exchange(ref _isRunning, 1) == 0
         )
         {
-            // Before the look: what becomes due meanwhile is looked at in the next round.
+            // Cleared first, so that a request during this round causes another one.
             _isDue = false;
             _ = AdoptAllAsync();
         }

@@ -55,7 +55,7 @@ internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory 
     }
 
     /// <summary>
-    /// Reads an answer, one of a silo of the first release too: it takes every question for the same.
+    /// Reads an answer. A silo of the first release answers every question as one about the bootstrap.
     /// </summary>
     internal static PeerAnswer ReadAnswer(EndpointAnswer answer) =>
         answer.Answer is { } bytes

@@ -62,7 +62,7 @@ internal sealed class EndpointAnswer(string silo, byte[] genesis)
     [Id(0)]
     public string Silo { get; } = silo;
 
-    /// <summary>Not empty for release 0397ad7, and no genesis: at that its start ends.</summary>
+    /// <summary>For release 0397ad7: bytes that are no genesis, which ends its start.</summary>
     [Id(3)]
     public byte[] Genesis { get; } = genesis;
 

@@ -47,9 +47,7 @@ internal sealed class RaftEndpoint(GrainId id, Silo silo, ILoggerFactory loggers
         return NotForFirstRelease(_host.Silo);
     }
 
-    /// <summary>
-    /// What a silo of release 0397ad7 is answered: its start ends, and names the file that it can't read.
-    /// </summary>
+    /// <summary>The answer for a silo of release 0397ad7: a genesis that it can't read, which ends its start.</summary>
     internal static EndpointAnswer NotForFirstRelease(string silo) => new(silo, [0x0A, 0x01, 0x00]);
 }
 

@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// How long a channel waits for an answer: longer for a peer that is known to answer late, or its channel would break
-/// each time before the answer comes, and carry nothing for as long as the peer, the link or this silo is slow. Used
-/// under the channel's lock.
+/// How long a channel waits for a receipt. The time grows for a peer that answers late; otherwise the channel would
+/// break before each receipt, and carry nothing while the peer, the link or this silo is slow. Used under the channel's
+/// lock.
 /// </summary>
 internal sealed class ChannelDeadline(TimeSpan least)
 {
@@ -16,7 +16,7 @@ internal sealed class ChannelDeadline(TimeSpan least)
     /// <param name="time">How long it took, by its size.</param>
     public void OnLateAnswer(TimeSpan time) => Deadline = Clamp(Math.Max(Deadline.Ticks, time.Ticks * 2));
 
-    /// <summary>An answer came in time: by and by the channel gets as strict again as the peer is quick.</summary>
+    /// <summary>A receipt came in time: the deadline shrinks step by step towards the peer's round trip.</summary>
     /// <param name="time">How long it took, by its size.</param>
     public void OnAnswer(TimeSpan time) => Deadline = Clamp(Math.Max(Deadline.Ticks / 8 * 7, time.Ticks * 3 / 2));
 

@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// How much load may be on its way at once: more while answers come as quickly as the distance allows, less when they
-/// come later. A channel that put all its window on a slow link would have its batches overdue, break, and deliver
-/// nothing of what it is offered; and control would wait behind them. Used under the channel's lock.
+/// Limits the load in flight: the limit rises while receipts come within the link's latency, and falls when they come
+/// later. With its whole window on a slow link, a channel would miss its deadlines, break and deliver nothing, and
+/// control frames would wait behind the load. Used under the channel's lock.
 /// </summary>
 internal sealed class ChannelFlow(ChannelSettings settings, ChannelDeadline deadline)
 {
@@ -13,10 +13,10 @@ internal sealed class ChannelFlow(ChannelSettings settings, ChannelDeadline dead
     private readonly ChannelSettings _settings = settings;
     private TimeSpan _shrunkAt = TimeSpan.MinValue;
 
-    // How long the answer to a batch took that waited for nothing: a far silo is no slow link.
+    // Round trip of the last batch that travelled alone. It is subtracted, so that latency is not taken for congestion.
     private TimeSpan _distance;
 
-    // The least of these lately: what the network takes, however busy the two silos are.
+    // The shortest recent round trip: the network's share, without the time that busy silos add.
     private TimeSpan _nearest = TimeSpan.MaxValue;
     private TimeSpan _nearestAt;
 
@@ -54,7 +54,7 @@ internal sealed class ChannelFlow(ChannelSettings settings, ChannelDeadline dead
 
         if (time - _distance >= _settings.Deadline / 4 || time >= deadline.Deadline * 0.75)
         {
-            // Those that were sent before the last cut say nothing new.
+            // Batches sent before the last reduction don't reduce the limit again.
             if (sentAt > _shrunkAt)
             {
                 Limit = Math.Max(Least(_settings), Limit / 2);

@@ -12,7 +12,7 @@ internal enum ChannelClass
     /// <summary>Entries and large requests: counts against the byte window and may be refused.</summary>
     Load,
 
-    /// <summary>A part of a snapshot: on a channel of its own, one at a time, beside the others.</summary>
+    /// <summary>A part of a snapshot: in an unnumbered batch of its own, one at a time.</summary>
     Part,
 }
 
@@ -29,8 +29,8 @@ internal readonly record struct ChannelFrame(ChannelItem Item, int Size, Channel
     private const int Overhead = 64;
 
     /// <summary>
-    /// An append without entries: it names the last one that was sent, and a replica that has not got that yet refuses
-    /// it and is sent everything again.
+    /// True for an append without entries. It names the last entry sent, so it must not overtake that entry: the
+    /// follower would reject it, and be sent everything again.
     /// </summary>
     public bool FollowsEntries => Item.Message is { Type: MessageType.MsgApp, Entries.Count: 0 };
 

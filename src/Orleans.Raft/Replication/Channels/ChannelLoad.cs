@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// The load that waits for a channel, by group. Groups take turns by bytes, and a group may hold as much of the window
-/// as is still free: so one group with large entries takes half of it at most, and there is always room for another
-/// one's first frame (docs/safety.md#channels). Used under the channel's lock.
+/// Load frames that wait for a channel, by group. Groups take turns by bytes. A group may queue as many bytes as remain
+/// free in the window, so it takes half of the window at most and leaves room for another group's first frame
+/// (docs/safety.md#channels). Used under the channel's lock.
 /// </summary>
 internal sealed class ChannelLoad(long windowBytes)
 {
@@ -15,7 +15,7 @@ internal sealed class ChannelLoad(long windowBytes)
 
     private readonly Dictionary<(string Name, int Index), GroupLoad> _groups = [];
 
-    // Groups with something waiting; the first one's turn it is.
+    // Groups with waiting frames, in the order of their turns.
     private readonly Queue<GroupLoad> _turns = new();
 
     // Emptied groups, to be used again: a group comes and goes with each of its messages.
@@ -43,7 +43,7 @@ internal sealed class ChannelLoad(long windowBytes)
         var key = (frame.Item.GroupName, frame.Item.GroupIndex);
         if (!_groups.TryGetValue(key, out var group))
         {
-            // Its first one passes whatever its size, else a large one would never pass.
+            // A group's first frame is accepted whatever its size, or a large frame would never be.
             if (Bytes > windowBytes)
             {
                 return false;

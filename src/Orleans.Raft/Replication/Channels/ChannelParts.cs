@@ -29,7 +29,7 @@ internal sealed class ChannelParts(long windowBytes)
     {
         if (_held.Contains(frame.Item))
         {
-            // Sent again because no answer came yet. On a slow link the next part would wait behind the copies.
+            // A repeat of a part that is still here. On a slow link the next part would wait behind the copies.
             return true;
         }
 

@@ -54,7 +54,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
         var from = new StoreIdentity(header.FromStore, header.FromOpenCounter);
         if (from != _peerIncarnation || header.FromProcess != _peerProcess || header.Session > _session)
         {
-            // The opening of a copy that the cluster refuses is no later incarnation of the original.
+            // A copied directory that the cluster refuses does not supersede the original, whatever its open counter.
             if (
                 from.StoreId == _peerIncarnation.StoreId
                 && from.OpenCounter < _peerIncarnation.OpenCounter

@@ -10,22 +10,21 @@ namespace Orleans.Raft.Replication;
 /// little memory (docs/safety.md#channels).
 /// </summary>
 /// <remarks>
-/// The first few batches leave it to the peer when to say that they have arrived: it mostly has something to send soon.
-/// A further one, or a large one, requests its receipt at once, and only one of these is on its way to a near silo:
-/// what comes meanwhile shares the next.
+/// The first few batches request no immediate receipt, since the peer mostly has a batch to send soon. A further batch,
+/// or a large one, does. Only one of these is in flight to a near silo; frames that come meanwhile share the next.
 /// </remarks>
 internal sealed class ChannelSender
 {
     // A near silo answers within a fraction of this.
     private static readonly TimeSpan LateAnswer = TimeSpan.FromMilliseconds(10);
 
-    // How often the way to the peer is measured where no batch requests its receipt otherwise.
+    // Interval at which the round trip is measured when no batch requests its receipt otherwise.
     private static readonly TimeSpan MeasuringInterval = TimeSpan.FromSeconds(1);
 
-    // After this part of a batch's deadline the peer's process is looked for.
+    // The peer's process is probed after this fraction of a batch's deadline.
     private const int ProbesPerDeadline = 4;
 
-    // Load from which on the link's capacity counts, and not only its length.
+    // From this many bytes on, a batch's round trip measures the link's capacity and not only its latency.
     private const int MeasuredBytes = 16 * 1024;
 
     private readonly Lock _gate = new();
@@ -176,7 +175,7 @@ internal sealed class ChannelSender
         {
             if (frame.Size > _settings.MaxFrameBytes)
             {
-                // Sent, it would fail, and break the channel for all groups each time that its own tries again.
+                // Sending it would fail, and break the channel for all groups each time that its group retries.
                 Drop_NeedsGate(DropReason.TooLarge);
                 return false;
             }
@@ -292,8 +291,7 @@ internal sealed class ChannelSender
         }
     }
 
-    // A process that was killed leaves batches without a receipt, like one that hangs. Only the first can be told before
-    // they are overdue.
+    // Killed and hanging peers both stop sending receipts. The probe detects a killed one before the deadline.
     private async Task ProbeAsync(TimeSpan since)
     {
         Exception? failure = null;
@@ -324,7 +322,7 @@ internal sealed class ChannelSender
     private TimeSpan DeadlineFor(in OpenBatch batch) =>
         DeadlineFor(batch.LoadBytes) + (batch.WantsReceipt ? TimeSpan.Zero : _settings.BeatInterval);
 
-    // A batch that is large because a single frame is has more by its size, else it would never pass a slow link.
+    // A batch with one oversized frame gets more time in proportion, or it would never pass a slow link.
     private TimeSpan DeadlineFor(long bytes) => _deadline.Deadline * SizeOf(bytes);
 
     private double SizeOf(long bytes) => Math.Max(1, (double)bytes / _settings.MaxBatchBytes);
@@ -332,7 +330,7 @@ internal sealed class ChannelSender
     private bool TryQueue_NeedsGate(in ChannelFrame frame) =>
         frame.Class switch
         {
-            // Behind what it follows on, else among what goes first.
+            // An empty append queues behind its group's waiting entries; other control frames go first.
             ChannelClass.Control => frame.FollowsEntries && _load.Waits(frame)
                 ? _load.TryAdd(frame)
                 : QueueControl_NeedsGate(frame),
@@ -416,8 +414,8 @@ internal sealed class ChannelSender
                 || now - _lastReceiptRequest >= MeasuringInterval;
             var sent = _open.Add(now, loadBytes, wantsReceipt);
 
-            // Every heartbeat is answered at once, since an idle peer has no tick soon. Not every one is measured: the
-            // deadline would forget a peer's pauses within a second.
+            // Every heartbeat requests its receipt at once, since an idle peer does not tick soon. Not every one is
+            // measured: the deadline would forget a peer's pauses within a second.
             batch = Header_NeedsGate() with
             {
                 Sequence = sent.Sequence,
@@ -483,7 +481,7 @@ internal sealed class ChannelSender
             ? _open.Count < _settings.MaxInFlight
             : _hasAddress && _open.Count == 0 && now >= _nextHandshake;
 
-    // The last place is kept for control: it need not wait until load is answered.
+    // The last batch in flight is reserved for control frames, so that they need not wait for the receipt of load.
     private bool MayTakeBatch_NeedsGate(TimeSpan now) =>
         _control.Count > 0 ? _open.AwaitedCount < Batches_NeedsGate(now)
         : _load.Count > 0 ? MayTakeLoad_NeedsGate(now)
@@ -492,8 +490,8 @@ internal sealed class ChannelSender
     private bool MayTakeLoad_NeedsGate(TimeSpan now) =>
         _open.AwaitedBytes == 0 || (_open.AwaitedCount < Batches_NeedsGate(now) - 1 && _load.SentBytes < _flow.Limit);
 
-    // Where the answer is late the batch may be lost, or the silo is not as near any more: the other groups' heartbeats
-    // must not wait until that is certain.
+    // A late receipt may mean a lost batch or a slower link. The other groups' heartbeats must not wait until that is
+    // certain.
     private int Batches_NeedsGate(TimeSpan now) =>
         now - _lastSent >= LateAnswer ? _settings.MaxInFlight : _flow.Batches;
 
@@ -513,8 +511,8 @@ internal sealed class ChannelSender
             return loadBytes;
         }
 
-        // The first one goes whatever its size, unless there is control in the batch. Then the next batch is its own: on
-        // a busy channel there is always control.
+        // The first load frame may have any size, unless the batch has control frames. Then load gets the next batch to
+        // itself, or it would starve: a busy channel always has control frames.
         for (var room = size == 0 ? long.MaxValue : Room(); _load.TryTake(room, out var frame); room = Room())
         {
             loadBytes += frame.Size;
@@ -612,9 +610,8 @@ internal sealed class ChannelSender
         }
     }
 
-    // Names that are gone for good add up: where silos get a new one with every start there are many after a while, and
-    // each would get a handshake in vain with every tick. Looked at anew with every tick, so a peer that has an address
-    // gets its handshake no later than it would have.
+    // A peer without an address gets no handshakes: where each start brings a new silo name, the old names add up, and
+    // each would cost a handshake per tick. The address is checked with every tick, so no handshake is delayed.
     private void SeeAddress_NeedsGate(bool hasAddress)
     {
         _hasAddress = hasAddress;

@@ -19,7 +19,7 @@ internal readonly record struct OpenBatch(
 /// <summary>The batches of a channel that are on their way. Used under the channel's lock.</summary>
 internal sealed class OpenBatches
 {
-    // So many sessions may begin and end before the receipt of the slowest peer that is waited for.
+    // A receipt of the slowest tolerated peer may arrive this many sessions late.
     private const int MaxLate = 5;
 
     // A handful at most.
@@ -59,7 +59,8 @@ internal sealed class OpenBatches
         {
             batch = _batches[i];
 
-            // No receipt can name one that was overtaken so often. The channel works, and what it has lost is repeated.
+            // A batch beyond a receipt's reach can never be confirmed. It is released: the channel works, and Raft
+            // repeats what was lost.
             if (receipt.Covers(batch.Sequence) || receipt.Sequence - batch.Sequence > ChannelReceipt.Reach)
             {
                 _batches.RemoveAt(i);

@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
-/// <content>Sending commands, and what becomes of those that get no answer.</content>
+/// <content>Sending commands, repeating them, and failing those that get no answer.</content>
 internal sealed partial class GroupClient
 {
     private void Flush()
@@ -108,8 +108,8 @@ internal sealed partial class GroupClient
 
         batch.Open = batch.Commands.Count;
 
-        // A leader that is slow gets longer each time, lest repeats make it slower; a replica that is only guessed to
-        // lead may be down.
+        // The delay doubles for a known leader, since repeats would make a slow one slower. It does not for a guessed
+        // leader, which may be down.
         batch.ResendAt = now + (_settings.ResendAfter * (1 << (_leader.IsNone ? 0 : Math.Min(attempts, 4))));
         Tasks.Batches.Add(batch);
         return true;
@@ -119,7 +119,7 @@ internal sealed partial class GroupClient
     {
         if (batch is [{ Encoded: { } kept }])
         {
-            // Its low-water mark may have risen since; the older one only makes the group keep answers longer.
+            // The low-water mark in these bytes may be outdated; that only makes the group keep answers longer.
             return kept;
         }
 
@@ -225,7 +225,7 @@ internal sealed partial class GroupClient
     {
         if (command.OpenAttempts <= 1)
         {
-            // Its only attempt was judged, and the judgement was no: it can safely be done under a new session.
+            // The group refused its only open attempt, so the command can safely be repeated in a new session.
             command.Sequence = 0;
             command.Attempts = command.Refusals = 0;
             Tasks.Queue.AddFirst(command);
@@ -237,8 +237,8 @@ internal sealed partial class GroupClient
         command.Answer.TrySetException(Unknown(command, "the group no longer has its answer"));
     }
 
-    // The group has dropped the session. Commands that were sent under it and are unanswered get that answer one by
-    // one.
+    // The group has dropped the session. Commands that may have been proposed fail as unknown; the rest get new numbers
+    // in a new session.
     private void RenewSession_NeedsGate()
     {
         foreach (var other in Tasks.Numbered.Values)
@@ -349,8 +349,8 @@ internal sealed partial class GroupClient
         public long Sequence { get; set; }
 
         /// <summary>
-        /// The command as a batch of its own, under its present number; kept once it probes for others, which may take
-        /// many tries.
+        /// The command encoded as a batch of its own, under its present number. Kept while the client probes with it,
+        /// which may take many tries.
         /// </summary>
         public byte[]? Encoded { get; set; }
 

@@ -13,7 +13,8 @@ internal sealed partial class GroupClient
         ReadAsync(query, isElsewhere: false, cancellationToken);
 
     /// <summary>
-    /// Answers a query; by choice not on this silo's own replica, which lacks something that others have.
+    /// Answers a query; with <paramref name="isElsewhere"/> not on this silo's replica, which lacks rows that others
+    /// have.
     /// </summary>
     public Task<ReadOnlyMemory<byte>> ReadAsync(
         ReadOnlyMemory<byte> query,
@@ -107,8 +108,8 @@ internal sealed partial class GroupClient
         {
             if (_tasks is not null && _tasks.Reads.TryGetValue(request, out var read) && read.To == by)
             {
-                // It does not lag. What takes long is likely a storage that all replicas have in common, and if slow
-                // answers made further queries, it would never get over a bad moment.
+                // The replica does not lag, so the delay likely comes from a backing storage that all replicas share.
+                // Asking the others too would keep that storage from recovering.
                 read.SendAgainAt = _clock.Now + ResendDelayOf(read);
             }
         }
@@ -228,8 +229,8 @@ internal sealed partial class GroupClient
         }
     }
 
-    // The first replica that does not answer may be down. After that it is likelier that all are slow, and repeats make
-    // them slower.
+    // One silent replica may be down. Several are more likely slow, and repeats would make them slower, so the delay
+    // doubles.
     private TimeSpan ResendDelayOf(OpenRead read) =>
         _settings.ResendAfter * (1 << Math.Clamp(read.SilentCount - 1, 0, 4));
 
@@ -329,7 +330,7 @@ internal sealed partial class GroupClient
 
         public long Request { get; set; }
 
-        /// <summary>The one that can answer it; none where all can.</summary>
+        /// <summary>The only replica that can answer the read; none where any can.</summary>
         public ReplicaId Only { get; init; }
 
         /// <summary>The replica that has answered it.</summary>

@@ -17,12 +17,12 @@ internal sealed partial class GroupClient : IGroupClientPort
     private readonly IReplicaScheduler _scheduler;
     private readonly IReplicaClock _clock;
 
-    // What waits for an answer; null of most groups at most times.
+    // Commands and reads that wait for an answer; null while there are none, as in most groups.
     private volatile ClientTasks? _tasks;
     private int _waiting;
     private bool _isFlushPosted;
 
-    // Why nothing can be done any more, or null.
+    // Why requests are refused (see GiveUp); null while they are accepted.
     private string? _givenUpReason;
 
     private ReplicaId _leader;
@@ -34,8 +34,8 @@ internal sealed partial class GroupClient : IGroupClientPort
     private int _nextGuess;
     private TimeSpan _notBefore;
 
-    // The last replica tried took nothing: single commands probe for all that wait, which would else be encoded for
-    // each try.
+    // After a refusal or timeout, batches have one command until a replica accepts; otherwise each try would encode the
+    // whole queue.
     private bool _isProbing;
 
     private long _session;
@@ -116,7 +116,7 @@ internal sealed partial class GroupClient : IGroupClientPort
     {
         if (IsIdle)
         {
-            // What comes this moment has its first deadline later.
+            // A request that arrives right now has no deadline before the next tick.
             return;
         }
 
@@ -136,7 +136,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             OnReadTick_NeedsGate(now);
             if (Tasks.IsEmpty)
             {
-                // Cleared only here: until then the ticks come that were requested with it.
+                // Only a tick clears it, so the ticks that were requested for these tasks keep coming until then.
                 _tasks = null;
             }
             else if ((Tasks.Queue.Count > 0 || Tasks.ReadsToSend.Count > 0) && now >= _notBefore)
@@ -179,7 +179,7 @@ internal sealed partial class GroupClient : IGroupClientPort
                 return;
             }
 
-            // Some replica takes commands, though an answer doesn't name it.
+            // The answer shows that a replica takes commands, although it does not say which.
             _isProbing = false;
             Settle_NeedsGate(command);
             if (!isExpired)
@@ -188,7 +188,7 @@ internal sealed partial class GroupClient : IGroupClientPort
                 command.Answer.TrySetResult(answer);
                 while (Tasks.ByDeadline.TryPeek(out var oldest) && oldest.IsFinished)
                 {
-                    // Not left to the next tick: its payload would outlive a collection.
+                    // Dequeued now, not by the next tick: the payload would survive a garbage collection.
                     Tasks.ByDeadline.Dequeue();
                 }
             }
@@ -217,7 +217,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             _registerAgainAt = default;
             if (kind == RefusalKind.Busy)
             {
-                // A replica that is too busy still leads; a client that has only guessed did not know that.
+                // A busy replica still leads. A client that only guessed its target learns that here.
                 SetLeader_NeedsGate(leader, term);
                 _isProbing = true;
                 _notBefore = _clock.Now + _settings.RetryAfter;
@@ -232,8 +232,8 @@ internal sealed partial class GroupClient : IGroupClientPort
             SetLeader_NeedsGate(leader, term);
             if (_leader == by || _leader.IsNone)
             {
-                // Without a known leader, trying the next replica at once would go round as fast as the network allows
-                // until there is a leader.
+                // Waits before the next try: without a leader, tries would circle the replicas as fast as the network
+                // allows.
                 ForgetLeader_NeedsGate();
             }
         }
@@ -268,8 +268,8 @@ internal sealed partial class GroupClient : IGroupClientPort
     }
 
     /// <summary>
-    /// Ends everything that waits, and refuses what comes, for a reason; or goes on, with none. For a silo that stops:
-    /// its grains must not wait for a majority that is gone (docs/safety.md#stopping).
+    /// With a reason, fails all waiting requests and refuses new ones; with null, accepts requests again. For a silo
+    /// that stops: its grains must not wait for a majority that is gone (docs/safety.md#stopping).
     /// </summary>
     public void GiveUp(string? reason)
     {
@@ -361,8 +361,8 @@ internal sealed partial class GroupClient : IGroupClientPort
 
         if (term == _givenUpTerm && leader == _givenUp && _clock.Now < _notBefore)
         {
-            // Between a deposed leader and a replica that still names it, everything that waits would go to and
-            // fro as fast as the network allows. Elected again, in a new term, it is accepted at once.
+            // A replica may still name a deposed leader, and commands would bounce between the two as fast as the
+            // network allows. The same leader in a new term is accepted at once.
             return;
         }
 
@@ -410,7 +410,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             return;
         }
 
-        // The caller's context is the caller's: what a replica or a channel does for it belongs to all.
+        // Suppresses the caller's ExecutionContext: work that starts here serves all callers.
         using var flow = ExecutionContext.IsFlowSuppressed() ? default : ExecutionContext.SuppressFlow();
         Flush_NeedsGate();
     }
@@ -455,8 +455,7 @@ internal sealed partial class GroupClient : IGroupClientPort
     private Exception GivenUp(string reason) => _settings.Errors.Unavailable($"{_group}: {reason}. It was not done.");
 
     /// <summary>
-    /// What waits for an answer. Apart from the client, because a silo holds thousands of clients for which nothing
-    /// does.
+    /// Commands and reads that wait for an answer. A separate object, because a silo holds thousands of idle clients.
     /// </summary>
     private sealed class ClientTasks
     {

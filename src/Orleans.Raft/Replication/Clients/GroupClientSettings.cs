@@ -39,8 +39,8 @@ internal sealed record GroupClientSettings
     public int MaxBatchBytes { get; init; } = 1 << 20;
 
     /// <summary>
-    /// Largest command or query. What fits no message would break channels again and again, and from a leader's log it
-    /// would hold its group up for ever.
+    /// Largest command or query. One that fits no message would break channels again and again, and once in a leader's
+    /// log it would block the group for ever.
     /// </summary>
     public int MaxRequestBytes { get; init; } = int.MaxValue;
 

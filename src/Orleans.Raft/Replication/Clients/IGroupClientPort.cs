@@ -23,14 +23,14 @@ internal enum RefusalKind : byte
 }
 
 /// <summary>Commands of one attempt that was refused before anything was proposed.</summary>
-/// <param name="Session">Whose.</param>
-/// <param name="Sequences">Which.</param>
+/// <param name="Session">The client's session.</param>
+/// <param name="Sequences">Sequence numbers of the commands.</param>
 internal readonly record struct RefusedCommands(long Session, long[] Sequences)
 {
     /// <summary>No command is known to be refused.</summary>
     public static RefusedCommands None { get; } = new(0, []);
 
-    /// <summary>These, which are all of one session.</summary>
+    /// <summary>The given commands, which belong to one session.</summary>
     public static RefusedCommands Of(List<Command> commands) =>
         commands.Count == 0 ? None : new(commands[0].Session, [.. commands.Select(command => command.Sequence)]);
 }

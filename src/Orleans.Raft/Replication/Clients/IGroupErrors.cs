@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Makes the errors that callers of a group get. Of which types they are is up to the host: with Orleans they have to be
-/// exceptions of Orleans, which travel between silos.
+/// Makes the errors that callers of a group get. The host chooses their types: with Orleans they must be exceptions
+/// that Orleans can send between silos.
 /// </summary>
 internal interface IGroupErrors
 {

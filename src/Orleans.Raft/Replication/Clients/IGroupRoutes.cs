@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
-/// <summary>The ways from a group client to the replicas.</summary>
+/// <summary>Connects a group client with the group's replicas.</summary>
 internal interface IGroupRoutes
 {
     /// <summary>The silo's own replica; none if it has none.</summary>
@@ -21,6 +21,6 @@ internal interface IGroupRoutes
     /// <summary>Sends to a replica, here or elsewhere. False when it can't be sent now.</summary>
     bool TrySend(ReplicaId replica, ChannelItemKind kind, long request, ReadOnlyMemory<byte> body);
 
-    /// <summary>Something waits from now on: the client needs ticks until nothing does.</summary>
+    /// <summary>A request has begun to wait: the client needs ticks until none does.</summary>
     void NeedTicks();
 }

@@ -2,7 +2,7 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Replication;
 
-/// <summary>Reads of a group of which the next must go to the replica that answered the last one.</summary>
+/// <summary>Reads that form a series, all of which must go to the same replica.</summary>
 internal interface IReplicaReads
 {
     /// <summary>Which group.</summary>
@@ -13,5 +13,5 @@ internal interface IReplicaReads
     Task<ReplicaAnswer> ReadOnAsync(ReadOnlyMemory<byte> query, ReplicaId replica, CancellationToken cancellationToken);
 }
 
-/// <summary>An answer and whose it is.</summary>
+/// <summary>An answer and the replica that gave it.</summary>
 internal readonly record struct ReplicaAnswer(ReplicaId By, ReadOnlyMemory<byte> Answer);

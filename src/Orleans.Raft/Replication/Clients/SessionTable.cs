@@ -62,7 +62,7 @@ internal sealed class SessionTable
     }
 
     /// <summary>
-    /// Keeps the answer of a new command. Returns it as it stays: the state machine may use its buffer again.
+    /// Keeps the answer of a new command, and returns a copy: the state machine may reuse its buffer.
     /// </summary>
     public ReadOnlyMemory<byte> Answer(long session, long sequence, ReadOnlyMemory<byte> answer)
     {
@@ -94,7 +94,8 @@ internal sealed class SessionTable
 
         if (lowWater - known.LowWater > known.Answers.Count)
         {
-            // A jump over numbers that were never answered here: walk what is there, not what could be.
+            // The mark jumps over many numbers without an answer, so the stored answers are walked instead of the
+            // range.
             foreach (var sequence in known.Answers.Keys.Where(sequence => sequence < lowWater).ToArray())
             {
                 Forget(session, known, sequence);
@@ -170,7 +171,7 @@ internal sealed class SessionTable
         }
     }
 
-    /// <summary>What changed is of no interest: the state is saved as a whole.</summary>
+    /// <summary>Discards the changes, for a state that is saved as a whole.</summary>
     public void ForgetChanges()
     {
         _changes?.Sessions.Clear();
@@ -234,7 +235,7 @@ internal sealed class SessionTable
             return;
         }
 
-        // An answer is stored once: one that has come and gone since the last batch was never stored.
+        // An answer that was added and dropped within one batch never reached the store, and needs no deletion.
         if (!Changes.Answers.Remove((session, sequence)))
         {
             Changes.Answers.Add((session, sequence), null);

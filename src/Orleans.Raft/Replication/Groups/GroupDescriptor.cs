@@ -16,23 +16,21 @@ internal readonly record struct GroupMember(ReplicaId Replica, string Silo)
 
 /// <summary>A group as known on a silo: its incarnation and the places of its replicas.</summary>
 /// <param name="Id">Name.</param>
-/// <param name="Incarnation">Which creation of the group; what names another is dropped.</param>
+/// <param name="Incarnation">Distinguishes groups of the same name; items for another incarnation are dropped.</param>
 /// <param name="Members">Its replicas.</param>
 internal sealed record GroupDescriptor(RaftGroupId Id, long Incarnation, IReadOnlyList<GroupMember> Members)
 {
-    /// <summary>Numbers that are over for good.</summary>
+    /// <summary>Numbers of removed replicas, which are never used again.</summary>
     public IReadOnlyCollection<ReplicaId> Removed { get; init; } = [];
 
     /// <summary>
-    /// Whether the members on some silos may be a majority, however far a change of members has come: one that
-    /// leaves may still count, and its successor not yet.
+    /// Whether the members on some silos may be a majority at some stage of a change of members: a leaving replica may
+    /// still vote, and its replacement not yet.
     /// </summary>
     public bool MayDecide(Func<string, bool> isThere) =>
         Members.Count(member => isThere(member.Silo)) > Members.Count(static member => !member.IsLeaving) / 2;
 
-    /// <summary>
-    /// The replica that a silo holds, rather one that stays than one that leaves; none if it holds none.
-    /// </summary>
+    /// <summary>The replica that a silo holds, preferring one that is not leaving; none if it holds none.</summary>
     public ReplicaId ReplicaOn(string silo)
     {
         var leaving = ReplicaId.None;

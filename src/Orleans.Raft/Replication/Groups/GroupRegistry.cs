@@ -89,7 +89,7 @@ internal sealed class GroupRegistry
         var begun = _time.GetTimestamp();
         while (true)
         {
-            // Taken before the look, so that nothing is missed that comes after it.
+            // Read before the search, so that a group that is added afterwards is not missed.
             var grown = Volatile.Read(ref _grown).Task;
             if (find() is { } found)
             {

@@ -19,8 +19,7 @@ internal sealed class GroupRuntime : IGroupRoutes
     private volatile GroupDescriptor _descriptor;
     private volatile Replica? _replica;
 
-    // 1 while the slot's ticker looks at the group. Set where the need arises, cleared by the ticker, which then looks
-    // once more.
+    // The flag is 1 while the slot ticks the group. NeedTicks sets it; Tick clears it and then checks once more.
     private volatile TickSlot? _slot;
     private int _isTicked;
 
@@ -118,7 +117,7 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// <inheritdoc/>
     public void NeedTicks()
     {
-        // An exchange, not a look: what made the need must be visible to the ticker before it is seen that it ticks.
+        // A full fence: the state that needs ticks must be visible to the ticker before this thread reads the flag.
         if (_slot is { } slot && Interlocked.Exchange(ref _isTicked, 1) == 0)
         {
             slot.Wake(this);
@@ -142,7 +141,7 @@ internal sealed class GroupRuntime : IGroupRoutes
             return true;
         }
 
-        // Looked at again afterwards: a caller that came meanwhile has seen that the group is ticked, and relies on it.
+        // Checks again after clearing the flag: a concurrent caller may have seen it set, and relies on the next tick.
         Interlocked.Exchange(ref _isTicked, 0);
         return NeedsTicks && Interlocked.Exchange(ref _isTicked, 1) == 0;
     }

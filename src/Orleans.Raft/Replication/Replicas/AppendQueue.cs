@@ -14,8 +14,8 @@ internal sealed class AppendQueue(ReplicaContext context)
     // Guards the order of the writes and their being durable against the threads that complete them.
     private readonly Lock _gate = new();
 
-    // Writes on their way to the disk, in order, and those that are done, to be used again. Linked by themselves: a silo
-    // holds thousands of replicas that write nothing.
+    // Writes on their way to the disk, in order, and finished ones for reuse. Intrusive lists, because a silo holds
+    // thousands of replicas that write nothing.
     private PendingAppend? _first;
     private PendingAppend? _last;
     private PendingAppend? _spare;
@@ -23,7 +23,7 @@ internal sealed class AppendQueue(ReplicaContext context)
     // A snapshot's write was taken out, and the replica has not switched to it yet.
     private bool _isSwitching;
 
-    // As the log has it, writes that are on their way included, and the commit index that the node has reached since.
+    // The hard state in the log, pending writes included, and the commit index that the node has reached since.
     private HardState _stored = context.Settings.Log.Reader.InitialState.HardState;
     private long _committed;
     private long _lastTick;
@@ -82,7 +82,7 @@ internal sealed class AppendQueue(ReplicaContext context)
         var state = new HardState(message.Term, message.Vote, message.Commit);
         if (state == default)
         {
-            // Nothing has changed since the node last told it, which is so with most entries of a leader.
+            // The hard state is unchanged since the node last reported it, as with most entries of a leader.
             if (_committed > _stored.Commit && !append.Batch.IsEmpty)
             {
                 Store(append, _stored with { Commit = _committed });

@@ -68,8 +68,9 @@ internal sealed class HandOver(ReplicaContext context)
     }
 
     /// <summary>
-    /// The silo stops: begins a transfer, or looks whether the one under way still has the best successor. One that has
-    /// timed out is not begun anew: it would refuse the last writes of the silo's grains for another election timeout.
+    /// Called while the silo stops: begins a transfer, or redirects the running one to the best successor. A transfer
+    /// that has timed out is not repeated: it would block the last writes of the silo's grains for another election
+    /// timeout.
     /// </summary>
     public void OnSiloStops(Func<string, bool> isEligible)
     {
@@ -122,9 +123,9 @@ internal sealed class HandOver(ReplicaContext context)
     }
 
     /// <summary>
-    /// The log has failed and this replica sends nothing more: the voter that has most of its log gets TimeoutNow, so
-    /// that the group need not wait for an election timeout. No transfer by the node's own rules, which would wait for
-    /// answers; which replica may be elected is up to the voters anyway.
+    /// After the log has failed, sends TimeoutNow to the most caught-up voter, so that the group need not wait for an
+    /// election timeout. A regular transfer would wait for answers, which this replica no longer handles. It is safe:
+    /// the voters decide the election.
     /// </summary>
     public void CampaignSuccessor()
     {
@@ -153,9 +154,9 @@ internal sealed class HandOver(ReplicaContext context)
         var best = ReplicaId.None;
         var match = -1L;
 
-        // Of equals the target of a transfer that is under way, since two would campaign against each other. Else the next
-        // one by number, so that leadership gets round to one that is well: two that are held up would hand it to each
-        // other.
+        // Among equally caught-up voters, the target of a running transfer wins, since two targets would campaign
+        // against each other. Otherwise the next higher number wins, so that leadership reaches a healthy replica
+        // instead of alternating between two stalled ones.
         foreach (
             var peer in status.Peers.OrderBy(peer => (peer.Id != status.Transferee, peer.Id.Value < context.Id.Value))
         )

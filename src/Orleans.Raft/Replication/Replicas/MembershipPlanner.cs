@@ -5,8 +5,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// The next step from a group's configuration to the catalog's desired state: a new replica starts as a learner and
-/// votes once it has caught up; with its promotion one that leaves goes, in one joint change; one new replica at a time
+/// Plans the next step from a group's configuration to the catalog's desired state. New replicas are added one at a
+/// time, as learners. One that has caught up becomes a voter in the same joint change that removes a leaving voter
 /// (docs/safety.md#replacement).
 /// </summary>
 internal static class MembershipPlanner
@@ -15,7 +15,7 @@ internal static class MembershipPlanner
     public const long MaxLag = 500;
 
     /// <summary>The next step; only a leader has one.</summary>
-    /// <param name="status">The leader's.</param>
+    /// <param name="status">Status of the replica that plans.</param>
     /// <param name="placement">The desired state: where the replicas are to be.</param>
     /// <param name="partial">Replicas that lack a part of the state although their logs have caught up; until they have
     /// fetched it no replica is replaced, since it may be the last to have that part.</param>
@@ -66,8 +66,8 @@ internal static class MembershipPlanner
         var reports = silos.SelectMany(silo => silo.Replicas).ToArray();
         if (reports.All(report => report.Role != (int)RaftRole.Leader))
         {
-            // After a pause of the leader's process every report is late, its own too. Then no replica is known to have
-            // all.
+            // After a pause of the leader's process all reports are late, its own too. Then no replica is known to be
+            // complete.
             return [.. placement.Replicas.Select(member => member.Replica)];
         }
 
@@ -102,8 +102,8 @@ internal static class MembershipPlanner
         {
             if (IsSilent(status, learner))
             {
-                // Its silo may never come (back). Those that are there must not wait for it: they may be all that is
-                // left beside one copy.
+                // The learner's silo may never return. Other learners must not wait for it: the group may be down to
+                // one copy.
                 silent = learner;
                 continue;
             }
@@ -123,7 +123,7 @@ internal static class MembershipPlanner
                 return waits;
             }
 
-            // Rather one that is lost than one that still counts.
+            // Removes a silent voter first, since one that answers still counts towards the majority.
             var goes = conf
                 .Voters.Where(voter => over.Contains(voter) && voter != status.Id)
                 .OrderByDescending(voter => IsSilent(status, voter))
@@ -197,8 +197,8 @@ internal static class MembershipPlanner
             ? MembershipStep.Wait($"waits for {lacking} to fetch what its snapshot did not bring")
             : null;
 
-    // A replica that catches up counts as inactive for a moment after each check of the quorum; one out of reach is
-    // probed besides.
+    // Inactivity alone is not enough: each quorum check marks all peers inactive for a moment. An unreachable peer is
+    // also in state Probe.
     private static bool IsSilent(RaftStatus status, ReplicaId replica) =>
         status.Peers.FirstOrDefault(peer => peer.Id == replica)
             is { IsRecentlyActive: false, State: ProgressState.Probe };

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Replication;
 /// <content>Applying committed entries: verdicts are made here, once, from replicated state only.</content>
 internal sealed partial class Replica
 {
-    // Applying so many takes a fraction of an fsync, which is what a read may have to wait for.
+    // A read may have to wait until this many entries are applied, which takes a fraction of an fsync.
     private const int MaxGathered = 32;
 
     // While entries keep coming, a follower applies them in pieces, at the latest with the next tick: each piece is one
@@ -50,7 +50,7 @@ internal sealed partial class Replica
                 last = entry.Id;
                 if (_mark != default)
                 {
-                    // The state is looked at here: what follows is applied afterwards.
+                    // A checksum is taken at this entry; the following entries are applied afterwards.
                     break;
                 }
             }
@@ -101,7 +101,7 @@ internal sealed partial class Replica
 
         if (_applyBlockedReason is not null)
         {
-            // What came before the entry that holds it back counts; the rest does not count as applied.
+            // Only the entries before the blocking one count as applied.
             _applied = Math.Max(_applied, _executed);
             return;
         }
@@ -120,7 +120,7 @@ internal sealed partial class Replica
 
         Node.Recycle(message);
 
-        // Payloads that stay in memory outlive collections, whose pauses they make several times as long.
+        // Cached payloads would survive garbage collections and make their pauses several times as long.
         (_context.Settings.Log.Reader as ICachedLog)?.Forget(Node.Consumed);
         _tasks?.Reads.OnApplied(_applied);
     }
@@ -138,14 +138,14 @@ internal sealed partial class Replica
                 break;
             case EntryType.EntryConfChange:
             case EntryType.EntryConfChangeV2:
-                // Bytes that are no change are none on every replica, and change nothing. Leaders refuse to append
-                // them.
+                // Malformed bytes are ignored alike on every replica. Leaders refuse to append them.
                 if (ConfChangeCodec.TryDecode(entry, out var change))
                 {
                     Configure(Node.ApplyConfChange(change));
                     _state.OnConfigured(new CommandPosition(entry.Term, entry.Index, 0), change, _confState);
 
-                    // Restarted without it, a replica would wait for the vote of a member that has been removed.
+                    // Without the commit index on disk, a restarted replica would wait for the vote of a removed
+                    // member.
                     _appends.StoreCommit();
                 }
 
@@ -196,9 +196,9 @@ internal sealed partial class Replica
         {
             if (_skipped.Contains(entry.Index, offset))
             {
-                // No answer: what is certainly not done its client sends anew, under another session, and the group
-                // would stop on it once more. A client that still waits repeats it under the same number, which is
-                // over, and so are those below it, whose callers got an unknown outcome long ago.
+                // No answer is sent: told that the command was not done, the client would resend it in a new session
+                // and stop the group again. The sequence number expires instead, so a repeat is refused. Lower numbers
+                // expire too; their callers got an unknown outcome long ago.
                 _state.Sessions.Advance(command.Session, command.Sequence + 1, entry.Index);
                 ReplicaEvents.LogPassedOver(_context.Logger, Group, Id, Node.Term, offset, entry.Id);
                 return;
@@ -231,8 +231,8 @@ internal sealed partial class Replica
         {
             _skipped.StoppedAt = new CommandPlace(entry.Index, offset);
 
-            // Restarted without the others, it stops here again and can report it: others that have stopped elect no
-            // leader with it.
+            // With the commit index on disk, a restarted replica reaches this entry again and reports it. It could not
+            // learn the index otherwise: the other replicas have stopped here too, and elect no leader.
             _appends.StoreCommit();
             SendCommit();
             throw new InvalidOperationException(
@@ -243,8 +243,8 @@ internal sealed partial class Replica
         }
     }
 
-    // A leader that stops sends no more heartbeats. Replicas that have the entry must learn from it that it is
-    // committed: where no other leader can be elected they would wait for one, and not show that they stop there, too.
+    // A faulted leader sends no more heartbeats, so it sends the commit index once more. Where no other leader can be
+    // elected, the followers would otherwise wait for one, and never report that they stop at the same entry.
     private void SendCommit()
     {
         if (Node.Role != RaftRole.Leader)

@@ -33,8 +33,8 @@ internal sealed partial class Replica
 
         if (_state.IsProjected)
         {
-            // Another store may take long, or be away; nothing waits for it, and the rows that list what is there go
-            // after it.
+            // The backing storage may be slow or unreachable, so this does not wait. The local rows list what is stored
+            // there, and are deleted last.
             Delete(_state.Generation);
         }
         else
@@ -50,7 +50,8 @@ internal sealed partial class Replica
 
     private void PostAction(Action action) => Post(new ReplicaWork(ReplicaWorkKind.Action, Payload: action));
 
-    // Of what is sent to a replica that hangs all is repeated that matters; a question can go to another one.
+    // A hanging replica drops items, proposals and reads, which their senders repeat. It refuses questions, so that
+    // callers can ask another replica.
     private bool TryTurnAway(in ReplicaWork work)
     {
         switch (work.Kind)
@@ -68,7 +69,7 @@ internal sealed partial class Replica
         }
     }
 
-    // What is sent to a replica that is no more is answered so, and can go to another.
+    // A stopped or faulted replica refuses requests, so that they can go to another one.
     private void RefuseInbox()
     {
         Interlocked.Exchange(ref _ticksDue, 0);
@@ -152,7 +153,7 @@ internal sealed partial class Replica
         await Stopped.ConfigureAwait(false);
         await _committing.ConfigureAwait(false);
 
-        // A state that its successor saves replaces the parts that are in the store then.
+        // A save that is still running must not overlap with a save by the replica's next instance.
         await _compaction.Saving.ConfigureAwait(false);
     }
 
@@ -160,7 +161,7 @@ internal sealed partial class Replica
 
     private async Task DeleteAsync(long generation)
     {
-        // What is still being written would come after its deletion, and stay.
+        // A batch that is still being written would land after the deletion, and stay.
         await _committing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {

@@ -9,7 +9,7 @@ internal sealed partial class Replica
 {
     private StateMarks Marks => LazyInitializer.EnsureInitialized(ref _marks, static () => new StateMarks());
 
-    /// <summary>Adds the places of replicas that this one may not know yet.</summary>
+    /// <summary>Tells the replica on which silos the group's members are.</summary>
     public void PostMembers(IReadOnlyList<GroupMember> members) =>
         PostAction(() =>
         {
@@ -48,7 +48,7 @@ internal sealed partial class Replica
     /// True when the log is to be cut: many of its entries are superfluous, or what it holds takes much room. Read from
     /// any thread.
     /// </summary>
-    /// <param name="entries">How many are many.</param>
+    /// <param name="entries">Number of superfluous entries from which on a cut is due.</param>
     public bool IsCutDue(long entries) => _compaction.IsDue(Volatile.Read(ref _applied), entries);
 
     /// <summary>Entries in the log that a saved state makes superfluous, roughly; read from any thread.</summary>
@@ -99,8 +99,8 @@ internal sealed partial class Replica
             : AskAsync(() => Promise(command));
 
     /// <summary>
-    /// True while it keeps a promise whose request was withdrawn. Its silo has no note of the promise where the question
-    /// came to its turn when no caller waited for the answer any more.
+    /// True while the replica holds a promise for a skip request that was withdrawn. The silo has no record of the
+    /// promise if its caller had timed out before the replica made it.
     /// </summary>
     public bool HasWithdrawnPromise(Catalog catalog) => _skipped.HasWithdrawnPromise(catalog);
 
@@ -114,8 +114,8 @@ internal sealed partial class Replica
         var mayBeApplied = Math.Max(Node.Committed, _lastAtStart);
         if (mayBeApplied >= command.Index)
         {
-            // After a crash it applies entries again whose callers have got their answers. Neither the state
-            // nor the commit index on disk shows that: the answer waits for neither.
+            // After a crash the replica applies entries again whose callers already have their answers. Neither the
+            // state nor the commit index on disk shows that, since an answer waits for neither.
             throw Silo.Errors.Refused(
                 $"{Group}: replica {Id} has yet to apply entries up to {mayBeApplied}, and may have applied "
                     + $"{command.Index} before it restarted. The request is repeated, and can be decided when the group has a leader: "
@@ -137,12 +137,14 @@ internal sealed partial class Replica
     {
         var step = MembershipPlanner.Next(Node.Status(), placement, partial);
 
-        // A replica that is held back may go on only when those that have left are dropped.
+        // A replica whose apply is blocked may be waiting for the removed replicas to be dropped, so its commit index
+        // counts.
         var reached = _applyBlockedReason is null ? _applied : Node.Committed;
         if ((step.IsDone || !step.Left.IsEmpty) && reached <= _lastBeforeConfiguration)
         {
-            // A replica that has left may hold what a majority of the rest lacks: its vote committed the change. Its copy
-            // goes when theirs is complete. And a new leader's log may hold changes that are still to come into force.
+            // A removed replica keeps its data until a majority of the remaining ones has all committed entries: its
+            // acknowledgement may have committed the change. A new leader's log may also hold changes that are not in
+            // force yet.
             if (Node.LastIndex <= _lastBeforeConfiguration)
             {
                 Node.Propose(ReadOnlyMemory<byte>.Empty, _context.Now);

@@ -11,8 +11,8 @@ internal sealed partial class Replica
     /// <inheritdoc/>
     public void ProcessReady()
     {
-        // What waited for the last apply goes on even when the node itself has nothing new: on a group of one it may
-        // say nothing until the next tick.
+        // Entries that waited for the last apply go on even when the node has nothing new: in a group of one, the next
+        // Ready may not come before the next tick.
         ApplyPending();
         while (Node.HasReady)
         {
@@ -50,7 +50,7 @@ internal sealed partial class Replica
                 }
             }
 
-            // From here on the node may be driven again: the view is used up.
+            // The Ready is fully read, so the node may be driven again from here on.
             var isDriven = _isAsleep && ready.Messages.Count > 0;
             if (append is not null)
             {
@@ -60,8 +60,8 @@ internal sealed partial class Replica
             ApplyPending();
             if (isDriven)
             {
-                // Whatever it was that made it work (a transfer of leadership, a change of members), the rest needs
-                // ticks.
+                // A sleeping node has sent messages, for a transfer of leadership or a change of members. Finishing
+                // that needs ticks.
                 WakeUp(isLeaderLost: false);
             }
         }
@@ -147,8 +147,8 @@ internal sealed partial class Replica
                 ) > 0
             )
             {
-                // Also where the later one was a copy that the catalog did not show yet: its votes and acknowledgements
-                // were counted here, and the original lacks them.
+                // This holds even if the later incarnation was a copy that the catalog did not show yet: the copy's
+                // votes and acknowledgements were counted here, and the original lacks them.
                 _context.Drop(
                     DropReason.EarlierLife,
                     silo,
@@ -206,7 +206,7 @@ internal sealed partial class Replica
 
         if (message.Entries.Count > 0)
         {
-            // What they replace was never committed.
+            // The entries that these replace were never committed, and so never applied.
             _lastAtStart = Math.Min(_lastAtStart, message.Entries[0].Index - 1);
         }
 
@@ -273,7 +273,7 @@ internal sealed partial class Replica
         }
         finally
         {
-            // Also where the state machine does not take it: the log no longer fits the former state.
+            // Even if the state machine rejects the snapshot: the log no longer fits the former state.
             install.Dispose();
             Delete(former);
         }
@@ -296,14 +296,14 @@ internal sealed partial class Replica
 
         if (peer.RefusedIn == _context.Readies && message.Type == MessageType.MsgApp)
         {
-            // It follows on what was refused just now, and goes with that when there is room.
+            // This append follows entries that the channel has just refused; it is sent with them when there is room.
             return;
         }
 
         if (!_context.Outlet.TrySend(peer.Silo, frame) && message.Entries.Count > 0)
         {
-            // The node must not count on it, and not send again what waits in the channel: a silo that comes back would
-            // get all that it missed many times over.
+            // The node resends from the first refused entry only. Resending what waits in the channel too would give a
+            // returning silo all that it missed many times over.
             peer.RefusedIn = _context.Readies;
             Node.ReportUnsent(message.To, message.Entries[0].Index);
         }
@@ -347,7 +347,7 @@ internal sealed partial class Replica
 
         if (!wasLeader && isLeader)
         {
-            // All but its own first entry comes from others. What it had beyond that once was replaced.
+            // A new leader's log ends with its own first entry. Entries that it once had beyond that were replaced.
             _lastBeforeConfiguration = Math.Clamp(_lastBeforeConfiguration, Node.LastIndex - 1, Node.LastIndex);
         }
 

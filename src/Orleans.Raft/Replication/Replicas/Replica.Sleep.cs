@@ -16,8 +16,7 @@ internal sealed partial class Replica
     public bool IsAsleep => _isAsleep;
 
     /// <summary>
-    /// True while it is awake or at work: by ticks that nothing works off it is seen that it hangs. Read from any
-    /// thread.
+    /// True while the replica is awake or in a burst: ticks that pile up show that a burst hangs. Read from any thread.
     /// </summary>
     public bool NeedsTicks => !_isAsleep || Volatile.Read(ref _isDraining) != 0;
 
@@ -45,8 +44,8 @@ internal sealed partial class Replica
             return;
         }
 
-        // Looked at again after a while, not at every tick; and not in step with the node's check of its quorum, which
-        // begins with all peers inactive.
+        // The next check comes in three ticks. That keeps it out of step with the node's quorum check, which marks all
+        // peers inactive.
         _lastWorkTick = _context.Ticks - Silo.SleepAfterTicks + 3;
         _tasks?.Receiver.ForgetUnfinished();
         if (IsBusy || Node.HasReady || !MaySleep(Node.Status()))
@@ -110,7 +109,7 @@ internal sealed partial class Replica
             }
         }
 
-        // It overestimates this replica's log, or leads no more.
+        // The sender overestimates this replica's log, or no longer leads.
         _context.TrySend(silo, item.From, ChannelItemKind.Wake, default);
     }
 
@@ -121,8 +120,8 @@ internal sealed partial class Replica
         Interlocked.Exchange(ref _ticksDue, 0);
     }
 
-    // Most groups sleep at most times. What room their last work needed is given back; the next work makes its own. After
-    // each burst of a sleeping replica, since answers to the last heartbeats arrive when it sleeps already.
+    // Frees the memory of the last work, since most groups sleep most of the time. Runs after each burst of a sleeping
+    // replica, because answers to the last heartbeats arrive when it sleeps already.
     private void ShrinkAsleep()
     {
         if (IsBusy)
@@ -145,7 +144,8 @@ internal sealed partial class Replica
 
     private void WakeUp(bool isLeaderLost, string? wokenBy = null)
     {
-        // Anything that a group's work begins or ends with; heartbeats and their answers are not.
+        // Every event that calls this counts as work. Heartbeats and their answers don't call it while the replica is
+        // awake.
         _lastWorkTick = _context.Ticks;
         if (!_isAsleep)
         {

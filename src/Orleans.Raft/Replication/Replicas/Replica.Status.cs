@@ -34,8 +34,8 @@ internal sealed partial class Replica
     public bool HasUnreadableState { get; }
 
     /// <summary>
-    /// True when it has not come to its turn for ten election timeouts: its state machine hangs, or a read under it.
-    /// What it is sent would gather for as long, and each item keeps the whole batch that it came in. Read from any
+    /// True when the replica has finished no burst for ten election timeouts: its state machine hangs, or a read from
+    /// the disk. Its inbox would grow without bound, and each item keeps the whole batch that it came in. Read from any
     /// thread.
     /// </summary>
     public bool IsHanging => Volatile.Read(ref _ticksDue) > 10 * _context.Settings.Node.ElectionTicks;
@@ -44,8 +44,8 @@ internal sealed partial class Replica
     public int InboxCount => Math.Max(0, _inbox.Count - _inbox.DeferredCount);
 
     /// <summary>
-    /// True while it votes in a group that, as far as it knows, never had a leader, although elections don't take so
-    /// long: the others are not there yet, and nothing was written to it. Read from any thread.
+    /// True while the replica is a voter with an empty log and has known no leader for four election timeouts: the
+    /// other replicas are not there yet. Read from any thread.
     /// </summary>
     public bool IsUntouched =>
         _context.Soft.Leader.IsNone
@@ -99,12 +99,12 @@ internal sealed partial class Replica
     /// <exception cref="RaftException">It has faulted or stopped.</exception>
     public Task<ReplicaReport> ReportAsync() => AskAsync(Report);
 
-    // True while it can't apply what is committed: it must be upgraded, or another store holds it up, by more than the
-    // bound or for longer than is good.
+    // True while committed entries can't be applied: the silo must be upgraded, or the backing storage exceeds
+    // MaxBacklog or StallLimit.
     private bool IsApplyStalled => _applyBlockedReason is not null || StalledFor is not null;
 
-    // How long another store has held the application up; a backlog does not get better by waiting. Null while it does
-    // not.
+    // How long the backing storage has stalled the apply; TimeSpan.MaxValue for a backlog, which waiting does not cure.
+    // Null without a stall.
     private TimeSpan? StalledFor =>
         !_state.IsProjected ? null
         : IsBackingStuck ? _context.Clock.Now - _applyingSince

@@ -23,10 +23,10 @@ internal sealed partial class Replica : IReplicaLoop
     private readonly ReplicaInbox _inbox = new();
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    // What is under way and what waits; null of most replicas at most times, since they sleep.
+    // Proposals, reads and snapshots in progress; null while the replica sleeps, as most do.
     private ReplicaTasks? _tasks;
 
-    // Made with the first request for a checksum: most replicas never are.
+    // Created on the first checksum request; most replicas never get one.
     private StateMarks? _marks;
     private volatile IReplicaScheduler _scheduler;
     private int _isDraining;
@@ -34,9 +34,9 @@ internal sealed partial class Replica : IReplicaLoop
     private bool _isStopping;
     private volatile string? _fault;
 
-    // The configuration, and the log's last entry when it came into force here, or when this replica began to lead. One
-    // behind it that is committed was stored by a majority of this configuration, and the news that it is in force came
-    // with it.
+    // The configuration, and the last log index when it took effect here or this replica became leader. Once a later
+    // entry commits, a majority of this configuration has stored that entry and knows that the configuration is in
+    // force.
     private ConfState _confState;
     private long _lastBeforeConfiguration;
 
@@ -48,7 +48,8 @@ internal sealed partial class Replica : IReplicaLoop
     private TimeSpan _applyingSince;
     private Task _committing = Task.CompletedTask;
 
-    // A mark that was just applied, and the batch whose rest waits until the state was looked at.
+    // The checksum mark that was just applied, and the batch whose remaining entries wait until the checksum has its
+    // view.
     private Guid _mark;
     private Message? _interrupted;
 
@@ -59,8 +60,8 @@ internal sealed partial class Replica : IReplicaLoop
     // The leader's last known commit index; shows how far this replica lags.
     private long _leaderCommit;
 
-    // Why it applies nothing more although nothing is wrong with it: an entry that only newer binaries know, or one
-    // that it has promised not to apply. Null while it goes on.
+    // Why a healthy replica has stopped applying: the next entry needs newer binaries, or the replica has promised not
+    // to apply it. Null otherwise.
     private volatile string? _applyBlockedReason;
 
     private volatile bool _isAsleep;
@@ -131,7 +132,7 @@ internal sealed partial class Replica : IReplicaLoop
     /// </summary>
     public void MoveTo(IReplicaScheduler scheduler) => _scheduler = scheduler;
 
-    /// <summary>Gives the replica back to a scheduler, if the one that gives it is still the one that has it.</summary>
+    /// <summary>Moves the replica to <paramref name="to"/> if it still runs on <paramref name="from"/>.</summary>
     public void MoveBack(IReplicaScheduler from, IReplicaScheduler to) =>
         Interlocked.CompareExchange(ref _scheduler, to, from);
 
@@ -139,7 +140,7 @@ internal sealed partial class Replica : IReplicaLoop
     public bool IsOn(IReplicaScheduler scheduler) => ReferenceEquals(_scheduler, scheduler);
 
     /// <summary>
-    /// Posts an event. May be called from any thread. What Raft and clients repeat is dropped while the replica hangs.
+    /// Posts an event, from any thread. While the replica hangs, events that their senders repeat are dropped.
     /// </summary>
     public void Post(in ReplicaWork work)
     {
@@ -174,8 +175,7 @@ internal sealed partial class Replica : IReplicaLoop
     public async Task<ReadOnlyMemory<byte>> QueryAsync(ReadOnlyMemory<byte> query) =>
         await await AskAsync(() => _state.QueryAsync(query).AsTask());
 
-    // What one group has saved, or its state machine makes of it, is no reason for the silo and all others not to
-    // start.
+    // Unreadable saved state faults this replica only; the silo and its other groups still start.
     private AppliedState Load(long generation, out Exception? damage)
     {
         damage = null;
@@ -222,8 +222,8 @@ internal sealed partial class Replica : IReplicaLoop
         }
         finally
         {
-            // An exchange, since the look at the inbox must not overtake it: what is posted in that moment still sees a
-            // burst and wakes nothing.
+            // A full fence, so that the inbox is checked after the flag is cleared: a concurrent Post may still see the
+            // flag set, and then schedules no burst.
             Interlocked.Exchange(ref _isDraining, 0);
             if (!_inbox.IsEmpty || Volatile.Read(ref _ticksDue) > 0)
             {
@@ -242,14 +242,14 @@ internal sealed partial class Replica : IReplicaLoop
         HandleInbox(MaxBurst);
         if (_isStopping)
         {
-            // The caller that waited for the end may have opened log and rows anew by now.
+            // The caller that waited for the stop may have reopened log and rows by now.
             return;
         }
 
         Node.GatherCommitted(MayApplyLater && !hasTicked ? MaxGathered : 0);
         do
         {
-            // What ended makes room for what gathered meanwhile.
+            // Finished entries and read rounds make room for those that gathered meanwhile.
             _tasks?.Proposals.Propose();
             _tasks?.Reads.StartRound();
             ProcessReady();
@@ -272,7 +272,8 @@ internal sealed partial class Replica : IReplicaLoop
         }
         else
         {
-            // Half of an entry's events are of this kind. They are only late, as any message may be.
+            // Completed writes and acknowledgements that unblock no call wait for the next burst. They are half of an
+            // entry's events, and Raft tolerates the delay.
             _inbox.Defer(Node.CanDeferWritten, Node.CanDeferAcknowledgements);
         }
     }
@@ -310,10 +311,10 @@ internal sealed partial class Replica : IReplicaLoop
         return true;
     }
 
-    // The first leader after a start of all silos of a group. Left to chance, two of three groups would get a leader in
-    // the wrong place, and moving a thousand of them wakes them all once more. The replica that was created first is the
-    // one that is to lead. It campaigns before the others' timeouts end, and once more, since they may start a little
-    // later. With pre-vote this disturbs no leader: voters with one refuse.
+    // Picks the first leader after all silos of a group have started. Left to chance, two of three groups would get a
+    // leader on the wrong silo, and moving a thousand leaders wakes all those groups again. The replica that was
+    // created first campaigns before the others' timeouts end, and repeatedly, since they may start a little later.
+    // With pre-vote this disturbs no leader: voters that have one refuse.
     private void CampaignAsFirstChoice()
     {
         var members = _context.Settings.Group.Members;
@@ -335,9 +336,8 @@ internal sealed partial class Replica : IReplicaLoop
 
     private void Handle(in ReplicaWork work)
     {
-        // Read anew for each: what came during a pause of the process must not be judged by a time from before it. A
-        // lease would outlive its end by it, and a promise not to vote would end before it was given
-        // (docs/safety.md#leases).
+        // The clock is read for each event, since the process may have paused. With a time from before the pause, a
+        // lease would last too long and a promise not to vote too short (docs/safety.md#leases).
         _context.Now = _context.Clock.Now;
         switch (work.Kind)
         {
@@ -410,7 +410,7 @@ internal sealed partial class Replica : IReplicaLoop
                         }
                         catch (Exception exception)
                         {
-                            // The caller's, not the replica's: a question changes nothing.
+                            // A question changes nothing, so its failure does not fault the replica.
                             answer.TrySetException(exception);
                         }
                     },

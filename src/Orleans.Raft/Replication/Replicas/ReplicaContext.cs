@@ -4,7 +4,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
-/// <summary>What the parts of a replica drive it by.</summary>
+/// <summary>The replica's loop, as its parts see it.</summary>
 internal interface IReplicaLoop
 {
     /// <summary>Posts to the replica; from any thread.</summary>
@@ -43,7 +43,7 @@ internal sealed class ReplicaContext(
     /// <summary>The replica's loop.</summary>
     public IReplicaLoop Loop { get; } = loop;
 
-    /// <summary>The ways to other silos.</summary>
+    /// <summary>Takes frames for other silos.</summary>
     public IFrameOutlet Outlet { get; } = outlet;
 
     /// <summary>Time of the process.</summary>
@@ -94,7 +94,9 @@ internal sealed class ReplicaContext(
     /// <summary>Whether something is meant for this incarnation of the replica, or for any.</summary>
     public bool IsAddressee(in ReplicaIncarnation incarnation) => incarnation == default || incarnation == _incarnation;
 
-    /// <summary>The two ends of something that goes to another replica, or to a client where none is named.</summary>
+    /// <summary>
+    /// Sender and addressee of an item for another replica, or for a client where no replica is named.
+    /// </summary>
     public ChannelItem Addresses(ReplicaId to, in ReplicaIncarnation toIncarnation) =>
         new(Group.Name, Group.Index, Settings.Group.Incarnation, Id, to, _incarnation, toIncarnation);
 

@@ -3,8 +3,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// What is posted to a replica and not yet worked off: many threads put in, one takes out. A queue under a lock, not a
-/// concurrent one: that keeps thirty-two places ready, seven kilobytes for each of a thousand replicas that sleep.
+/// Events that are posted to a replica and not yet handled: many threads enqueue, one dequeues. A plain queue under a
+/// lock, because a ConcurrentQueue reserves 32 slots: seven kilobytes for each of a thousand sleeping replicas.
 /// </summary>
 internal sealed class ReplicaInbox
 {
@@ -19,7 +19,7 @@ internal sealed class ReplicaInbox
     /// <summary>How much waits.</summary>
     public int Count => _count;
 
-    /// <summary>How much of it has asked for no burst. That is the oldest.</summary>
+    /// <summary>Number of events that requested no burst. They are the oldest ones.</summary>
     public int DeferredCount { get; private set; }
 
     /// <summary>
@@ -37,7 +37,9 @@ internal sealed class ReplicaInbox
         }
     }
 
-    /// <summary>Names what would bring no waiting call forward. Holds until the next burst takes work.</summary>
+    /// <summary>
+    /// Sets which events unblock no call, and so need no burst. Holds until the next burst takes an event.
+    /// </summary>
     /// <param name="written">Completed writes of the log.</param>
     /// <param name="acknowledgements">Followers' answers to appends, except rejections.</param>
     public void Defer(bool written, bool acknowledgements)

@@ -173,10 +173,10 @@ internal sealed class ReplicaProposals(ReplicaContext context, Func<SessionTable
         }
     }
 
-    /// <summary>Leadership has begun or ended: latencies of the former one say nothing.</summary>
+    /// <summary>Leadership has begun or ended: commit latencies are not measured across the change.</summary>
     public void OnLeadershipChanged() => _proposedAt.Clear();
 
-    /// <summary>Gives everything back that is held here.</summary>
+    /// <summary>Refuses all commands and registrations that are held here.</summary>
     public void RefuseAll(RefusalKind kind)
     {
         // These were certainly not proposed.
@@ -336,8 +336,8 @@ internal sealed class ReplicaProposals(ReplicaContext context, Func<SessionTable
         commands.RemoveRange(kept, commands.Count - kept);
     }
 
-    // What this very attempt brought is not proposed by it. What an earlier attempt brought may be held here all the
-    // same, and is not among them.
+    // Reports as never proposed only the commands that are not held: a held one may still commit from an earlier
+    // attempt.
     private RefusedCommands RefusedBy(List<Command> commands) =>
         RefusedCommands.Of(commands.FindAll(command => !_held.ContainsKey((command.Session, command.Sequence))));
 
@@ -367,7 +367,8 @@ internal sealed class ReplicaProposals(ReplicaContext context, Func<SessionTable
             _answers.Add(silo, batch);
         }
 
-        // Load may be refused, and a client without an answer waits long; so as many go together as are still control.
+        // Keeps each frame within ControlBytes: a channel may refuse larger frames, and the client would wait until it
+        // resends.
         var size = data.Length + AnswerOverhead;
         if (batch.Answers.Count > 0 && (batch.Session != session || batch.Bytes + size > ChannelFrame.ControlBytes))
         {

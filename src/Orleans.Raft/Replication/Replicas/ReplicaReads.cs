@@ -20,9 +20,9 @@ internal sealed class ReplicaReads(
     // One round under way and one that gathers: what comes while a round runs shares the next.
     private const int MaxOpenRounds = 2;
 
-    // All reads without an answer, wherever they are: a repeat is known by them. Those that ask have long gone elsewhere
-    // when another store holds up the application or a query for hours; their reads must not gather here. With the tick
-    // in which the query began; the greatest number before.
+    // All unanswered reads, by which repeats are recognized. The value is the tick in which the query began,
+    // long.MaxValue before. Their number is bounded: a backing storage may stall for hours, long after the callers have
+    // gone elsewhere.
     private readonly Dictionary<ReadId, long> _open = [];
 
     // Reads that wait for a round.
@@ -149,13 +149,14 @@ internal sealed class ReplicaReads(
         {
             if (context.Ticks - since >= context.Silo.LostReadTicks)
             {
-                // A driver has lost it. It would keep its place and the group awake for ever, and its caller has gone.
+                // The backing storage's driver never completed the query. The caller has gone, and the read would keep
+                // the group awake for ever.
                 _open.Remove(read);
             }
         }
     }
 
-    /// <summary>Gives back all reads that are not being answered.</summary>
+    /// <summary>Refuses all reads whose query has not begun.</summary>
     public void RefuseAll(RefusalKind kind)
     {
         while (_waiting.TryDequeue(out var read))
@@ -200,7 +201,7 @@ internal sealed class ReplicaReads(
 
         if (answer.Length > context.Silo.MaxAnswerBytes)
         {
-            // It would never get through, and be requested until the reader's timeout.
+            // The answer fits no message, and the reader would repeat the read until its timeout.
             var reason =
                 $"its answer has {answer.Length} bytes; silos send each other up to {context.Silo.MaxAnswerBytes}, by "
                 + $"SiloMessagingOptions.MaxMessageBodySize";

@@ -4,8 +4,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// What a replica has under way, and what it has to do for others and has not done yet: commands, reads, snapshots.
-/// Apart from the replica, because it is dropped while the replica sleeps: a silo holds thousands that do.
+/// A replica's commands, reads and snapshots in progress. A separate object, which is dropped while the replica sleeps:
+/// a silo holds thousands of sleeping replicas.
 /// </summary>
 /// <param name="Proposals">Commands.</param>
 /// <param name="Reads">Reads.</param>

@@ -41,7 +41,7 @@ internal enum ReplicaWorkKind : byte
 }
 
 /// <summary>One thing posted to a replica.</summary>
-/// <param name="Kind">Which of the others count.</param>
+/// <param name="Kind">Decides which of the other parameters are used.</param>
 /// <param name="Silo">The silo it comes from or is about; null for this one.</param>
 /// <param name="Payload">An object of the kind.</param>
 /// <param name="Item">The item of a channel.</param>
@@ -56,7 +56,7 @@ internal readonly record struct ReplicaWork(
     ReadOnlyMemory<byte> Data = default
 );
 
-/// <summary>A question to a replica. One of its two ends is run, once.</summary>
+/// <summary>A question to a replica. Exactly one of its two delegates runs, once.</summary>
 /// <param name="Run">Runs the request and answers it.</param>
 /// <param name="Refuse">Fails the request because the replica has faulted or stopped.</param>
 internal sealed record ReplicaQuestion(Action Run, Action<Exception> Refuse);
@@ -79,13 +79,18 @@ internal sealed class PendingAppend
     /// <summary>What is written.</summary>
     public WriteBatch Batch { get; } = new() { IsHandedOn = true };
 
-    /// <summary>Where its entries are from; the node gets them back after the write.</summary>
+    /// <summary>
+    /// The node's storage messages that it carries out; they return to the node's pool after the write.
+    /// </summary>
     public List<Message> Requests { get; } = [];
 
-    /// <summary>What the node is given after it.</summary>
+    /// <summary>Messages for the own node once the write is durable.</summary>
     public List<Message> Responses { get; } = [];
 
-    /// <summary>What other replicas are sent after it, addressed as of when its cause was processed.</summary>
+    /// <summary>
+    /// Frames for other replicas once the write is durable, addressed to the incarnations known when the write was
+    /// prepared.
+    /// </summary>
     public List<(string Silo, ChannelFrame Frame)> Frames { get; } = [];
 
     /// <summary>The write that was begun after it; the next spare one when it is done.</summary>

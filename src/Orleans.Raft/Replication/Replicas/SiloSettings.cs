@@ -24,9 +24,9 @@ internal sealed record SiloSettings
     public long TailEntries { get; init; } = 1_000;
 
     /// <summary>
-    /// Bytes of entries from which on a log is cut, however few they are: states may have some MiB each, and all silos'
-    /// disks would fill at the same time. A quarter of it is kept at most. All replicas share the room, so each has
-    /// less when more are made.
+    /// Bytes of entries from which on a log is cut, however few entries there are: a state may have some MiB, and all
+    /// silos' disks would fill at the same time. A cut keeps at most a quarter of it. All replicas share one budget, so
+    /// the value falls as replicas are added.
     /// </summary>
     public long MaxLogBytes { get; set; } = 256 << 20;
 
@@ -72,7 +72,7 @@ internal sealed record SiloSettings
     /// <summary>Whether a silo answers on its channel.</summary>
     public Func<string, bool> IsAlive { get; init; } = static _ => true;
 
-    /// <summary>Ends what goes on in the background, also for replicas that are no more.</summary>
+    /// <summary>Ends background work, also that of replicas that have ended.</summary>
     public CancellationToken Stopping { get; init; }
 
     /// <summary>Where latencies, changes and drops are counted.</summary>

@@ -3,9 +3,9 @@ using System.Collections.Concurrent;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Runs flushes behind the work that the thread pool already has. That work mostly adds to what is to be sent, and a pool
-/// runs the latest item first: without this each command and each acknowledgement would leave by itself just when the
-/// processors are short. Nothing waits for a timer, and nothing waits at all while the pool is idle.
+/// Runs flushes after the work that the thread pool already has, since that work mostly adds to what is to be sent. The
+/// pool runs its latest item first, so without this queue each command and acknowledgement would leave alone just when
+/// processors are scarce. No timer is used, and an idle pool flushes at once.
 /// </summary>
 /// <param name="countPending">Work items that wait for a thread.</param>
 /// <param name="enqueue">Puts an item behind them.</param>
@@ -19,7 +19,7 @@ internal sealed class FlushQueue(Func<long> countPending, Action<IThreadPoolWork
     /// <summary>Flushes that have waited so long don't go back: a pool may be busy for good.</summary>
     public static readonly TimeSpan Limit = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>One for the process, as the pool is: several would each take the others for work.</summary>
+    /// <summary>One per process, like the pool: several queues would count each other as pending work.</summary>
     public static readonly FlushQueue Shared = new(
         static () => ThreadPool.PendingWorkItemCount,
         static item => ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false),
@@ -37,7 +37,8 @@ internal sealed class FlushQueue(Func<long> countPending, Action<IThreadPoolWork
     /// <param name="state">Its argument.</param>
     public void Post(IReplicaScheduler? on, Action<object?> flush, object? state)
     {
-        // A single item is mostly that scheduler itself, with the flush for another silo.
+        // A single pending item is mostly the same scheduler, with the flush for another silo, and is not worth waiting
+        // for.
         if (on is not null && countPending() <= 1)
         {
             on.Post(flush, state);
@@ -61,7 +62,7 @@ internal sealed class FlushQueue(Func<long> countPending, Action<IThreadPoolWork
             return;
         }
 
-        // Before they are counted: a flush that comes later queues this item again.
+        // Cleared before the flushes are counted, so that a later flush queues this item again.
         Interlocked.Exchange(ref _isQueued, 0);
         for (var count = _flushes.Count; count > 0 && _flushes.TryDequeue(out var next); count--)
         {

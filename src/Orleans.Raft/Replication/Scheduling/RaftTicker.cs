@@ -107,8 +107,8 @@ internal sealed class RaftTicker : IAsyncDisposable
 
     private void BeginInterval()
     {
-        // Reset before the look, so that what the look misses sets it again. Both before the tick: the heartbeats that
-        // it sends are under way for a moment.
+        // The flag is cleared before the idle check, so that a request that the check misses sets it again. Both happen
+        // before the tick, whose heartbeats would make the channels look busy.
         Interlocked.Exchange(ref _isResumed, false);
         var idleInterval = _beginIdle();
         _onSlot(0);

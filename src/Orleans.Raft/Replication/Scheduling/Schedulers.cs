@@ -17,8 +17,7 @@ internal sealed class PoolScheduler : IReplicaScheduler
 }
 
 /// <summary>
-/// Stands in until the endpoint answers: keeps what is posted, since callers may come before, and nothing may run
-/// before.
+/// Holds posted work until the endpoint answers: callers may come earlier, but replicas must not run yet.
 /// </summary>
 internal sealed class UnstartedScheduler : IReplicaScheduler
 {
@@ -106,7 +105,7 @@ internal sealed class SerialScheduler(Action<Exception> onFailure) : IReplicaSch
             }
         }
 
-        // An exchange: what is posted in this moment must see that nothing runs, or be seen here.
+        // A full fence: a concurrent Post either sees the flag cleared, or its work is seen below.
         Interlocked.Exchange(ref _isRunning, 0);
         if (!_queue.IsEmpty)
         {

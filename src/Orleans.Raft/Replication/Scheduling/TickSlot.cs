@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// The groups of a silo that tick at one part of the interval. Only those are looked at that need ticks: to walk over
-/// thousands that sleep, ten times a second, would cost more than all else that they cost.
+/// The groups of a silo that tick at the same point of the interval. Only groups that need ticks are visited: walking
+/// thousands of sleeping groups with each tick would be their main cost.
 /// </summary>
 /// <param name="onWake">Called when a group begins to need ticks.</param>
 internal sealed class TickSlot(Action? onWake = null)
@@ -12,7 +12,7 @@ internal sealed class TickSlot(Action? onWake = null)
     // Groups that need ticks since the last one. Filled by any thread.
     private readonly List<GroupRuntime> _arrived = [];
 
-    // Groups that the ticker looks at; its own.
+    // Groups that are ticked; changed by the ticker only.
     private readonly List<GroupRuntime> _ticked = [];
     private int _memberCount;
 

@@ -20,11 +20,11 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
     /// any thread.
     /// </summary>
     /// <param name="applied">The applied index.</param>
-    /// <param name="entries">How many are many.</param>
+    /// <param name="entries">Number of superfluous entries from which on a cut is due.</param>
     public bool IsDue(long applied, long entries) =>
         CountSuperfluous(applied) >= entries
-        // A state that is saved as a whole costs as much as it is large. What is not applied can't be cut, whatever it
-        // takes.
+        // Saving a state as a whole costs its size, so the log may grow that large. Entries that are not applied can't
+        // be cut, whatever their size.
         || (
             Log is ISizedLog log
             && log.Bytes > Math.Max(context.Silo.MaxLogBytes, state.SavedBytes)
@@ -155,8 +155,8 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
         }
         catch (Exception exception) when (exception is not IOException)
         {
-            // The state machine's, on every replica at about the same index. Nothing is wrong with what is applied: the
-            // log is kept instead.
+            // The state machine threw, and will on every replica at about the same index. The applied state is intact,
+            // so the replica goes on and keeps its log.
             saved.TrySetResult(false);
             ReplicaEvents.LogNotSaved(context.Logger, context.Group, context.Id, position.Index, exception);
         }

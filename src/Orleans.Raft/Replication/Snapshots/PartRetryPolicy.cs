@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// When a part of a snapshot is sent again, and when its transfer is given up, in ticks. Each copy is waited for twice
-/// as long as the one before, and the next part from the start twice as long as this one took: else a slow link would
-/// carry copies, and a transfer that comes on slowly would end and begin anew for ever.
+/// When a part of a snapshot is resent, and when its transfer is given up, in ticks. The wait doubles with each copy,
+/// and for the next part starts at twice the time that this part took. Otherwise copies would fill a slow link, and a
+/// slow transfer would fail and restart for ever.
 /// </summary>
 internal sealed class PartRetryPolicy(int electionTicks, long startTick)
 {

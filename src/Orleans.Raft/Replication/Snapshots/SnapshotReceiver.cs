@@ -30,7 +30,8 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         {
             if (part.Number != 0)
             {
-                // The middle of a transfer whose beginning another incarnation got, or which another one has replaced.
+                // A later part of a transfer that an earlier incarnation began to receive, or that a newer transfer has
+                // replaced.
                 Answer(silo, item.From, part, isRefused: true);
                 return;
             }
@@ -41,8 +42,8 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
 
         if (_install.IsBusy)
         {
-            // On a slow disk that takes long. Without an answer the sender gives the transfer up, and all that is stored
-            // would go.
+            // Storing a part takes long on a slow disk. Without an answer the sender would give the transfer up, and
+            // the stored parts would be lost.
             Answer(silo, item.From, part with { Number = SnapshotPartAnswer.StillStoring }, isRefused: false);
         }
         else if (part.Number < _install.Next)
@@ -73,10 +74,7 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         return install;
     }
 
-    /// <summary>
-    /// Drops a transfer that was begun in an earlier term: its sender does not go on, and the log has brought what it
-    /// was for.
-    /// </summary>
+    /// <summary>Drops a transfer that its sender has abandoned, unless a part is being stored.</summary>
     public void ForgetUnfinished()
     {
         if (_install is { IsBusy: false } unfinished)
@@ -86,7 +84,10 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         }
     }
 
-    /// <summary>A tick: rows may be as many as the whole state's, and a busy group never sleeps.</summary>
+    /// <summary>
+    /// Drops a transfer of an earlier term. It may be as large as the whole state, and a busy group never reaches the
+    /// clean-up before sleep.
+    /// </summary>
     public void OnTick()
     {
         if (_install is { } install && install.Term != context.Node.Term)
@@ -95,7 +96,7 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         }
     }
 
-    /// <summary>The replica has ended, and may stay so for weeks.</summary>
+    /// <summary>Drops the transfer of a replica that has ended: a faulted replica may stay for weeks.</summary>
     public void End()
     {
         Discard(_install);

@@ -99,9 +99,9 @@ internal sealed class SnapshotSender(ReplicaContext context)
 
     /// <summary>Up to where the log may be cut at most: what follows a snapshot is needed by its receiver.</summary>
     /// <remarks>
-    /// Under load much is written while a snapshot is on its way. Were that cut before its receiver has it, one snapshot
-    /// would follow the other for ever. A receiver that comes no closer from one compaction to the next would do no
-    /// better with a longer log.
+    /// Under load the log grows while a snapshot is sent. If those entries were cut before the receiver has them, one
+    /// snapshot would follow another for ever. A receiver that has not caught up at all since the last compaction no
+    /// longer holds the log.
     /// </remarks>
     public long FindCutLimit()
     {
@@ -168,9 +168,8 @@ internal sealed class SnapshotSender(ReplicaContext context)
             return;
         }
 
-        // Waiting for its turn behind other groups' parts is no attempt. A part that is sent to a silo without an
-        // answer is one, and so is one that no channel ever takes: else the transfer would never end, and keep the rows
-        // of its view and the log that follows it.
+        // Waiting behind other groups' parts does not count as an attempt. A silent silo does, and so does a part that
+        // is too large for any channel; otherwise the transfer would never end, and keep its view and the log after it.
         var isWaiting = peer is not null && !isTooLarge && context.Silo.IsAlive(peer.Silo);
         transfer.RetryPolicy.Refused(context.Ticks, isAttempt: !isWaiting);
     }

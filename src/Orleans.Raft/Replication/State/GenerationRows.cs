@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// A generation's user rows, for queries and for work beside the replica: as a view shows them, or
-/// without one each as it is when it is read.
+/// A generation's user rows, for queries and for work beside the replica. With a view they are those of one moment;
+/// without, each read sees the latest row.
 /// </summary>
 internal sealed class GenerationRows(
     IStateStore store,
@@ -89,8 +89,8 @@ internal sealed class GenerationRows(
 }
 
 /// <summary>
-/// Rows that say which generation they are of: what a state machine has learned from some rows holds for all rows of the
-/// same generation, and after a snapshot was installed for none.
+/// Rows that name their generation. What a state machine has derived from them holds within that generation, and not
+/// after a snapshot has installed a new one.
 /// </summary>
 internal interface IRowsOfGeneration
 {

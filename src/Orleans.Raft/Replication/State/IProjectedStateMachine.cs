@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// A state of which the silo's state store keeps all that verdicts need, and an external store the bulk. What a
-/// batch has decided goes there first; only then do the rows and how far they are applied change, so a start applies
-/// again exactly what may be missing there (docs/safety.md#verdicts, docs/safety.md#backing-rows).
+/// A state machine whose state store keeps what verdicts need, while an external store keeps the bulk. A batch is
+/// written to the external store first, and only then changes the rows and the applied index. So a start applies again
+/// exactly the entries that the external store may lack (docs/safety.md#verdicts, docs/safety.md#backing-rows).
 /// </summary>
 internal interface IProjectedStateMachine : IStoredStateMachine
 {
@@ -15,13 +15,13 @@ internal interface IProjectedStateMachine : IStoredStateMachine
     /// <summary>What of a row stays in the state store, once its batch is projected.</summary>
     byte[] Reduce(byte[] key, byte[] value);
 
-    /// <summary>What all replicas have of a row in their state stores, wherever each of them keeps the rest.</summary>
+    /// <summary>The part of a row that is the same in the state stores of all replicas, for checksums.</summary>
     byte[] FactsOf(byte[] key, byte[] value) => value;
 
     /// <summary>
     /// Completes when the other store has acknowledged everything that a batch has decided; waits as long as it takes.
     /// </summary>
-    /// <param name="place">Whose rows.</param>
+    /// <param name="place">The replica and generation of the rows.</param>
     /// <param name="rows">The rows as decided, each key once; null is a deletion.</param>
     Task ProjectAsync(ReplicaPlace place, IReadOnlyList<DecidedRow> rows);
 
@@ -44,7 +44,7 @@ internal interface IProjectedStateMachine : IStoredStateMachine
     /// </summary>
     Task ForgetAsync(ReplicaPlace place, CancellationToken cancellationToken);
 
-    /// <summary>Ends all waiting: the replica is no more.</summary>
+    /// <summary>Ends all waits, because the replica has stopped.</summary>
     void Stop();
 }
 

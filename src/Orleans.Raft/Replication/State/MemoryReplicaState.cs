@@ -10,7 +10,7 @@ namespace Orleans.Raft.Replication;
 internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore store, long generation)
     : ReplicaState(store, generation)
 {
-    // With its key and their lengths a row fills four parts of a snapshot.
+    // With its key and length fields, a row of this size fits four parts of a snapshot.
     private const int PartBytes = (1 << 20) - 64;
 
     private readonly IStateMachine _machine = machine;

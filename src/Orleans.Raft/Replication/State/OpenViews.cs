@@ -15,8 +15,9 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
     public static readonly TimeSpan IdleLimit = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// A view that was not used for so long makes room for another, unless its reader may pause. A first page that is
-    /// slow, or finds no room in its channel, is asked for again, and only one answer tells the reader of its view.
+    /// A view that was not used for so long may be evicted, unless its reader may pause. Such views are orphans: a
+    /// first page that is slow or finds no room in its channel is requested again, and the reader learns the view of
+    /// only one answer.
     /// </summary>
     private static readonly TimeSpan BetweenPages = TimeSpan.FromSeconds(5);
 
@@ -26,10 +27,12 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
     private bool _isStopped;
     private ITimer? _timer;
 
-    /// <summary>Raised when the last view is closed, with the period that ends so.</summary>
+    /// <summary>Raised when the last view is closed, with the number of the period that has ended.</summary>
     public event Action<long>? Emptied;
 
-    /// <summary>Counts the times from a first view to the end of the last one.</summary>
+    /// <summary>
+    /// Number of the current period, which lasts from the opening of a first view until no view is open.
+    /// </summary>
     public long Period { get; private set; }
 
     /// <summary>Whether a view that is open, or about to be, may show what was written at an index.</summary>

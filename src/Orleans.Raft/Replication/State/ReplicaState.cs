@@ -100,7 +100,7 @@ internal abstract class ReplicaState(IStateStore store, long generation)
     /// <summary>Gives memory back that a busy time needed.</summary>
     public virtual void Shrink() => Sessions.Shrink();
 
-    /// <summary>The replica is no more.</summary>
+    /// <summary>Called when the replica has stopped or faulted.</summary>
     public virtual void Stop()
     {
         // Most states have nothing under way.

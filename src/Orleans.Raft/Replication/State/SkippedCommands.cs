@@ -51,8 +51,8 @@ internal sealed class SkippedCommands(ImmutableArray<SkippedCommand> known)
     }
 
     /// <summary>
-    /// True while a promise is kept whose request was withdrawn. The silo has no note of it where the question came to
-    /// its turn when no caller waited for the answer any more. Read from any thread.
+    /// True while a promise is held whose request was withdrawn. The silo has no record of the promise if its caller
+    /// had timed out before the replica made it. Read from any thread.
     /// </summary>
     public bool HasWithdrawnPromise(Catalog catalog) =>
         _known.Any(promise =>

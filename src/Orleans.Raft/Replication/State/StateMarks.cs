@@ -36,14 +36,14 @@ internal sealed class StateMarks
     {
         try
         {
-            // The state is looked at before the first await, and a state machine may throw already then: on every
-            // replica, and again after each restart.
+            // Inside the try, because the state machine may throw before the first await, on every replica and again
+            // after each restart.
             var hash = await state.HashAsync().ConfigureAwait(false);
             checksum.TrySetResult(new StateChecksum(index, hash is null ? null : Convert.ToHexStringLower(hash)));
         }
         catch (Exception exception)
         {
-            // The caller's: reading for a checksum changes nothing.
+            // Reading for a checksum changes nothing, so its failure does not fault the replica.
             checksum.TrySetException(exception);
         }
     }

@@ -35,7 +35,8 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     }
 
     /// <summary>
-    /// Views that stay open between queries. Made with the first request, from any thread: most replicas never get one.
+    /// Views that stay open between queries. Created on the first request, from any thread; most replicas never get
+    /// one.
     /// </summary>
     public OpenViews Views
     {

@@ -3,9 +3,8 @@ using System.Buffers.Binary;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// A replica's note on a state of which an external store has a part: whether that part is complete. Snapshots carry it
-/// to other replicas, for which it is void; so it names its replica. A state that is whole in the state store has no
-/// such note.
+/// A replica's note that says whether the external store has all rows of its state. The note names its replica, because
+/// snapshots carry it to other replicas, for which it is void. A state without an external store has no such note.
 /// </summary>
 internal static class WholeNote
 {

@@ -38,8 +38,8 @@ internal static class CommandCodec
         new Schema.CommandBatch { Format = Format, Mark = mark.ToBytes() }.ToByteArray();
 
     /// <summary>
-    /// Reads the data of an entry whole, so that none is applied by half. It belongs before the proposal, too
-    /// (docs/safety.md#feature-levels).
+    /// Reads all data of an entry at once, so that no entry is applied in part. Leaders call it before they propose,
+    /// too (docs/safety.md#feature-levels).
     /// </summary>
     /// <param name="input">The data.</param>
     /// <param name="room">A list to use again for the commands.</param>
@@ -57,7 +57,7 @@ internal static class CommandCodec
                     batch.Format = reader.Number(int.MaxValue);
                     if (batch.Format > Format)
                     {
-                        // What follows may mean something else.
+                        // In a newer format the following fields may have another meaning.
                         return batch;
                     }
 
