@@ -413,22 +413,7 @@ internal sealed class MiniCluster
                 ),
                 Skipped = Skipped,
                 FirstReadContext = 1000 * silo * life.OpenCounter,
-                Silo = new SiloSettings
-                {
-                    Name = $"s{silo}",
-                    Errors = RaftErrors.Instance,
-                    Incarnation = life,
-                    Store = Disks[silo],
-                    StateStore = LateStates[silo],
-                    TailEntries = 2,
-                    MaxLogBytes = 64 << 10,
-                    MaxAnswerBytes = MaxAnswerBytes,
-                    MaxFrameBytes = MaxFrameBytes,
-                    FeatureLevelOf = silo => FeatureLevelOf(silo),
-                    Metrics = _metrics,
-                    SleepAfterTicks = _sleepAfterTicks,
-                    IsAlive = peer => !Silent.Contains(peer),
-                },
+                Silo = SettingsOf(silo, life),
             },
             outlet,
             _clock,
@@ -440,6 +425,24 @@ internal sealed class MiniCluster
         _slots[silo] = new TickSlot();
         _slots[silo].Add(runtime);
     }
+
+    private SiloSettings SettingsOf(int silo, StoreIdentity life) =>
+        new()
+        {
+            Name = $"s{silo}",
+            Errors = RaftErrors.Instance,
+            Incarnation = life,
+            Store = Disks[silo],
+            StateStore = LateStates[silo],
+            TailEntries = 2,
+            MaxLogBytes = 64 << 10,
+            MaxAnswerBytes = MaxAnswerBytes,
+            MaxFrameBytes = MaxFrameBytes,
+            FeatureLevelOf = silo => FeatureLevelOf(silo),
+            Metrics = _metrics,
+            SleepAfterTicks = _sleepAfterTicks,
+            IsAlive = peer => !Silent.Contains(peer),
+        };
 
     private GroupClientSettings ClientOf(int silo, StoreIdentity life) =>
         new()
