@@ -110,7 +110,6 @@ internal sealed partial class Replica
         _isStopping = true;
         try
         {
-            _tasks?.Proposals.SendAnswers();
             EndWork();
         }
         finally
@@ -138,6 +137,8 @@ internal sealed partial class Replica
     {
         if (_tasks is { } tasks)
         {
+            // What was applied is committed, and stays so whatever ends this replica.
+            tasks.Proposals.SendAnswers();
             tasks.Proposals.RefuseAll(RefusalKind.Gone);
             tasks.Reads.End();
             tasks.Sender.EndAll();

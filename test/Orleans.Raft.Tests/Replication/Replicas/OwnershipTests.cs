@@ -6,7 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Who may write, who waits, and what time does to a replica: docs/safety.md#owner-numbers, #waiters and C9 in hosting.
+/// Abandoned replicas, waiting callers and stalled ticks (docs/safety.md#owner-numbers, #waiters, #ticks).
 /// </summary>
 public sealed class OwnershipTests
 {

@@ -295,6 +295,23 @@ public sealed class ReplicaTests
     }
 
     [Fact]
+    public void A_leader_that_faults_on_a_command_answers_those_that_it_applied_before()
+    {
+        _cluster.Finish(_cluster.AddAsync(1, 1));
+        _cluster.TickUntil(() => _cluster.Leader is not null);
+        var caller = (_cluster.Leader!.Value % 3) + 1;
+        _cluster.Finish(_cluster.AddAsync(caller, 1));
+
+        // The caller's own replica gets no entries, so only the leader can answer.
+        _cluster.Passes = (_, to, item) => to != caller || item.Kind != ChannelItemKind.Message;
+        Task<long>[] applied = [_cluster.AddAsync(caller, 10), _cluster.AddAsync(caller, 100)];
+        var poison = _cluster.AddAsync(caller, long.MinValue);
+
+        Assert.Equal([12, 112], applied.Select(add => _cluster.Finish(add)));
+        Assert.Throws<OutcomeUnknownException>(() => _cluster.Finish(poison));
+    }
+
+    [Fact]
     public void A_faulted_replica_refuses_questions_and_can_be_stopped()
     {
         _cluster.Finish(_cluster.AddAsync(1, 1));
