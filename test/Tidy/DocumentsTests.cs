@@ -72,7 +72,9 @@ public sealed partial class DocumentsTests
             .Distinct()
             .ToList();
         Assert.InRange(instruments.Count, 20, 100);
-        Assert.All(instruments, name => Assert.Contains($"`{name}`", page, StringComparison.Ordinal));
+        Assert.All(instruments, name =>
+            Assert.True(page.Contains($"`{name}`", StringComparison.Ordinal), $"Add `{name}` to docs/monitoring.md.")
+        );
     }
 
     [Fact]
