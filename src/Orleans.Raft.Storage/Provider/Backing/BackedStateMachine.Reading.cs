@@ -147,10 +147,7 @@ internal sealed partial class BackedStateMachine
         catch (Exception exception)
         {
             // Whatever it was, this replica can't answer now, and nothing is wrong with its rows for all that is known.
-            throw new StateElsewhereException(
-                $"{_group}: row {key} can't be read from the backing storage: {exception.Message}",
-                exception
-            );
+            throw new StateElsewhereException($"{_group}: {exception.Message}", exception);
         }
     }
 

@@ -61,7 +61,9 @@ internal sealed partial class BackedStateMachine
     {
         try
         {
-            if (_searched != place && IsWhole(place) && await IsStillThereAsync(place).ConfigureAwait(false))
+            var isThere = _searched != place && IsWhole(place) && await IsStillThereAsync(place).ConfigureAwait(false);
+            _unread = null;
+            if (isThere)
             {
                 _searched = place;
             }
@@ -164,6 +166,7 @@ internal sealed partial class BackedStateMachine
             }
             catch (Exception exception) when (!_stopping.IsCancellationRequested)
             {
+                _unread = exception.Message;
                 LogNotChecked(exception, _group, RebuildPause);
                 await Task.Delay(RebuildPause, time, _stopping.Token).ConfigureAwait(false);
                 if (_place != place)
@@ -251,6 +254,7 @@ internal sealed partial class BackedStateMachine
         _unansweredSince = unanswered == 0 || rebuilt > 0 ? time.GetTimestamp() : _unansweredSince;
         var isSure = unread == 0 && (unanswered == 0 || time.GetElapsedTime(_unansweredSince) >= OthersTime);
         _missed = missed;
+        _unread = unread == 0 ? null : _unread;
         _searched = isSure ? place : _searched;
         metrics.Rebuilt(_group.Name, rebuilt);
         if (missing > 0)
@@ -314,7 +318,13 @@ internal sealed partial class BackedStateMachine
             LogNotFetched(exception, _group, key);
 
             // The other replicas count as unavailable also where none of them has the payload.
-            return exception is RaftUnavailableException ? Found.Unanswered : Found.Unread;
+            if (exception is RaftUnavailableException)
+            {
+                return Found.Unanswered;
+            }
+
+            _unread = exception.Message;
+            return Found.Unread;
         }
     }
 

@@ -49,6 +49,9 @@ internal sealed partial class BackedStateMachine(
     // What the last search did not find anywhere: another read of that finds nothing new.
     private volatile ConcurrentDictionary<byte[], bool> _missed = new(KeyComparer.Instance);
 
+    // Why the last search could not read a row from the storage; null where it read all.
+    private volatile string? _unread;
+
     // Since when the others have neither answered nor given anything.
     private long _unansweredSince;
 
@@ -83,7 +86,7 @@ internal sealed partial class BackedStateMachine(
         RecordRow.IsRecord(key) ? RecordRow.Encode(RecordRow.Decode(value), withPayload: false) : value;
 
     /// <inheritdoc/>
-    public string? Refusal => backing.Refusal;
+    public string? Refusal => backing.Refusal ?? _unread;
 
     /// <inheritdoc/>
     public void Attach(ReplicaPlace place)

@@ -51,8 +51,7 @@ internal sealed partial class BackingRows(
     {
         // Reads begin on the replica's turn, and a driver may block it: then its group would have no leader for as long.
         await gate.IsOpen.WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        var state = new GrainState<BackedPayload>();
-        await LimitAsync(storage.ReadStateAsync(StateName, key, state, stopping)).ConfigureAwait(false);
+        var state = await ReadStateAsync(key, stopping).ConfigureAwait(false);
         return state.RecordExists ? state.State : null;
     }
 
@@ -101,6 +100,25 @@ internal sealed partial class BackingRows(
             stopping
         );
 
+    // A row that the storage's serializer can't read looks like an outage, and can't be overwritten without its ETag.
+    private async Task<GrainState<BackedPayload>> ReadStateAsync(GrainId key, CancellationToken stopping)
+    {
+        try
+        {
+            var state = new GrainState<BackedPayload>();
+            await LimitAsync(storage.ReadStateAsync(StateName, key, state, stopping)).ConfigureAwait(false);
+            return state;
+        }
+        catch (Exception exception) when (!stopping.IsCancellationRequested)
+        {
+            throw new IOException(
+                $"row {key} can't be read from backing storage '{backing}' ({exception.Message}). If only this row "
+                    + "fails, it is damaged: keep a copy and delete it there; it is then fetched from another replica",
+                exception
+            );
+        }
+    }
+
     // What a call that was given up still writes is handled like all late writes.
     private Task LimitAsync(Task call) => call.WaitAsync(CallLimit, time);
 
@@ -122,9 +140,8 @@ internal sealed partial class BackingRows(
         {
             try
             {
-                var state = new GrainState<BackedPayload>();
-                await LimitAsync(storage.ReadStateAsync(StateName, key, state, stopping)).ConfigureAwait(false);
-                if (state.RecordExists ? !stays(state.State!) : payload is not null)
+                var state = await ReadStateAsync(key, stopping).ConfigureAwait(false);
+                if (state.RecordExists ? state.State is null || !stays(state.State) : payload is not null)
                 {
                     if (keep is not null && state is { RecordExists: true, State: { } overwritten })
                     {

@@ -584,7 +584,7 @@ public sealed class BackedStateMachineTests
 
     private bool IsWhole() => _replica.IsWhole;
 
-    private static async Task UntilAsync(Func<bool> condition)
+    internal static async Task UntilAsync(Func<bool> condition)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
         while (!condition())
@@ -612,7 +612,7 @@ public sealed class BackedStateMachineTests
 
     private BackedReplica Start(int home = 1) => new(_backing, _store, others: _others, home: home);
 
-    private sealed class Others : IPayloadSource
+    internal sealed class Others : IPayloadSource
     {
         public Dictionary<string, GrainRecord> Records { get; set; } = [];
 
