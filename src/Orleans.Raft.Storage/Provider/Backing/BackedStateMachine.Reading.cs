@@ -88,9 +88,9 @@ internal sealed partial class BackedStateMachine
                 return decided;
             }
 
-            if (IsKeptHere(record))
+            if (FindHere(place, rowKey, record) is { } here)
             {
-                return record;
+                return here;
             }
 
             var stored = record.IsComplete
