@@ -23,6 +23,8 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
         ArgumentNullException.ThrowIfNull(settings);
         cancellationToken.ThrowIfCancellationRequested();
 
+        RefuseNewTildeFolder(settings.Directory);
+
         // Recovery reads files and may take a second; the caller's thread may be one that many wait for.
         return new(Task.Run(Open, cancellationToken));
 
@@ -46,5 +48,21 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
 
         IStateStore Open() =>
             RocksStateStore.Open(new WalPaths(settings.Directory).StateDirectory, log.Identity.StoreId, _options);
+    }
+
+    // A folder of that name that exists may hold data, so the path is not expanded: the silo would start empty.
+    private static void RefuseNewTildeFolder(string directory)
+    {
+        if (
+            directory.Split(Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar) is ["~", ..]
+            && !Directory.Exists("~")
+        )
+        {
+            throw new IOException(
+                $"{directory}: only a shell takes '~' for the home directory; here it would be the new folder "
+                    + $"{Path.GetFullPath("~")}. Give the full path in {DiskError.DirectoryOption}. If the silo has "
+                    + "run with this path before, its data is in a folder '~' of the working directory of that time."
+            );
+        }
     }
 }

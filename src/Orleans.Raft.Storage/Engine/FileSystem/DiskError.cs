@@ -27,6 +27,10 @@ internal enum DiskErrorKind
 /// <summary>Classifies the operating systems' error codes, and describes the remedy.</summary>
 internal static class DiskError
 {
+    /// <summary>Where the data directory is set, for messages.</summary>
+    public const string DirectoryOption =
+        "RaftOptions.DataDirectory (of a clustering voter: RaftClusteringOptions.DataDirectory, if it is set)";
+
     // Windows' codes come as HRESULTs: 0x8007 and the code.
     private const int WindowsErrors = unchecked((int)0x80070000);
 
@@ -66,26 +70,26 @@ internal static class DiskError
     /// <summary>The message for a data directory that can't be used: path, cause, remedy.</summary>
     public static string Describe(string path, DiskErrorKind kind, string cause)
     {
-        const string Option =
-            "RaftOptions.DataDirectory (of a clustering voter: RaftClusteringOptions.DataDirectory, if it is set)";
         return kind switch
         {
             DiskErrorKind.Locked => $"{path}: the data directory is in use by another silo or process. Each silo needs "
-                + $"a directory of its own ({Option}); stop the other one first.",
+                + $"a directory of its own ({DirectoryOption}); stop the other one first.",
             DiskErrorKind.NoLocks =>
                 $"{path}: the file system of the data directory has no locks ({cause}), so nothing "
                     + "would keep a second process from writing to the same log and damaging it. Name a directory on a "
-                    + $"local disk in {Option}. If it is certain that no other process ever opens this one, set "
-                    + "RaftEngineOptions.AcceptMissingLocks.",
+                    + $"local disk in {DirectoryOption}. If it is certain that no other process ever opens this one, "
+                    + "set RaftEngineOptions.AcceptMissingLocks.",
             DiskErrorKind.NoRoom => $"{path}: the volume of the data directory has no room for another file ({cause}). "
-                + $"Free some space or inodes, or name a directory on another volume in {Option}.",
+                + $"Free some space or inodes, or name a directory on another volume in {DirectoryOption}.",
             DiskErrorKind.ReadOnly => $"{path}: the volume of the data directory is read-only ({cause}). It may have "
                 + "been mounted so, or have become so after an error of the disk, which the system's log shows. Make "
-                + $"it writable, or name a directory on another volume in {Option}.",
+                + $"it writable, or name a directory on another volume in {DirectoryOption}.",
             DiskErrorKind.Denied => $"{path}: the user '{Environment.UserName}' may not write to the data directory "
-                + $"({cause}). Give that user the directory and all that is in it, or name another one in {Option}.",
-            DiskErrorKind.Other => $"{path}: the data directory can't be used: {cause} Check the path in {Option}, and "
-                + "the disk.",
+                + $"({cause}). Give that user the directory and all that is in it, or name another one in "
+                + $"{DirectoryOption}.",
+            DiskErrorKind.Other =>
+                $"{path}: the data directory can't be used: {cause} Check the path in {DirectoryOption}, and "
+                    + "the disk.",
         };
     }
 
