@@ -241,7 +241,7 @@ internal sealed partial class SimulatedDisk
             }
         }
 
-        public int Write(long offset, ReadOnlySpan<byte> bytes)
+        public void Write(long offset, ReadOnlySpan<byte> bytes)
         {
             lock (disk._lock)
             {
@@ -249,16 +249,19 @@ internal sealed partial class SimulatedDisk
                 var others =
                     disk._names.Values.Distinct().Sum(static file => (long)file.Current.Length)
                     - content.Current.Length;
-                var room = disk.Capacity - others - offset;
-                if (room <= 0 && bytes.Length > 0 && offset + bytes.Length > content.Current.Length)
+
+                // What fits is written before the rest fails.
+                var room = Math.Max(disk.Capacity - others, content.Current.Length) - offset;
+                var length = (int)Math.Clamp(room, 0, bytes.Length);
+                if (length > 0)
+                {
+                    content.Write(offset, bytes[..length]);
+                }
+
+                if (length < bytes.Length)
                 {
                     throw new IOException($"{Path}: no space left on device (simulated)");
                 }
-
-                var length = Math.Min(bytes.Length, disk.MaxWrite);
-                length = offset + length > content.Current.Length ? (int)Math.Min(length, room) : length;
-                content.Write(offset, bytes[..length]);
-                return length;
             }
         }
 

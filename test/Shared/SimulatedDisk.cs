@@ -4,8 +4,8 @@ namespace Orleans.Raft.TestDisk;
 
 /// <summary>
 /// A disk in memory with the promises of a real one and none beyond: what was not synced may be lost at a power cut,
-/// sector by sector; what was synced stays. Counts its operations, so that a test can cut the power, fail, fill up or
-/// shorten at any one of them.
+/// sector by sector; what was synced stays. Counts its operations, so that a test can cut the power, fail or fill
+/// up at any one of them.
 /// </summary>
 internal sealed partial class SimulatedDisk : IFileSystem
 {
@@ -41,9 +41,6 @@ internal sealed partial class SimulatedDisk : IFileSystem
 
     /// <summary>What to do about an operation, by its number and kind: null to do it, or the error to throw.</summary>
     public Func<int, DiskOperation, string, IOException?>? Fault { get; set; }
-
-    /// <summary>Writes of more than this many bytes write only so many.</summary>
-    public int MaxWrite { get; set; } = int.MaxValue;
 
     /// <summary>Bytes that all files may have together.</summary>
     public long Capacity { get; set; } = long.MaxValue;

@@ -25,7 +25,7 @@ internal static class RawFloor
         {
             if (isZeroed)
             {
-                file.WriteAll(0, new byte[ZeroedBytes]);
+                file.Write(0, new byte[ZeroedBytes]);
                 file.SyncData();
             }
 
@@ -34,7 +34,7 @@ internal static class RawFloor
             var watch = Stopwatch.StartNew();
             for (var start = watch.Elapsed; start.TotalSeconds < seconds; start = watch.Elapsed)
             {
-                file.WriteAll(isZeroed ? (long)took.Count * Block % ZeroedBytes : (long)took.Count * Block, block);
+                file.Write(isZeroed ? (long)took.Count * Block % ZeroedBytes : (long)took.Count * Block, block);
                 file.SyncData();
                 took.Add((watch.Elapsed - start).TotalMicroseconds);
             }

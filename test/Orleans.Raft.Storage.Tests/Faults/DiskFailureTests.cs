@@ -65,24 +65,6 @@ public sealed class DiskFailureTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task ShortWrites_AreContinued()
-    {
-        var script = Script.Make(seed: 5, steps: 100);
-        var expected = await ScriptRun.ExpectAsync(script);
-        var disk = new SimulatedDisk(5) { MaxWrite = 700 };
-        var store = new InlineLogStore(disk, Settings, Options);
-        var run = new ScriptRun(store);
-        foreach (var step in script)
-        {
-            await run.DoAsync(step);
-        }
-
-        store.Abandon();
-        disk.PowerCut();
-        Assert.Equal(expected[^1], await ScriptRun.DescribeAsync(new InlineLogStore(disk, Settings, Options)));
-    }
-
-    [Fact]
     public async Task FullDisk_StopsTheStore_AndARestartWithSpaceWorks()
     {
         var script = Script.Make(seed: 6, steps: 300);

@@ -51,10 +51,8 @@ internal interface IFile : IDisposable
 
     long Length { get; }
 
-    /// <summary>
-    /// Writes at an offset; may write less than requested. Use <see cref="FileExtensions.WriteAll"/>.
-    /// </summary>
-    int Write(long offset, ReadOnlySpan<byte> bytes);
+    /// <summary>Writes all bytes at an offset; after a failure any part of them may be written.</summary>
+    void Write(long offset, ReadOnlySpan<byte> bytes);
 
     /// <summary>Reads at an offset; less than requested only at the end of the file.</summary>
     int Read(long offset, Span<byte> into);
@@ -75,22 +73,6 @@ internal interface IFile : IDisposable
 
 internal static class FileExtensions
 {
-    /// <summary>Writes everything, however little the system takes at once.</summary>
-    public static void WriteAll(this IFile file, long offset, ReadOnlySpan<byte> bytes)
-    {
-        while (!bytes.IsEmpty)
-        {
-            var written = file.Write(offset, bytes);
-            if (written <= 0)
-            {
-                throw new IOException($"{file.Path}: write of {bytes.Length} bytes at offset {offset} wrote nothing.");
-            }
-
-            bytes = bytes[written..];
-            offset += written;
-        }
-    }
-
     /// <summary>Reads a whole small file.</summary>
     public static byte[] ReadAll(this IFileSystem files, string path)
     {
@@ -109,7 +91,7 @@ internal static class FileExtensions
         using (var file = files.Create(temporary))
         {
             file.Extend(content.Length);
-            file.WriteAll(0, content);
+            file.Write(0, content);
             file.SyncData();
         }
 

@@ -137,11 +137,7 @@ internal sealed class PhysicalFileSystem : IFileSystem
 
         public long Length => RandomAccess.GetLength(handle);
 
-        public int Write(long offset, ReadOnlySpan<byte> bytes)
-        {
-            RandomAccess.Write(handle, bytes, offset);
-            return bytes.Length;
-        }
+        public void Write(long offset, ReadOnlySpan<byte> bytes) => RandomAccess.Write(handle, bytes, offset);
 
         public int Read(long offset, Span<byte> into)
         {

@@ -28,8 +28,8 @@ internal static class IndexFile
 
         using var file = files.Create(path);
         file.Extend(HeadSize + body.Length);
-        file.WriteAll(0, head);
-        file.WriteAll(HeadSize, body);
+        file.Write(0, head);
+        file.Write(HeadSize, body);
         file.SyncData();
         return checksum;
     }

@@ -58,7 +58,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
         // What a spare still holds carries another segment's number, so it is never taken for a batch of this one.
         using (var file = files.Open(path))
         {
-            file.WriteAll(0, new SegmentHeader(storeId, id, size).ToBytes());
+            file.Write(0, new SegmentHeader(storeId, id, size).ToBytes());
             file.SyncData();
         }
 
@@ -182,7 +182,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
         file.Extend(size);
         for (var offset = 0L; offset < size && areZerosWritten && !_isAwaited; offset += ZeroWrite)
         {
-            file.WriteAll(offset, _zeros.AsSpan(0, (int)Math.Min(ZeroWrite, size - offset)));
+            file.Write(offset, _zeros.AsSpan(0, (int)Math.Min(ZeroWrite, size - offset)));
 
             // Synced in pieces: one large flush would stall the writer's small ones behind it. The last piece is synced
             // with the header.

@@ -164,7 +164,7 @@ internal sealed partial class WalLog
         );
         Invariant.Holds(offset + bytes.Length <= segment.Size, $"{segment} gets a batch of {bytes.Length} bytes");
 
-        segment.File.WriteAll(offset, bytes);
+        segment.File.Write(offset, bytes);
         segment.File.SyncData();
 
         segment.WriteOffset = offset + bytes.Length;

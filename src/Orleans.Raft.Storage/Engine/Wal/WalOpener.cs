@@ -105,14 +105,14 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
                 );
             }
 
-            segment.File.WriteAll(offset, bytes);
+            segment.File.Write(offset, bytes);
             segment.File.SyncData();
         }
 
         if (recovery is { CutTail: not null, Ready: { } ready })
         {
             // What was cut may stand there, and every opening would report it until the segment is used.
-            ready.File.WriteAll(SegmentHeader.Size, new byte[BatchHeader.Alignment]);
+            ready.File.Write(SegmentHeader.Size, new byte[BatchHeader.Alignment]);
             ready.File.SyncData();
         }
 
