@@ -125,9 +125,9 @@ internal static class Inspection
     private static int Dump(EngineReport report, TextWriter output)
     {
         WriteIdentity(report, output);
-        SegmentsOf(report).Write(output);
-        GroupsOf(report).Write(output);
-        GenerationsOf(report).Write(output);
+        WriteSegments(report, output);
+        WriteGroups(report, output);
+        WriteGenerations(report, output);
         foreach (var replica in report.RemovedReplicas)
         {
             output.WriteLine($"removed: {replica}");
@@ -137,87 +137,47 @@ internal static class Inspection
         return (int)report.Condition;
     }
 
-    private static Table SegmentsOf(EngineReport report)
-    {
-        var segments = new Table(
-            "segment",
-            "bytes",
-            "first batch",
-            "last batch",
-            "end",
-            "live bytes",
-            "index",
-            "problem"
+    private static void WriteSegments(EngineReport report, TextWriter output) =>
+        Table.Write(
+            output,
+            report.Segments,
+            ("segment", segment => segment.File),
+            ("bytes", segment => segment.FileBytes),
+            ("first batch", segment => segment.FirstSequence),
+            ("last batch", segment => segment.LastSequence),
+            ("end", segment => segment.DataEnd),
+            ("live bytes", segment => segment.LiveBytes),
+            ("index", segment => segment.Index),
+            ("problem", segment => segment.Problem ?? "")
         );
-        foreach (var segment in report.Segments)
-        {
-            segments.Add(
-                segment.File,
-                segment.FileBytes,
-                segment.FirstSequence,
-                segment.LastSequence,
-                segment.DataEnd,
-                segment.LiveBytes,
-                segment.Index,
-                segment.Problem ?? ""
-            );
-        }
 
-        return segments;
-    }
-
-    private static Table GroupsOf(EngineReport report)
-    {
-        var groups = new Table(
-            "group",
-            "number",
-            "generation",
-            "after",
-            "last",
-            "term",
-            "vote",
-            "commit",
-            "live bytes",
-            "metadata",
-            "configuration"
+    private static void WriteGroups(EngineReport report, TextWriter output) =>
+        Table.Write(
+            output,
+            report.Groups,
+            ("group", group => group.Group),
+            ("number", group => group.Number),
+            ("generation", group => Generation(group.Generation)),
+            ("after", group => $"{group.CompactedTerm}/{group.CompactedIndex}"),
+            ("last", group => $"{group.LastTerm}/{group.LastIndex}"),
+            ("term", group => group.Term),
+            ("vote", group => group.Vote),
+            ("commit", group => group.Committed),
+            ("live bytes", group => group.LiveBytes),
+            ("metadata", group => group.MetadataBytes),
+            ("configuration", group => group.Configuration)
         );
-        foreach (var group in report.Groups)
-        {
-            groups.Add(
-                group.Group,
-                group.Number,
-                Generation(group.Generation),
-                $"{group.CompactedTerm}/{group.CompactedIndex}",
-                $"{group.LastTerm}/{group.LastIndex}",
-                group.Term,
-                group.Vote,
-                group.Committed,
-                group.LiveBytes,
-                group.MetadataBytes,
-                group.Configuration
-            );
-        }
 
-        return groups;
-    }
-
-    private static Table GenerationsOf(EngineReport report)
-    {
-        var generations = new Table("generation", "group", "applied", "rows", "bytes");
-        foreach (var generation in report.Generations)
-        {
-            var applied = $"{generation.AppliedTerm}/{generation.AppliedIndex}";
-            generations.Add(
-                Generation(generation.Generation),
-                generation.Group?.ToString() ?? "none",
-                applied,
-                generation.Rows,
-                generation.Bytes
-            );
-        }
-
-        return generations;
-    }
+    private static void WriteGenerations(EngineReport report, TextWriter output) =>
+        Table.Write(
+            output,
+            report.Generations,
+            ("generation", generation => Generation(generation.Generation)),
+            ("group", generation => generation.Group?.ToString() ?? "none"),
+            ("applied", generation => $"{generation.AppliedTerm}/{generation.AppliedIndex}"),
+            ("rows", generation => generation.Rows),
+            ("bytes", generation => generation.Bytes)
+        );
 
     private static int DumpEntries(string directory, RaftGroupId group, TextWriter output, TextWriter errors)
     {
@@ -232,20 +192,16 @@ internal static class Inspection
             return (int)(e is CorruptionException ? EngineCondition.Corrupt : EngineCondition.Unreadable);
         }
 
-        var table = new Table("entry", "type", "bytes", "segment", "offset", "crc32c");
-        foreach (var entry in entries)
-        {
-            table.Add(
-                $"{entry.Term}/{entry.Index}",
-                entry.Type,
-                entry.Bytes,
-                entry.File,
-                entry.Offset,
-                $"{entry.Checksum:x8}"
-            );
-        }
-
-        table.Write(output);
+        Table.Write(
+            output,
+            entries,
+            ("entry", entry => $"{entry.Term}/{entry.Index}"),
+            ("type", entry => entry.Type),
+            ("bytes", entry => entry.Bytes),
+            ("segment", entry => entry.File),
+            ("offset", entry => entry.Offset),
+            ("crc32c", entry => $"{entry.Checksum:x8}")
+        );
         return 0;
     }
 

@@ -3,41 +3,37 @@ using System.Globalization;
 namespace Orleans.Raft.Tool;
 
 /// <summary>A table of text: numbers to the right, the rest to the left.</summary>
-internal sealed class Table(params string[] columns)
+internal static class Table
 {
-    private readonly List<(string Text, bool IsNumber)[]> _rows = [];
-
-    public void Add(params object[] cells) =>
-        _rows.Add([
-            .. cells.Select(static cell =>
-                cell is int or long
-                    ? (string.Create(CultureInfo.InvariantCulture, $"{cell:N0}"), true)
-                    : (cell.ToString() ?? "", false)
-            ),
-        ]);
-
-    public void Write(TextWriter output)
+    /// <summary>Writes a line for each row below the columns' titles; nothing where there is no row.</summary>
+    public static void Write<T>(
+        TextWriter output,
+        IReadOnlyList<T> rows,
+        params (string Title, Func<T, object> Cell)[] columns
+    )
     {
-        if (_rows.Count == 0)
+        if (rows.Count == 0)
         {
             return;
         }
 
-        var widths = columns
-            .Select((column, i) => Math.Max(column.Length, _rows.Max(row => row[i].Text.Length)))
-            .ToArray();
-        var right = columns.Select((_, i) => _rows[0][i].IsNumber).ToArray();
+        var texts = Array.ConvertAll(columns, column => Align(column.Title, [.. rows.Select(column.Cell)]));
         output.WriteLine();
-        output.WriteLine(Line(i => columns[i]));
-        foreach (var row in _rows)
+        for (var line = 0; line <= rows.Count; line++)
         {
-            output.WriteLine(Line(i => row[i].Text));
+            output.WriteLine(string.Join("  ", texts.Select(column => column[line])).TrimEnd());
         }
 
         output.WriteLine();
+    }
 
-        string Line(Func<int, string> cell) =>
-            string.Join("  ", widths.Select((width, i) => right[i] ? cell(i).PadLeft(width) : cell(i).PadRight(width)))
-                .TrimEnd();
+    // A column's title and cells, all of one width.
+    private static string[] Align(string title, object[] cells)
+    {
+        var isNumber = cells[0] is int or long;
+        var format = isNumber ? "{0:N0}" : "{0}";
+        string[] texts = [title, .. cells.Select(cell => string.Format(CultureInfo.InvariantCulture, format, cell))];
+        var width = texts.Max(static text => text.Length);
+        return Array.ConvertAll(texts, text => isNumber ? text.PadLeft(width) : text.PadRight(width));
     }
 }
