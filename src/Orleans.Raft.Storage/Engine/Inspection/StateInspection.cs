@@ -23,11 +23,8 @@ internal static class StateInspection
         try
         {
             using var database = RocksDb.OpenReadOnly(handles.Options, path, false);
-            var owner = database.Get(StateKeys.Owner);
-            if (owner is null ? !RocksStateStore.IsUnused(database, tables) : new Guid(owner) != storeId)
+            if (RocksStateStore.CheckOwner(database, path, storeId, tables) is { } damage)
             {
-                var found = owner is null ? "no mark of a store" : $"that of store {new Guid(owner):N}";
-                var damage = new CorruptionException(path, 0, $"the state of store {storeId:N}", found);
                 findings.Add(EngineCondition.Corrupt, damage.Message);
             }
 

@@ -85,7 +85,6 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     /// <summary>Opens the database of a store, making it where there is none.</summary>
     public static RocksStateStore Open(string path, Guid storeId, RaftEngineOptions options)
     {
-        var isNew = !Directory.Exists(path);
         var tables = CheckFiles(path);
         PhysicalFileSystem.Instance.CreateDirectory(path);
         var handles = new RocksHandles(options);
@@ -95,7 +94,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
             database = RocksDb.Open(handles.Options, path);
             var room = new RoomWatch(PhysicalFileSystem.Instance, path, options.ReserveBytes);
             var store = new RocksStateStore(path, handles, database, room);
-            store.CheckOwner(storeId, isNew, tables);
+            store.Claim(storeId, tables);
             store._writer.Start();
             return store;
         }
@@ -318,11 +317,19 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
         return tables;
     }
 
-    /// <summary>
-    /// Whether a database without an owner may be used: a new one gets its owner before anything else, and a crash in
-    /// between leaves it empty.
-    /// </summary>
-    internal static bool IsUnused(RocksDb database, int tables)
+    /// <summary>Why a database is not a store's own; null where it is, or may become so.</summary>
+    internal static CorruptionException? CheckOwner(RocksDb database, string path, Guid storeId, int tables)
+    {
+        var found = database.Get(StateKeys.Owner) switch
+        {
+            null => IsUnused(database, tables) ? null : $"no mark of a store, and {tables} files of rows",
+            var owner => new Guid(owner) == storeId ? null : $"that of store {new Guid(owner):N}",
+        };
+        return found is null ? null : new CorruptionException(path, 0, $"the state of store {storeId:N}", found);
+    }
+
+    // A new database gets its owner before anything else, and a crash in between leaves it empty.
+    private static bool IsUnused(RocksDb database, int tables)
     {
         using var iterator = database.NewIterator();
         var isEmpty = !iterator.SeekToFirst().Valid();
@@ -332,36 +339,18 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
         return tables <= 1 && isEmpty;
     }
 
-    private void CheckOwner(Guid storeId, bool isNew, int tables)
+    private void Claim(Guid storeId, int tables)
     {
-        var owner = _database.Get(StateKeys.Owner);
-        if (owner is not null)
+        if (CheckOwner(_database, _path, storeId, tables) is { } damage)
         {
-            if (new Guid(owner) != storeId)
-            {
-                throw new CorruptionException(
-                    _path,
-                    0,
-                    $"the state of store {storeId:N}",
-                    $"that of store {new Guid(owner):N}"
-                );
-            }
-
-            return;
+            throw damage;
         }
 
-        if (!isNew && !IsUnused(_database, tables))
+        if (_database.Get(StateKeys.Owner) is null)
         {
-            throw new CorruptionException(
-                _path,
-                0,
-                $"the mark of store {storeId:N}",
-                $"{tables} files of rows without a mark"
-            );
+            _database.Put(StateKeys.Owner, storeId.ToByteArray(), null, _writeOptions);
+            _database.Flush(_handles.FlushOptions);
         }
-
-        _database.Put(StateKeys.Owner, storeId.ToByteArray(), null, _writeOptions);
-        _database.Flush(_handles.FlushOptions);
     }
 
     /// <summary>
