@@ -13,12 +13,10 @@ internal readonly record struct SegmentHeader(Guid StoreId, long Segment, long F
     public byte[] ToBytes()
     {
         var bytes = new byte[Size];
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes, Magic);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), FormatVersion.Current);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(16), Segment);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(24), FileSize);
         StoreId.TryWriteBytes(bytes.AsSpan(32));
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(4), Crc32C.Of(bytes.AsSpan(8, Used - 8)));
+        SealedFile.Seal(bytes.AsSpan(0, Used), Magic);
         return bytes;
     }
 
@@ -30,20 +28,7 @@ internal readonly record struct SegmentHeader(Guid StoreId, long Segment, long F
             throw new CorruptionException(path, 0, $"a segment head of {Size} bytes", $"{bytes.Length} bytes");
         }
 
-        var magic = BinaryPrimitives.ReadUInt32LittleEndian(bytes);
-        var expected = BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]);
-        var found = Crc32C.Of(bytes[8..Used]);
-        if (magic != Magic || expected != found)
-        {
-            throw new CorruptionException(
-                path,
-                0,
-                $"a segment head with checksum {found:x8}",
-                $"magic {magic:x8}, checksum {expected:x8}"
-            );
-        }
-
-        FormatVersion.Check(path, BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]));
+        SealedFile.Check(path, bytes[..Used], Magic, "a segment head");
         return new SegmentHeader(
             new Guid(bytes[32..48]),
             BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]),
