@@ -18,21 +18,13 @@ internal sealed record Manifest(Guid StoreId, IReadOnlyList<ManifestEntry> Segme
             throw new CorruptionException(path, 0, $"the list of segments of store {storeId:N}", "no such file");
         }
 
-        var manifest = Read(files, path);
-        return manifest.StoreId == storeId
-            ? manifest
-            : throw new CorruptionException(
-                path,
-                0,
-                $"segments of store {storeId:N}",
-                $"segments of store {manifest.StoreId:N}"
-            );
-    }
-
-    private static Manifest Read(IFileSystem files, string path)
-    {
         using var reader = SealedFile.Open(files, path, Magic);
         var store = new Guid(reader.ReadBytes(16));
+        if (store != storeId)
+        {
+            throw new CorruptionException(path, 0, $"segments of store {storeId:N}", $"segments of store {store:N}");
+        }
+
         var segments = new ManifestEntry[reader.ReadInt32()];
         for (var i = 0; i < segments.Length; i++)
         {

@@ -68,16 +68,7 @@ internal sealed partial class WalLog : IDisposable
                 .Select(static entry => entry.Group.Id)
                 .ToHashSet();
 
-    public RaftGroupId[] Groups
-    {
-        get
-        {
-            lock (_groupsLock)
-            {
-                return [.. _groups.Keys];
-            }
-        }
-    }
+    public RaftGroupId[] Groups => Array.ConvertAll(GetGroups(), static group => group.Id);
 
     /// <summary>Notes an entry that keeps its segment. From any thread.</summary>
     public void NoteUnreadable(WalGroup group, long index) =>

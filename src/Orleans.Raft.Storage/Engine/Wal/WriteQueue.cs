@@ -32,7 +32,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     private static PendingWrite? _atHand;
 
     private readonly object _lock = new();
-    private readonly RingDeque<PendingWrite> _waiting = new();
+    private readonly Queue<PendingWrite> _waiting = new();
     private readonly Stack<PendingWrite> _pool = new();
     private long _bytes;
     private long _takenBytes;
@@ -87,7 +87,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
             {
                 var since =
                     _oldest != 0 ? _oldest
-                    : _waiting.Count > 0 ? _waiting[0].Timestamp
+                    : _waiting.Count > 0 ? _waiting.Peek().Timestamp
                     : 0;
                 return since == 0 ? TimeSpan.Zero : time.GetElapsedTime(since);
             }
@@ -146,7 +146,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
                 return true;
             }
 
-            _waiting.PushBack(write);
+            _waiting.Enqueue(write);
             Volatile.Write(ref _waitingCount, _waiting.Count);
             if (_waiting.Count == 1)
             {
@@ -212,7 +212,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
             }
 
             _comesSoon = Stopwatch.GetElapsedTime(_lastDone) < AwakeLimit;
-            _oldest = _waiting[0].Timestamp;
+            _oldest = _waiting.Peek().Timestamp;
             _room = _isMoving ? Math.Min(maxBatch, maxBatchWhileMoving) : maxBatch;
             Take_NeedsLock(into);
             return true;
@@ -284,12 +284,8 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
         lock (_lock)
         {
             _isClosed = true;
-            var all = new List<PendingWrite>(taken);
-            for (; _waiting.Count > 0; _waiting.PopFront(1))
-            {
-                all.Add(_waiting[0]);
-            }
-
+            List<PendingWrite> all = [.. taken, .. _waiting];
+            _waiting.Clear();
             if (_move is not null)
             {
                 all.Add(_move);
@@ -319,13 +315,12 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
 
     private void Take_NeedsLock(List<PendingWrite> into)
     {
-        while (_waiting.Count > 0 && (into.Count == 0 || _waiting[0].RecordBytes <= _room))
+        while (_waiting.Count > 0 && (into.Count == 0 || _waiting.Peek().RecordBytes <= _room))
         {
-            var write = _waiting[0];
+            var write = _waiting.Dequeue();
             _takenBytes += write.RecordBytes;
             _room -= write.RecordBytes;
             into.Add(write);
-            _waiting.PopFront(1);
         }
 
         _room = _waiting.Count > 0 ? 0 : _room;
