@@ -49,6 +49,9 @@ internal sealed partial class BackedStateMachine(
     // What the last search did not find anywhere: another read of that finds nothing new.
     private volatile ConcurrentDictionary<byte[], bool> _missed = new(KeyComparer.Instance);
 
+    // Why the last search could not read a row from the storage; null where it read all.
+    private volatile string? _unread;
+
     // Since when the others have neither answered nor given anything.
     private long _unansweredSince;
 
@@ -83,7 +86,7 @@ internal sealed partial class BackedStateMachine(
         RecordRow.IsRecord(key) ? RecordRow.Encode(RecordRow.Decode(value), withPayload: false) : value;
 
     /// <inheritdoc/>
-    public string? Refusal => backing.Refusal;
+    public string? Refusal => backing.Refusal ?? _unread;
 
     /// <inheritdoc/>
     public void Attach(ReplicaPlace place)
@@ -192,7 +195,22 @@ internal sealed partial class BackedStateMachine(
         {
             _decided.NotStored[written.Version] = true;
         }
+
+        await DropFetchedAsync(place, rowKey).ConfigureAwait(false);
     }
+
+    private async Task DropFetchedAsync(ReplicaPlace place, byte[] rowKey)
+    {
+        if (FetchedPayloads.Find(place, rowKey) is { } fetched)
+        {
+            await KeepAsync(place, PayloadOf(rowKey, fetched)).ConfigureAwait(false);
+            await FetchedPayloads.DeleteAsync(place, rowKey).ConfigureAwait(false);
+        }
+    }
+
+    // The record with its payload, where the engine has that in the storage's stead.
+    private GrainRecord? FindHere(ReplicaPlace place, byte[] rowKey, in GrainRecord record) =>
+        IsKeptHere(record) ? record : FetchedPayloads.Fill(place, rowKey, record);
 
     // Whatever the limit is now: the engine's row has a flag for a payload in the storage.
     private bool IsKeptHere(in GrainRecord record) =>
