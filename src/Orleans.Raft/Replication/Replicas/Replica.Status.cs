@@ -119,7 +119,8 @@ internal sealed partial class Replica
         _applyBlockedReason
         ?? (
             IsBackingStuck ? $"is held up by its backing storage: {_state.Refusal ?? "it does not answer"}"
-            : _state.IsFetching ? "is no full copy: it fetches the payloads that it lacks from the other replicas"
+            : _state.IsFetching
+                ? $"is no full copy: {_state.Refusal ?? "it fetches the payloads that it lacks from the other replicas"}"
             : null
         );
 
