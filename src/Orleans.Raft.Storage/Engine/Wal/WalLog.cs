@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// The log itself, without threads: takes writes, makes them durable as one sync batch, then shows them to readers. One
 /// caller at a time; after an exception it must not be called again.
 /// </summary>
-internal sealed partial class WalLog : IDisposable
+internal sealed class WalLog : IDisposable
 {
     private readonly SegmentStore _segments;
     private readonly RecentBytes _recent;
@@ -119,4 +119,496 @@ internal sealed partial class WalLog : IDisposable
     }
 
     public void Dispose() => _segments.Dispose();
+
+    /// <summary>
+    /// Makes writes durable together. Each then has its result, or its refusal: what does not fit its group's log is
+    /// left out, whole.
+    /// </summary>
+    /// <param name="writes">The writes, in order; gets those that are taken from the queue.</param>
+    /// <param name="finished">
+    /// Called for each as soon as it is durable and readers see it: the caller of the first goes on while the last
+    /// is still being shown. It may be in use again afterwards.
+    /// </param>
+    /// <param name="queue">Where more come from while the first are planned, or null.</param>
+    public void Commit(List<PendingWrite> writes, Action<PendingWrite>? finished = null, WriteQueue? queue = null)
+    {
+        // Room is made for all of them, so where it is scarce they must be known first.
+        var takesMore = queue is not null && IsRoomy(queue.MaxBatch);
+        while (!takesMore && queue?.TryTakeMore(writes) == true) { }
+
+        Begin(writes, takesMore ? queue!.MaxBatch : 0);
+        var planned = 0;
+        do
+        {
+            for (; planned < writes.Count; planned++)
+            {
+                Plan(writes[planned]);
+            }
+        } while (takesMore && queue!.TryTakeMore(writes));
+
+        if (_buffer.RecordCount == _carryCount)
+        {
+            // Openings of groups that exist: what they wait for was durable before.
+            for (var i = 0; i < writes.Count; i++)
+            {
+                CompleteOpening(writes[i]);
+                finished?.Invoke(writes[i]);
+            }
+
+            return;
+        }
+
+        Flush(BatchFlags.None);
+        for (var i = 0; i < writes.Count; i++)
+        {
+            if (writes[i].Refusal is null)
+            {
+                Apply(writes[i]);
+            }
+
+            finished?.Invoke(writes[i]);
+        }
+
+        if (_mayHaveFreed)
+        {
+            _mayHaveFreed = false;
+            _segments.CheckForDead();
+        }
+    }
+
+    /// <summary>Writes that everything before is durable (docs/safety.md#sync-batches).</summary>
+    public void Mark(bool closing)
+    {
+        MakeRoom(0);
+        BeginBatch(0);
+        Flush(closing ? BatchFlags.Mark | BatchFlags.Close : BatchFlags.Mark);
+    }
+
+    /// <summary>Begins a sync batch with room for writes.</summary>
+    /// <param name="writes">Those that are known.</param>
+    /// <param name="room">Bytes that there is room for, those of writes still to come among them; 0 if unknown.</param>
+    private void Begin(List<PendingWrite> writes, int room)
+    {
+        var bytes = 0;
+        foreach (var write in writes)
+        {
+            bytes += write.RecordBytes;
+        }
+
+        // Not evaluated twice: the keeper may have released segments since, and then the second answer may be to move
+        // entries to where those that are still to come belong.
+        if (writes[0].Move is null && bytes > room)
+        {
+            MakeRoom(bytes);
+        }
+
+        _targets.Clear();
+        BeginBatch(bytes);
+    }
+
+    private bool IsRoomy(int bytes)
+    {
+        var size = BatchHeader.Pad(BatchHeader.Size + bytes);
+        return Fits(size) && !IsShortOfRoom(size);
+    }
+
+    /// <summary>
+    /// Before a batch that would let the directory grow beyond its bound: removes segments without live entries and
+    /// moves what is live. Usually the keeper has done that.
+    /// </summary>
+    private void MakeRoom(int bytes)
+    {
+        var size = BatchHeader.Pad(BatchHeader.Size + bytes);
+        while (IsShortOfRoom(size))
+        {
+            _segments.MaintainNow();
+            if (!IsShortOfRoom(size) || !_mover.TryEmptyOldest())
+            {
+                return;
+            }
+        }
+    }
+
+    private bool IsShortOfRoom(int size) =>
+        _segments.IsShortOfRoom(size) && !_segments.MayStayTooLarge(needsSegment: !Fits(size));
+
+    private bool Fits(int size)
+    {
+        var active = _segments.Active;
+        return active.WriteOffset + size + (active.FirstSequence == 0 ? CarrySize() : 0) <= active.Size;
+    }
+
+    private bool CommitMove(MoveRequest move)
+    {
+        Commit([new PendingWrite { Move = move, RecordBytes = move.Bytes }]);
+        return true;
+    }
+
+    private void BeginBatch(int bytes)
+    {
+        var size = BatchHeader.Pad(BatchHeader.Size + bytes);
+        if (!Fits(size))
+        {
+            _segments.Advance(size, CarrySize());
+        }
+
+        _buffer.Clear(bytes);
+        _start = (int)_segments.Active.WriteOffset + BatchHeader.Size;
+        _carryCount = 0;
+        if (_segments.Active.FirstSequence == 0)
+        {
+            WriteCarry();
+            _carryCount = _buffer.RecordCount;
+        }
+    }
+
+    /// <summary>Writes and syncs the batch.</summary>
+    private void Flush(BatchFlags flags)
+    {
+        var segment = _segments.Active;
+        var isFirst = segment.FirstSequence == 0;
+        var sequence = _sequence + 1;
+        var offset = segment.WriteOffset;
+        var bytes = _buffer.Seal(
+            segment.Id,
+            sequence,
+            _sequence,
+            isFirst ? flags | BatchFlags.Carry : flags,
+            _storeTag,
+            _carryCount
+        );
+        Invariant.Holds(offset + bytes.Length <= segment.Size, $"{segment} gets a batch of {bytes.Length} bytes");
+
+        segment.File.Write(offset, bytes);
+        segment.File.SyncData();
+
+        segment.WriteOffset = offset + bytes.Length;
+        segment.FirstSequence = isFirst ? sequence : segment.FirstSequence;
+        segment.LastSequence = sequence;
+        Volatile.Write(ref _sequence, sequence);
+    }
+
+    private void Plan(PendingWrite write)
+    {
+        write.BodyOffset = _buffer.BodyLength;
+        write.FirstTarget = _targets.Count;
+        if (write.Batch is { } batch)
+        {
+            write.Refusal = Check(batch);
+            if (write.Refusal is null)
+            {
+                Encode(batch, write.FirstTarget);
+            }
+        }
+        else if (write.Move is { } move)
+        {
+            PlanMove(move);
+        }
+        else
+        {
+            PlanOpening(write);
+        }
+    }
+
+    private void PlanOpening(PendingWrite write)
+    {
+        var id = write.Group;
+        if (!_groups.TryGetValue(id, out var group))
+        {
+            group = new WalGroup(this, ++_lastGroupNumber, id, NewGeneration());
+            _buffer.AddNamed(RecordKind.CreateGroup, group.Number, id, group.Generation, 0);
+            lock (_groupsLock)
+            {
+                _groups.Add(id, group);
+            }
+        }
+
+        // From here on the queue's later writes under an older number are refused (docs/safety.md#owner-numbers).
+        group.Owner = ++_lastOwner;
+        write.OpenedGroup = group;
+        write.OpenedOwner = group.Owner;
+    }
+
+    /// <summary>
+    /// Copies the entries that still stand where they stood. A move is a sync batch of its own, so nothing queued with
+    /// it can have changed that.
+    /// </summary>
+    private void PlanMove(MoveRequest move)
+    {
+        move.Planned.Clear();
+        foreach (var (group, index, record) in move.Entries)
+        {
+            if (group.TryGetSlot(index, out var slot) && slot.Segment == move.From)
+            {
+                var offset = _buffer.BodyLength;
+                _buffer.AddMoved(group.Number, in slot, index, record);
+                move.Planned.Add((group, index, offset));
+            }
+        }
+    }
+
+    /// <summary>
+    /// Checks a batch against what its groups will be when everything before it is durable; all of it fits, or nothing
+    /// changes.
+    /// </summary>
+    private InvalidOperationException? Check(WriteBatch batch)
+    {
+        var first = _targets.Count;
+        foreach (ref readonly var operation in batch.Span)
+        {
+            var refusal = TryPlan(in operation);
+            if (refusal is not null)
+            {
+                for (var i = _targets.Count - 1; i >= first; i--)
+                {
+                    _targets[i].Group.Planned = _targets[i].Before;
+                }
+
+                _targets.RemoveRange(first, _targets.Count - first);
+                return refusal;
+            }
+        }
+
+        return null;
+    }
+
+    private InvalidOperationException? TryPlan(in LogOperation operation)
+    {
+        var opened = operation.Log;
+        var group = Find(opened);
+        if (group is null || group.Owner != opened.Owner)
+        {
+            return new FencedException(
+                $"{opened.Group} {operation.Kind} by owner {opened.Owner} refused: "
+                    + (group is null ? "the group was removed." : $"it is owned by {group.Owner} now.")
+            );
+        }
+
+        if (group.Planned.TryApply(in operation, out var after) is { } problem)
+        {
+            return new InvalidOperationException(problem);
+        }
+
+        _targets.Add((group, group.Planned));
+        group.Planned = after;
+        return null;
+    }
+
+    private WalGroup? Find(GroupLog opened) =>
+        opened.Reader is WalGroup group && group.Home == this && !group.IsGone
+            ? group
+            : _groups.GetValueOrDefault(opened.Group);
+
+    private static void CompleteOpening(PendingWrite write)
+    {
+        if (write.OpenedGroup is { } group)
+        {
+            write.Opened = new GroupLog(group.Id, write.OpenedOwner, group)
+            {
+                Generation = group.Generation,
+                Metadata = group.Metadata,
+            };
+        }
+    }
+
+    /// <summary>
+    /// Writes a batch's operations down: as records, and in the index of the segment, which is for when it is sealed.
+    /// </summary>
+    private void Encode(WriteBatch batch, int target)
+    {
+        foreach (ref readonly var operation in batch.Span)
+        {
+            var group = _targets[target++].Group;
+            switch (operation.Kind)
+            {
+                case LogOperationKind.Append:
+                    EncodeEntries(group, operation.Entries!);
+                    break;
+                case LogOperationKind.HardState:
+                    _buffer.AddHardState(group.Number, operation.HardState);
+                    break;
+                case LogOperationKind.ConfState:
+                    _buffer.AddConfState(group.Number, operation.ConfState!);
+                    break;
+                case LogOperationKind.Reset:
+                    _buffer.AddReset(group.Number, operation.Position, operation.ConfState!, operation.Generation);
+                    _segments.Note(IndexItem.State(RecordKind.Reset, group.Number, operation.Position));
+                    break;
+                case LogOperationKind.Compact:
+                    _buffer.AddCompact(group.Number, operation.Position);
+                    _segments.Note(IndexItem.State(RecordKind.Compact, group.Number, operation.Position));
+                    break;
+                case LogOperationKind.Metadata:
+                    _buffer.AddMetadata(group.Number, operation.Data.Span);
+                    break;
+                case LogOperationKind.RemoveGroup:
+                    _buffer.AddNamed(RecordKind.RemoveGroup, group.Number, group.Id, 0, operation.Replica.Value);
+                    _segments.Note(IndexItem.State(RecordKind.RemoveGroup, group.Number, default));
+                    Forget(group, operation.Replica);
+                    break;
+            }
+        }
+    }
+
+    private void EncodeEntries(WalGroup group, IReadOnlyList<Entry> entries)
+    {
+        var segment = _segments.Active;
+        for (var i = 0; i < entries.Count; i++)
+        {
+            var entry = entries[i];
+            var offset = _start + _buffer.BodyLength;
+            _buffer.Add(group.Number, entry);
+            var slot = new LogSlot(entry.Term, entry.Type, segment, offset, entry.Data.Length);
+            _segments.Note(IndexItem.Entry(RecordKind.Entry, group.Number, in slot, entry.Index));
+        }
+    }
+
+    /// <summary>
+    /// Takes a group out of the books, so that a later opening in the same sync batch makes a new one.
+    /// </summary>
+    private void Forget(WalGroup group, ReplicaId removed)
+    {
+        lock (_groupsLock)
+        {
+            _groups.Remove(group.Id);
+            if (!removed.IsNone)
+            {
+                if (!_removed.TryGetValue(group.Id, out var replicas))
+                {
+                    _removed.Add(group.Id, replicas = []);
+                }
+
+                replicas.Add(removed);
+            }
+        }
+    }
+
+    /// <summary>Shows readers what is durable now.</summary>
+    private void Apply(PendingWrite write)
+    {
+        if (write.Move is { } move)
+        {
+            ApplyMove(move);
+            return;
+        }
+
+        if (write.Batch is not { } batch)
+        {
+            CompleteOpening(write);
+            return;
+        }
+
+        var offset = _start + write.BodyOffset;
+        var operations = batch.Span;
+        for (var i = 0; i < operations.Length; )
+        {
+            var group = _targets[write.FirstTarget + i].Group;
+            using (group.Change())
+            {
+                for (; i < operations.Length && _targets[write.FirstTarget + i].Group == group; i++)
+                {
+                    offset += Apply(group, in operations[i], offset);
+                }
+            }
+        }
+    }
+
+    /// <summary>Returns the size of the operation's records.</summary>
+    private int Apply(WalGroup group, in LogOperation operation, int offset)
+    {
+        switch (operation.Kind)
+        {
+            case LogOperationKind.Append:
+                _mayHaveFreed |= group.Append(_segments.Active, offset, operation.Entries!);
+                _recent.Add(group, operation.Entries!);
+                break;
+            case LogOperationKind.HardState:
+                group.SetHardState(operation.HardState);
+                break;
+            case LogOperationKind.ConfState:
+                group.SetConfState(operation.ConfState!);
+                break;
+            case LogOperationKind.Reset:
+                group.Reset(operation.Position, operation.ConfState!, operation.Generation);
+                _mayHaveFreed = true;
+                break;
+            case LogOperationKind.Compact:
+                group.Compact(operation.Position);
+                _mayHaveFreed = true;
+                break;
+            case LogOperationKind.Metadata:
+                group.SetMetadata(operation.Data.ToArray());
+                break;
+            case LogOperationKind.RemoveGroup:
+                group.Clear();
+                _mayHaveFreed = true;
+                break;
+        }
+
+        return (int)RecordSizes.Of(in operation);
+    }
+
+    private void ApplyMove(MoveRequest move)
+    {
+        var active = _segments.Active;
+        active.PackedBytes += active.WriteOffset - _start + BatchHeader.Size;
+        foreach (var (group, index, offset) in move.Planned)
+        {
+            using var change = group.Change();
+            if (group.TryGetSlot(index, out var old))
+            {
+                var slot = new LogSlot(old.Term, old.Type, active, _start + offset, old.PayloadLength);
+                group.Move(in slot, index);
+                _segments.Note(IndexItem.Entry(RecordKind.MovedEntry, group.Number, in slot, index));
+            }
+        }
+
+        _mayHaveFreed = true;
+    }
+
+    /// <summary>
+    /// Begins a segment with the state of all groups, so that no older segment is needed for anything but entries.
+    /// </summary>
+    private void WriteCarry()
+    {
+        foreach (var (id, replicas) in _removed)
+        {
+            foreach (var replica in replicas)
+            {
+                _buffer.AddNamed(RecordKind.Tombstone, 0, id, 0, replica.Value);
+            }
+        }
+
+        foreach (var group in _groups.Values)
+        {
+            var (hardState, confState) = group.InitialState;
+            _buffer.AddNamed(RecordKind.CreateGroup, group.Number, group.Id, group.Generation, 0);
+            _buffer.AddRange(group.Number, group.Compacted, group.LastIndex);
+            _buffer.AddHardState(group.Number, hardState);
+            _buffer.AddConfState(group.Number, confState);
+            _buffer.AddMetadata(group.Number, group.Metadata.Span);
+        }
+    }
+
+    private long CarrySize()
+    {
+        var size = 0L;
+        foreach (var (id, replicas) in _removed)
+        {
+            size += (long)replicas.Count * (RecordHeader.Size + RecordPayload.SizeOf(id));
+        }
+
+        foreach (var group in _groups.Values)
+        {
+            size +=
+                (5 * RecordHeader.Size)
+                + RecordPayload.SizeOf(group.Id)
+                + sizeof(long)
+                + RecordPayload.VoteSize
+                + RecordPayload.SizeOf(group.InitialState.ConfState)
+                + group.Metadata.Length;
+        }
+
+        return BatchHeader.Pad((int)size);
+    }
 }

@@ -3,10 +3,11 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// The durable log of a silo: a queue in front of a <see cref="WalLog"/> and one thread that empties it, everything
-/// that is pending with one write and one fsync. Any failure of the disk stops it for good.
+/// The durable log of a silo: a queue in front of a <see cref="WalLog"/>, and two threads. The writer takes everything
+/// that is pending with one write and one fsync. The keeper prepares, indexes and reclaims segments, and moves live
+/// entries. Any failure of the disk stops both for good.
 /// </summary>
-internal sealed partial class WalLogStore : ILogStore
+internal sealed class WalLogStore : ILogStore
 {
     private readonly WalLog _log;
     private readonly IDisposable _directoryLock;
@@ -30,6 +31,10 @@ internal sealed partial class WalLogStore : ILogStore
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private LogStoreException? _failure;
+
+    // How long a disk that has filled up, or has room again, may go unnoticed.
+    private static readonly TimeSpan RoomInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RoomPause = TimeSpan.FromMilliseconds(100);
 
     private WalLogStore(IFileSystem files, LogStoreSettings settings, RaftEngineOptions options, TimeProvider time)
     {
@@ -165,4 +170,192 @@ internal sealed partial class WalLogStore : ILogStore
     private LogStoreException Failure() =>
         Volatile.Read(ref _failure)
         ?? new LogStoreException($"The log of store {Identity} is closed; nothing was written.");
+
+    private void Write()
+    {
+        // Made once: a delegate a batch would be garbage.
+        Action<PendingWrite> answer = Answer;
+        try
+        {
+            while (_queue.TryTake(_gathered, MarkDelay(), out var isIdle))
+            {
+                if (isIdle)
+                {
+                    _log.Mark(closing: false);
+                    _isMarked = true;
+                    continue;
+                }
+
+                var before = _log.Sequence;
+                _log.Commit(_gathered, answer, _queue);
+                _isMarked &= _log.Sequence == before;
+                _queue.Completed();
+                _gathered.Clear();
+                _answered = 0;
+            }
+
+            StopKeeper();
+            _log.Mark(closing: true);
+        }
+        catch (Exception e)
+        {
+            // Whatever it was, what is on the disk is not known any more: nothing is tried again (an fsync that failed
+            // once may succeed the second time without having written anything).
+            Fail(e);
+        }
+        finally
+        {
+            StopKeeper();
+            _log.Dispose();
+            _directoryLock.Dispose();
+            _stopped.SetResult();
+        }
+    }
+
+    private TimeSpan MarkDelay() => _isMarked ? Timeout.InfiniteTimeSpan : _options.IdleMark;
+
+    private void Answer(PendingWrite write)
+    {
+        _answered++;
+        write.Complete();
+    }
+
+    private void Fail(Exception cause)
+    {
+        var failure = new LogStoreException(
+            $"The log of store {Identity} stopped after batch {_log.Sequence}: {cause.Message} Pending writes may or "
+                + $"may not be on the disk; no other will be. "
+                + "Check the disk and restart the silo.",
+            cause
+        );
+        Volatile.Write(ref _failure, failure);
+        _gathered.RemoveRange(0, _answered);
+        foreach (var write in _queue.Abort(_gathered))
+        {
+            write.Fail(failure);
+        }
+
+        if (Failed is { } failed)
+        {
+            ThreadPool.UnsafeQueueUserWorkItem(_ => failed(failure), null);
+        }
+    }
+
+    private void Keep()
+    {
+        try
+        {
+            while (true)
+            {
+                var isAsked = _wakeKeeper.WaitOne(RoomInterval);
+                if (_isStopping)
+                {
+                    return;
+                }
+
+                _room.Look();
+                if ((!isAsked && !_room.IsShort) || !TryMaintain())
+                {
+                    // Nothing to do; or no room, which is looked for again.
+                    continue;
+                }
+
+                while (!_isStopping && TryEmptyOldest() && TryMaintain())
+                {
+                    _room.Look();
+                }
+            }
+        }
+        catch (Exception e)
+        {
+            // A disk that fails here fails for the writer too: the whole store stops, at once and for good.
+            _queue.Fault(e);
+        }
+    }
+
+    /// <summary>False if there is no room for a file; nothing is lost by that, and the next round tries again.</summary>
+    private bool TryMaintain()
+    {
+        try
+        {
+            _log.Segments.Maintain();
+            if (!_log.Segments.IsAwaited)
+            {
+                _room.OnMade();
+            }
+
+            return true;
+        }
+        catch (NoRoomException refusal)
+        {
+            _room.OnRefused(refusal);
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// Writer: a segment is needed, and there is no room for one. What waits for it stays unwritten until there is; the
+    /// silo's leaders hand over meanwhile, as with a disk that hangs. False once the store is being closed.
+    /// </summary>
+    private bool WaitForRoom(NoRoomException refusal)
+    {
+        _room.OnRefused(refusal);
+        if (_queue.IsClosed)
+        {
+            return false;
+        }
+
+        Thread.Sleep(RoomPause);
+        return true;
+    }
+
+    private bool TryEmptyOldest()
+    {
+        if (_log.Segments.FindToEmpty() is null)
+        {
+            return false;
+        }
+
+        // As much is moved as is written, so that the writer seldom has to do it.
+        _queue.IsMoving = true;
+        try
+        {
+            return _mover.TryEmptyOldest();
+        }
+        finally
+        {
+            _queue.IsMoving = false;
+        }
+    }
+
+    /// <summary>Queues a move and waits until it is durable; false if the store stops.</summary>
+    private bool Move(MoveRequest move)
+    {
+        var write = _queue.Rent();
+        write.Move = move;
+        write.RecordBytes = move.Bytes;
+        var task = write.Task;
+        if (!_queue.TryAdd(write))
+        {
+            return false;
+        }
+
+        try
+        {
+            task.AsTask().GetAwaiter().GetResult();
+            return true;
+        }
+        catch (LogStoreException)
+        {
+            // The writer reports it to all callers.
+            return false;
+        }
+    }
+
+    private void StopKeeper()
+    {
+        _isStopping = true;
+        _wakeKeeper.Set();
+        _keeper.Join();
+    }
 }
