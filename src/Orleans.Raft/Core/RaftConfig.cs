@@ -19,13 +19,13 @@ public enum ReadOnlyOption
 }
 
 /// <summary>
-/// Settings of a <see cref="RaftNode"/>. Where etcd's library can lose a decision or be stuck for ever, the default is the
-/// safe behaviour; the others are etcd's.
+/// Settings of a <see cref="RaftNode"/>. The defaults are etcd's, except where etcd's behaviour can lose a decision or
+/// leave a group stuck for ever.
 /// </summary>
 [Experimental("ORLEANSRAFT001")]
 public sealed record RaftConfig
 {
-    /// <summary>Limit that is none.</summary>
+    /// <summary>The value that turns a size limit off.</summary>
     public const long NoLimit = long.MaxValue;
 
     /// <summary>This replica.</summary>
@@ -43,7 +43,7 @@ public sealed record RaftConfig
     public ulong ElectionSeed { get; init; }
 
     /// <summary>
-    /// Last index that the state machine holds durably. Null: it holds the state at the log's start.
+    /// Last index that the state machine holds durably. Null: the state machine is at the start of the log.
     /// </summary>
     public long? Applied { get; init; }
 
@@ -54,8 +54,8 @@ public sealed record RaftConfig
     public long MaxSizePerMessage { get; init; } = NoLimit;
 
     /// <summary>
-    /// Encoded bytes of committed entries handed out and not yet applied; 0 means as <see cref="MaxSizePerMessage"/>.
-    /// Default: no limit.
+    /// Encoded bytes of committed entries handed out and not yet applied; 0 means the same as
+    /// <see cref="MaxSizePerMessage"/>. Default: no limit.
     /// </summary>
     public long MaxCommittedSizePerReady { get; init; } = NoLimit;
 
@@ -81,7 +81,7 @@ public sealed record RaftConfig
     public bool PreVote { get; init; }
 
     /// <summary>
-    /// A leader without answers of a quorum for an election timeout steps down; followers with a leader ignore
+    /// A leader steps down when no quorum has answered for an election timeout; followers that have a leader ignore
     /// candidates (thesis §6.2, §4.2.3).
     /// </summary>
     public bool CheckQuorum { get; init; }
@@ -97,66 +97,69 @@ public sealed record RaftConfig
     public TimeSpan VotePromise { get; init; }
 
     /// <summary>
-    /// Part of each promise that is given away for clocks that run at different rates, in percent. Default 10.
+    /// Percentage of each promise that a leader does not count in its lease, since clocks run at different rates.
+    /// Default 10.
     /// </summary>
     public int ClockDriftPercent { get; init; } = 10;
 
     /// <summary>
-    /// Entries become durable by messages to a local append thread, and applied by messages to an apply thread; Advance
-    /// is not called.
+    /// The node sends entries in messages to a local append thread, which stores them, and to an apply thread, which
+    /// applies them. The host does not call Advance.
     /// </summary>
     public bool AsyncStorageWrites { get; init; }
 
     /// <summary>
     /// Vote requests leave only when the candidate's own term and vote are durable. Default true; etcd's behaviour is
-    /// false. Danger when false together with <see cref="AsyncStorageWrites"/>: a candidate that loses power may campaign,
-    /// and win, a second time in one term, with another log (docs/safety.md#durable-votes); pre-vote does not prevent it.
-    /// Without asynchronous writes it makes no difference.
+    /// false. Danger when false together with <see cref="AsyncStorageWrites"/>: a candidate that loses power may
+    /// campaign, and win, a second time in one term, with another log (docs/safety.md#durable-votes); pre-vote does not
+    /// prevent it. Without asynchronous writes it makes no difference.
     /// </summary>
     public bool VoteRequestsWaitForDisk { get; init; } = true;
 
     /// <summary>
-    /// Requests of an old term are answered, and candidates, replicas that refuse them, and followers that know
-    /// more than their leader name their commit positions: the other side commits up to it where its log agrees.
-    /// Without it a group can be stuck for ever. A leader that was removed or demoted may hold a longer log than the
-    /// members that remain, which don't know yet that its removal is committed and need its vote; a replica with the
-    /// longest log may not know yet that it has become a voter; a member with an old configuration may run ahead of the
-    /// others' terms without their votes, or win and count on members that are gone; and a voter that campaigned and
-    /// was demoted meanwhile ignores its leader. Default true; etcd's behaviour is false.
+    /// The node answers requests of an old term, and candidates, replicas that refuse a vote, and followers that are
+    /// ahead of their leader send their commit position. The receiver commits up to that position if its log agrees.
+    /// Without this a group can be stuck for ever in four ways. A removed or demoted leader has a longer log than the
+    /// remaining members, which don't know yet that the removal is committed and still need its vote. The replica with
+    /// the longest log does not know yet that it has become a voter. A member with an old configuration raises its term
+    /// beyond the others' without getting their votes, or wins and depends on members that are gone. A voter that was
+    /// demoted while it campaigned ignores its leader. Default true; etcd's behaviour is false.
     /// </summary>
     public bool ExplainRefusals { get; init; } = true;
 
     /// <summary>
-    /// A joint configuration that could not be left by itself while leadership was being handed over is left when the
-    /// transfer is given up. When false it waits for the next applied entry: a group without writes stays joint, and its
-    /// members can't change. Default true; etcd's behaviour is false.
+    /// If a leadership transfer kept the leader from leaving a joint configuration automatically, the leader leaves it
+    /// when the transfer is given up. When false the leader waits for the next applied entry, so a group without writes
+    /// stays joint and can't change its members. Default true; etcd's behaviour is false.
     /// </summary>
     public bool LeaveJointAfterTransfer { get; init; } = true;
 
     /// <summary>
-    /// A leader's appends and commit news leave once per Ready and peer instead of once per proposal and
-    /// acknowledgement. Saves messages when proposals come in bursts; decides nothing differently. False because the
-    /// traces show every message.
+    /// A leader sends appends and new commit indexes once per Ready and peer, instead of once per proposal and
+    /// acknowledgement. Saves messages when proposals come in bursts, and changes no decision. Default false, because
+    /// etcd's recorded traces list every message.
     /// </summary>
     public bool CoalesceAppends { get; init; }
 
     /// <summary>
-    /// A new commit index causes no message of its own: it goes with the next append or heartbeat, or at once to a peer
-    /// whose read waits for it. Saves a leader half of its messages where writes are few; other replicas apply up to
-    /// <see cref="HeartbeatTicks"/> later. Needs <see cref="CoalesceAppends"/>. Default false, as the traces want.
+    /// A leader sends no extra message for a new commit index: the index goes with the next append or heartbeat, or at
+    /// once to a peer whose read waits for it. Halves a leader's messages when writes are few; other replicas apply up
+    /// to <see cref="HeartbeatTicks"/> later. Needs <see cref="CoalesceAppends"/>. Default false, to match etcd's
+    /// recorded traces.
     /// </summary>
     public bool DeferCommitNews { get; init; }
 
     /// <summary>
-    /// Reads that come while a round of heartbeats confirms earlier ones share the next round, instead of one for each
-    /// Ready. Saves a busy leader messages; a read waits for two rounds at most. Default false, as the traces want.
+    /// Reads that arrive while a round of heartbeats confirms earlier reads share the next round, instead of starting a
+    /// round with each Ready. Saves a busy leader messages; a read waits for two rounds at most. Default false, to
+    /// match etcd's recorded traces.
     /// </summary>
     public bool GatherReads { get; init; }
 
     /// <summary>
-    /// A follower's request for a read index names its term, and so confirms the leader as its answer to a heartbeat
-    /// would. Where the two are a quorum, as among three voters, the read takes two messages instead of six. Default
-    /// false, as the traces want.
+    /// A follower's request for a read index carries the follower's term, and so confirms the leader as an answer to a
+    /// heartbeat would. If follower and leader form a quorum, as among three voters, the read takes two messages
+    /// instead of six. Default false, to match etcd's recorded traces.
     /// </summary>
     public bool ReadRequestsConfirm { get; init; }
 
@@ -166,18 +169,20 @@ public sealed record RaftConfig
     /// <summary>Followers refuse proposals instead of sending them to the leader.</summary>
     public bool DisableProposalForwarding { get; init; }
 
-    /// <summary>Configuration changes are appended whatever is pending. The host must know that they apply.</summary>
+    /// <summary>
+    /// The leader appends a configuration change even while another is pending. The host must make sure that each
+    /// change is valid.
+    /// </summary>
     public bool DisableConfChangeValidation { get; init; }
 
     /// <summary>
-    /// A configuration change that cannot be made now is refused; when false an empty entry is appended in its place,
-    /// as the traces want.
+    /// The leader refuses a configuration change that cannot be made now. When false it appends an empty entry instead,
+    /// as in etcd's recorded traces.
     /// </summary>
     public bool RefuseConfChanges { get; init; }
 
     /// <summary>
-    /// The node keeps its decisions for <see cref="RaftNode.TryTakeTrace"/>. When false nothing is made and nothing is
-    /// kept.
+    /// The node records its decisions for <see cref="RaftNode.TryTakeTrace"/>. When false it creates no events.
     /// </summary>
     public bool IsTraced { get; init; }
 

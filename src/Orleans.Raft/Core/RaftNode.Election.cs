@@ -14,17 +14,17 @@ public sealed partial class RaftNode
         Election,
 
         /// <summary>
-        /// The same, requested by the leader: no pre-vote and no stickiness, which would both stop it.
+        /// An election that the leader has requested. Skips pre-vote and leader stickiness, since either would stop it.
         /// </summary>
         Transfer,
     }
 
-    // Neither a learner nor a replica outside the configuration: its leadership would not count. And not before a
-    // pending snapshot is stored: its log does not reach what it would have to send.
+    // A learner or a replica outside the configuration may not lead. Nor may a replica whose snapshot is not stored
+    // yet: it could not send followers what they lack.
     private bool IsPromotable() => _tracker.Find(Id) is { IsLearner: false } && !_log.HasPendingSnapshot;
 
     /// <summary>
-    /// The checks that every campaign passes, be it started by the timer, the host, or a leader that hands over.
+    /// Starts a campaign if this replica may. The checks are shared by the timer, the host and a leadership transfer.
     /// </summary>
     private StepResult StartElection(CampaignKind kind)
     {
@@ -40,14 +40,15 @@ public sealed partial class RaftNode
 
         if (kind is not CampaignKind.Transfer && HasPromised)
         {
-            // A leader counts on this replica for its lease (docs/safety.md#leases). One that hands over has given its
-            // lease up before it sent the request.
+            // A leader's lease relies on this replica's promise (docs/safety.md#leases). A transfer is exempt: the
+            // leader gave up its lease before it sent TimeoutNow.
             return Ignore(RefusalReason.LeaderAlive);
         }
 
         if (HasUnappliedConfChange())
         {
-            // It would count votes in a configuration that is no longer in force (etcd raft issue 456: easily lost).
+            // The candidate would count votes in an outdated configuration (etcd raft issue 456: this check is easily
+            // lost).
             return Ignore(RefusalReason.UnappliedConfChange);
         }
 
@@ -57,8 +58,8 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// Requests votes from all voters, in both halves of a joint configuration (Raft §5.2, §6). With pre-vote this runs
-    /// twice: a round of questions that change nothing, and, if a quorum would say yes, the election itself (thesis
-    /// §9.6).
+    /// twice: first for the pre-vote, which changes no state, and then, if a quorum would agree, for the election
+    /// (thesis §9.6).
     /// </summary>
     private void Campaign(CampaignKind kind)
     {
@@ -77,8 +78,7 @@ public sealed partial class RaftNode
             $"a candidate asks for votes in a term without giving its own: {this}"
         );
 
-        // A pre-vote names the term that would come. No replica is in it yet, so that a candidate that loses has
-        // disturbed none.
+        // A pre-vote carries the next term without entering it, so a pre-candidate that loses has disturbed no replica.
         var term = isPreElection ? Term + 1 : Term;
         var last = _log.LastId;
         foreach (var peer in _tracker.Peers)
@@ -91,14 +91,15 @@ public sealed partial class RaftNode
 
             if (peer.Id == Id)
             {
-                // Its own vote is a message too: it counts when term and vote are durable.
+                // The candidate's own vote is a message too, so it counts only once term and vote are durable.
                 Post(isPreElection ? MessageType.MsgPreVoteResp : MessageType.MsgVoteResp, Id, term);
                 continue;
             }
 
             var request = NewMessage(isPreElection ? MessageType.MsgPreVote : MessageType.MsgVote, peer.Id);
             (request.Term, request.LogTerm, request.Index) = (term, last.Term, last.Index);
-            // The voters are to leave a working leader: it has requested this itself (thesis §4.2.3, §3.10).
+            // Tells voters to vote although they have a working leader: that leader requested the election
+            // (thesis §4.2.3, §3.10).
             request.IsCampaignTransfer = kind is CampaignKind.Transfer;
             NameCommit(request);
             Send(request);
@@ -106,24 +107,25 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// RequestVote, receiver (Raft figure 2). A pre-vote is judged by the same rules, as if its term had come, and
-    /// changes nothing here: neither term nor vote nor timer, so that any number of them can be granted.
+    /// RequestVote, receiver (Raft figure 2). A pre-vote is judged by the same rules, as if its term had begun, but
+    /// changes neither term, vote nor timer, so a replica can grant any number of pre-votes.
     /// </summary>
     private StepResult OnVoteRequest(Message message)
     {
         var isPreVote = message.Type is MessageType.MsgPreVote;
         LearnNamedCommit(message);
 
-        // Once a leader of this term is known the vote is given, unless it is a repeat of the one that was given.
+        // A replica that has voted in this term, or knows its leader, can only repeat the vote that it gave. A pre-vote
+        // for a later term is always possible.
         var canVote = _vote == message.From || (_vote.IsNone && Leader.IsNone) || (isPreVote && message.Term > Term);
 
-        // Learners answer vote requests, too: they may have been promoted without knowing yet. So membership is
-        // nothing that a vote depends on; whether it counts is up to the candidate, whose log is the longer one.
+        // Learners answer vote requests too: they may have been promoted without knowing it yet. So a vote does not
+        // depend on membership; the candidate, whose log is at least as recent, decides whether the vote counts.
         var isGranted = canVote && _log.IsUpToDate(new EntryId(message.LogTerm, message.Index));
         var answer = NewMessage(isPreVote ? MessageType.MsgPreVoteResp : MessageType.MsgVoteResp, message.From);
 
-        // A grant carries the requested term, so that a pre-candidate takes it for its own; a refusal carries
-        // this replica's term.
+        // A grant carries the requested term, or a pre-candidate might drop it as old. A refusal carries this replica's
+        // term.
         answer.Term = isGranted ? message.Term : Term;
         answer.Reject = !isGranted;
         SendCommit(answer);
@@ -145,8 +147,8 @@ public sealed partial class RaftNode
                 $"a replica that has requested votes in a term gives none to others in it: {this}"
             );
 
-            // A replica that has voted waits for the winner. Not in a pre-vote: a replica that can't win would keep the
-            // others from campaigning.
+            // After voting, a replica restarts its election timer to wait for the winner. A pre-vote must not restart
+            // it, or a replica that can't win would keep the others from campaigning.
             _electionElapsed = 0;
             _vote = message.From;
         }
@@ -154,11 +156,12 @@ public sealed partial class RaftNode
         return Accept();
     }
 
-    // Committed and not applied here: the others may be voting in the next configuration already.
+    // If a change is committed but not applied here, the others may already be voting in the next configuration.
     private bool HasUnappliedConfChange() =>
         _log.Applied < _log.Committed && _log.HasConfChange(_log.Applied + 1, _log.Committed);
 
-    // Not in the answer to a vote: there the position has the place of the refused entry.
+    // Puts the commit position into RejectHint (term) and Commit (index). Answers to vote requests carry it in LogTerm
+    // and Index instead; see SendCommit.
     private void NameCommit(Message message)
     {
         if (_config.ExplainRefusals && _log.TryGetTerm(_log.Committed, out var term))
@@ -167,13 +170,13 @@ public sealed partial class RaftNode
         }
     }
 
-    // {1} becomes {1,2}: 1 commits that by itself, and loses a tail that 2 got from it before it was durable. 1 needs
-    // the vote of 2, which has the longer log and refuses; 2 may not campaign, for it does not know that it has become
-    // a voter. Once it gets the commit index, it campaigns (simulator, seed 20031932).
+    // Needed in this schedule: {1} becomes {1,2}. 1 commits that change alone, then loses a tail that it had sent to 2
+    // before the tail was durable. 1 needs the vote of 2, which has the longer log and refuses. 2 does not know that it
+    // has become a voter, and campaigns only once it learns the commit index.
     private void LearnNamedCommit(Message message) => LearnCommit(new EntryId(message.RejectHint, message.Commit));
 
-    // The refused candidate may lack nothing but the commit index of an entry, and with it a configuration in
-    // which it needs no vote of this replica.
+    // Adds the commit position to a refusal. With it the candidate may reach a configuration in which it does not need
+    // this replica's vote.
     private void SendCommit(Message answer)
     {
         if (answer.Reject && _config.ExplainRefusals && _log.TryGetTerm(_log.Committed, out var term))
@@ -183,8 +186,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What any replica knows to be committed is committed, whatever the message's term; up to an equal entry the logs
-    /// are equal (Raft §5.3).
+    /// Adopts another replica's commit position, whatever the message's term, if this log has that entry: the logs are
+    /// then equal up to it (Raft §5.3).
     /// </summary>
     private void LearnCommit(EntryId known)
     {
@@ -193,20 +196,19 @@ public sealed partial class RaftNode
             _log.CommitTo(known.Index);
             if (Role is RaftRole.Candidate or RaftRole.PreCandidate && HasUnappliedConfChange())
             {
-                // The configuration in which votes are being counted is over, and this replica may not be in the next
-                // one.
+                // This election counts votes in an outdated configuration, and this replica may not be in the next one.
                 BecomeFollower(Term);
             }
             else if (Role is RaftRole.Leader && HasCommittedInTerm)
             {
-                // Its own first entry may be among what others know: then no count of its own will start the reads that
-                // wait for it (simulator, seed 47069192).
+                // The learned position may cover this leader's first entry. Then TryCommit would not start the reads
+                // that wait for that entry.
                 ReleaseReadsAwaitingCommit();
             }
         }
     }
 
-    // Of a grant nothing is learned: it names no position.
+    // Only refusals carry a commit position; for a grant this does nothing.
     private void LearnCommitOfAnswer(Message answer) => LearnCommit(new EntryId(answer.LogTerm, answer.Index));
 
     // An answer that comes when the election is over still carries a commit index.
@@ -217,8 +219,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Counts an answer (Raft §5.2). The election ends when the missing answers can't change its outcome any more, not
-    /// when all have come.
+    /// Counts an answer (Raft §5.2). The election ends as soon as the missing answers can't change its outcome.
     /// </summary>
     private StepResult OnVoteAnswer(Message message)
     {
@@ -229,25 +230,24 @@ public sealed partial class RaftNode
         LearnCommitOfAnswer(message);
         if (Role is RaftRole.Follower)
         {
-            // What it has just learned ended its election: its votes were requested from a configuration that is over.
+            // The learned commit index ended the election: the votes were requested in an outdated configuration.
             return Accept();
         }
 
-        // The first answer of each voter counts. A late duplicate of a pre-vote's answer must not be taken for another
-        // opinion.
+        // Only the first answer of each voter counts, so a late duplicate of a pre-vote answer is not counted again.
         switch (_tracker.RecordVote(message.From, !message.Reject))
         {
             case VoteResult.Won when Role is RaftRole.PreCandidate:
                 Campaign(CampaignKind.Election);
                 break;
             case VoteResult.Won:
-                // Its first entry leaves at once. It establishes its authority and prevents new elections (Raft §5.2),
-                // and brings its commit index up to date (§8).
+                // The new leader sends its first entry at once. That establishes its authority, prevents new elections
+                // (Raft §5.2), and brings its commit index up to date (§8).
                 BecomeLeader();
                 BroadcastAppend();
                 break;
             case VoteResult.Lost:
-                // Not the message's term: a pre-vote's answer may carry a term that no replica is in.
+                // Keeps the current term: the answer to a pre-vote may carry a term that has not begun.
                 BecomeFollower(Term);
                 break;
             case VoteResult.Pending:
@@ -257,7 +257,7 @@ public sealed partial class RaftNode
         return Accept();
     }
 
-    // The leader has requested that this replica takes over. It may be wrong by now: then the checks of every campaign
-    // apply, but for stickiness.
+    // The leader asks this replica to take over. The request may be outdated, so the usual checks of a campaign apply,
+    // except the promise not to vote.
     private StepResult OnTimeoutNow() => StartElection(CampaignKind.Transfer);
 }

@@ -2,7 +2,7 @@ using System;
 
 namespace Orleans.Raft.Core;
 
-/// <content>The follower's side of the log (Raft §5.3, §7), and what the local threads report.</content>
+/// <content>The follower's side of replication (Raft §5.3, §7), and the reports of the local threads.</content>
 public sealed partial class RaftNode
 {
     // A candidate that gets a message from a leader of its term has lost (Raft §5.2).
@@ -17,14 +17,14 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A message that only the leader of this term sends: whatever its content, the leader is alive, and the election
-    /// timer starts anew.
+    /// Handles a message from the leader of this term. Whatever the message contains, it shows that the leader is
+    /// alive, so the election timer restarts.
     /// </summary>
     private StepResult FollowLeader(Message message)
     {
         if (message.Type is not MessageType.MsgSnap)
         {
-            // A snapshot proves nothing: any replica that has one may send it.
+            // A snapshot does not prove that its sender leads: any replica that has one may send it.
             Invariant.Holds(
                 _provenLeader.IsNone || _provenLeader == message.From,
                 $"two leaders in one term, {_provenLeader} and {message}"
@@ -32,8 +32,8 @@ public sealed partial class RaftNode
             _provenLeader = message.From;
         }
 
-        // An old message proves it too: its term is the present one. And so does one that is refused below: leadership
-        // has nothing to do with how far the logs agree.
+        // This also holds for a delayed message, since it has the current term, and for a message that is refused
+        // below, since leadership does not depend on how far the logs agree.
         Invariant.Holds(Role is RaftRole.Follower && message.From != Id, $"{message} is followed by {this}");
         _electionElapsed = 0;
         Leader = message.From;
@@ -46,9 +46,9 @@ public sealed partial class RaftNode
         : OnSnapshot(message);
 
     /// <summary>
-    /// AppendEntries, receiver (Raft figure 2). Rules 1 and 2 are the gate and the log's match, 3 and 4 are
-    /// <see cref="RaftLog.TryAppend"/>, 5 is its commit. A leader without answers would have to guess, so all get an
-    /// answer but one that is a leader no more.
+    /// AppendEntries, receiver (Raft figure 2). <see cref="StepWithTerm"/> implements rule 1, and
+    /// <see cref="RaftLog.TryAppend"/> rules 2 to 5. Every well-formed append is answered, so that the leader need not
+    /// guess, unless the append shows that its sender is deposed.
     /// </summary>
     private StepResult OnAppend(Message message)
     {
@@ -61,21 +61,22 @@ public sealed partial class RaftNode
 
         if (slice.Previous.Index < _log.Committed)
         {
-            // Old or repeated. What is committed agrees with every leader to come, but not with every one from before:
-            // this replica may have its commit index from others. Such a leader can't commit anything more, and would
-            // answer any answer about this log by sending the same again at once.
+            // An old or repeated append. Committed entries agree with every future leader's log, but not with every
+            // past leader's, and this replica may have learned its commit index from other replicas. A leader that
+            // contradicts them can commit nothing more, and would react to any answer by resending the same append at
+            // once.
             if (_log.HasCommittedOther(slice))
             {
                 return Ignore(RefusalReason.OldTerm);
             }
 
-            // Its log may end before what is committed here, if that was learned from others.
+            // The leader's log may end before this replica's commit index, if that was learned from other replicas.
             var known = _config.ExplainRefusals ? Math.Max(slice.LastIndex, message.Commit) : _log.Committed;
             Post(MessageType.MsgAppResp, message.From, 0, Math.Min(known, _log.Committed));
         }
         else if (_log.TryAppend(slice, message.Commit))
         {
-            // Not this log's end: what is behind the slice was never compared with the leader's log.
+            // Acknowledges only up to the end of the slice: later entries were never compared with the leader's log.
             Invariant.Holds(
                 slice.LastIndex <= _log.LastIndex,
                 $"entries up to {slice.LastIndex} would be acknowledged, which are not there: {_log}"
@@ -84,11 +85,11 @@ public sealed partial class RaftNode
         }
         else
         {
-            // Entries of later terms than the leader's there can't agree: the leader skips them all at once, instead of
-            // one probe each.
+            // Entries with a later term than the leader's previous entry can't match. The hint lets the leader skip
+            // them all at once, instead of probing each.
             var hint = _log.FindConflictByTerm(Math.Min(slice.Previous.Index, _log.LastIndex), slice.Previous.Term);
-            // The index that was refused goes back too: by it the leader distinguishes this answer from that to an
-            // earlier probe.
+            // The answer also carries the rejected index, by which the leader tells it from the answer to an earlier
+            // probe.
             Invariant.Holds(
                 hint.Index >= 0 && hint.Index <= slice.Previous.Index,
                 $"the hint {hint} is beyond what was refused: {slice}"
@@ -107,19 +108,18 @@ public sealed partial class RaftNode
         return Accept();
     }
 
-    // An append without entries would do, and does in the paper. A message of its own needs no previous entry, so that
-    // it can be sent to a follower whose log is not known yet, and is the same for all of a round but for the commit
-    // index.
+    // The paper uses an empty append as heartbeat. A separate message needs no previous entry, so the leader can send
+    // it without knowing the follower's log, and the heartbeats of a round differ only in the commit index.
     private StepResult OnHeartbeat(Message message)
     {
         Invariant.Holds(message.Term == Term, $"a heartbeat of term {message.Term} reaches a follower of term {Term}");
 
-        // Not beyond what this replica has acknowledged; if it has less now, it has lost its log, and that is an
-        // invariant of CommitTo.
+        // The leader sends no commit index beyond what this replica has acknowledged. If the log is shorter now,
+        // entries were lost, and CommitTo faults.
         _log.CommitTo(message.Commit);
 
-        // From now, the arrival, not from the sending: the leader reckons from its sending, and so ends its lease
-        // before this ends.
+        // The promise counts from the heartbeat's arrival. The leader counts its lease from the sending, so the lease
+        // ends first.
         var until = _now + _config.VotePromise;
         Invariant.Holds(
             until >= _promisedUntil,
@@ -127,14 +127,14 @@ public sealed partial class RaftNode
         );
         _promisedUntil = until;
 
-        // Waits for no disk, unlike all other answers: it confirms that this replica is alive, follows and will not
-        // vote, and nothing of its log.
+        // Unlike answers to appends and votes, this answer does not wait for the disk. It says nothing about the log,
+        // only that this replica is alive, follows and will not vote.
         var answer = NewMessage(MessageType.MsgHeartbeatResp, message.From);
         (answer.Context, answer.Promise) = (message.Context, _config.VotePromise);
         if (_log.Committed > message.Commit)
         {
-            // Its leader may have won in a joint configuration that is over without knowing it, and the majority that
-            // it still counts on is gone (simulator, seed 39002134).
+            // The leader may have won in a joint configuration without knowing that it has ended, and may still wait
+            // for a majority of voters that are gone.
             NameCommit(answer);
         }
 
@@ -143,14 +143,13 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// InstallSnapshot (Raft figure 13). The state itself is the host's business; here it takes the place of the log
-    /// that leads to it.
+    /// InstallSnapshot (Raft figure 13). The host installs the state; the node only replaces its log by the snapshot.
     /// </summary>
     private StepResult OnSnapshot(Message message)
     {
-        // No leader holds an entry of a later term than its own, and no log is so long that there is no index behind
-        // it. An empty snapshot is only of no use: its sender has installed one and applied nothing since. A replica
-        // in no term yet may start from one of term 1.
+        // A snapshot is malformed if its term is later than its sender's, or if no index can follow its own. An empty
+        // snapshot is only useless: its sender has installed a snapshot and applied nothing since. A replica in term 0
+        // may start from a snapshot of term 1.
         if (
             message.Snapshot is not { } snapshot
             || snapshot.Id.Index is < 0 or long.MaxValue
@@ -173,27 +172,28 @@ public sealed partial class RaftNode
             Trace(TraceKind.SnapshotRestored, message.From, snapshot.Id);
         }
 
-        // Refused or not, the leader gets this replica's position. Without an answer it would stay in state Snapshot.
+        // Answers with this replica's position even if the snapshot was not used; otherwise the leader would keep this
+        // peer in state Snapshot.
         Post(MessageType.MsgAppResp, message.From, 0, isRestored ? _log.LastIndex : _log.Committed);
         return Accept();
     }
 
     /// <summary>
-    /// False when the snapshot is of no use here: older than what is committed, not meant for this replica, or of a
-    /// prefix of its own log.
+    /// False when the snapshot is of no use: it is not beyond the commit index, does not name this replica, or covers
+    /// only a prefix of this log.
     /// </summary>
     private bool TryRestore(Snapshot snapshot)
     {
-        // Nothing that is committed is given up for a snapshot, and a replica that the snapshot does not name is being
-        // sent another replica's.
+        // A snapshot never replaces committed entries. A snapshot that does not name this replica was meant for another
+        // replica.
         if (snapshot.Id.Index <= _log.Committed || !Names(snapshot.ConfState, Id))
         {
             return false;
         }
 
-        // Log matching: a log with the last entry of the snapshot has all of them, and what it has behind that it may
-        // have acknowledged (Raft §7: "retains log entries following it and replies"). To drop them could un-commit
-        // them.
+        // By log matching, a log that has the snapshot's last entry has all earlier ones. This replica may have
+        // acknowledged later entries, and dropping them could un-commit them (Raft §7: "retains log entries following
+        // it and replies").
         if (_log.Matches(snapshot.Id))
         {
             // The log has it all; only the commit index was behind.
@@ -204,7 +204,8 @@ public sealed partial class RaftNode
         _log.Restore(snapshot);
         if (_log.Applying == _log.Applied)
         {
-            // No change from before it is still being applied, and none will be: its configuration is in force at once.
+            // The host is applying no earlier configuration change and will get none, so the snapshot's configuration
+            // takes effect at once.
             AdoptConfiguration(snapshot);
         }
 
@@ -217,16 +218,16 @@ public sealed partial class RaftNode
         Invariant.Holds(problem is null, $"configuration of snapshot {snapshot.Id}: {problem}");
     }
 
-    // LearnersNext are outgoing voters, so they are named.
+    // LearnersNext needs no check: its members are all outgoing voters.
     private static bool Names(ConfState state, ReplicaId id) =>
         state.Voters.Contains(id) || state.Learners.Contains(id) || state.VotersOutgoing.Contains(id);
 
     /// <summary>The append thread has made durable what the message names.</summary>
     private StepResult OnAppendStored(Message message)
     {
-        // By term and index: the tail may have been replaced while the write was under way. Etcd has the schedule in a
-        // comment of newStorageAppendRespMsg; a message of an old term never comes here at all. Index 0, where only a
-        // snapshot or a hard state was written, is no entry of any tail.
+        // Matches by term and index, because the tail may have been replaced during the write (etcd gives the schedule
+        // at newStorageAppendRespMsg). Reports of an old term never get here. A write of only a snapshot or a hard
+        // state reports index 0, which matches no entry.
         Invariant.Holds(message.LogTerm <= Term, $"durable in a term that has not begun: {message} and {this}");
         _log.StableTo(new EntryId(message.LogTerm, message.Index));
         if (message.Snapshot is { } snapshot)
@@ -238,14 +239,14 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The snapshot is on the disk, and the state machine holds what it holds: from here on its configuration is in
-    /// force, if it was not before, and the log starts behind it.
+    /// The snapshot is durable and the state machine has its state. Its configuration takes effect now, if it has not
+    /// yet, and the log starts after it.
     /// </summary>
     private void OnSnapshotStored(Snapshot snapshot)
     {
-        // When it arrived the host may still have been applying configuration changes from before it, each on top of
-        // the one before. Until now this replica could not campaign, and a follower needs no configuration. Not where
-        // changes from behind the snapshot may have been applied already, nor where another snapshot has come since.
+        // When the snapshot arrived, the host may still have been applying earlier configuration changes, each based on
+        // the one before. The delay was harmless: this replica could not campaign, and a follower needs no
+        // configuration. Skipped if later changes may have been applied already, or if a newer snapshot is pending.
         _log.StableSnapshotTo(snapshot.Id.Index);
         if (snapshot.Id.Index > _log.Applied && !_log.HasPendingSnapshot)
         {
@@ -256,9 +257,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The apply thread has applied what the message holds, in order. The report comes after
-    /// <see cref="ApplyConfChange"/> of the same entries and may come long after: "applied" here means that the host
-    /// never has to be given those entries again in this incarnation.
+    /// The apply thread has applied the message's entries, in order. This report comes after
+    /// <see cref="ApplyConfChange"/> for the same entries, possibly much later. "Applied" means that this incarnation
+    /// never has to hand those entries to the host again.
     /// </summary>
     private StepResult OnEntriesApplied(Message message)
     {
@@ -277,7 +278,7 @@ public sealed partial class RaftNode
             }
 
             MoveApplied(message.Entries[^1].Index, size);
-            // Entries of earlier leaders were never added, so it may not become negative.
+            // Entries of earlier leaders were never counted, so the difference could be negative.
             _uncommittedSize = Math.Max(0, _uncommittedSize - payload);
         }
 
@@ -286,24 +287,24 @@ public sealed partial class RaftNode
 
     private void MoveApplied(long index, long size)
     {
-        // A snapshot may have overtaken entries that were being applied; their completion is old news.
+        // A snapshot may have overtaken the entries that were being applied; the applied index must not go back.
         var applied = Math.Max(index, _log.Applied);
         _log.AppliedTo(applied, size);
         LeaveJointByItself();
     }
 
     /// <summary>
-    /// Thesis §4.3: the leader appends the next configuration once the joint one is in force. Whichever leader: the one
-    /// that entered it may be gone (etcd issue 12136). And not before the change is reported as applied, or it would be
-    /// refused as one change too many.
+    /// Thesis §4.3: once the joint configuration is in force, the leader appends the change that leaves it. Any leader
+    /// does so, since the leader that entered it may be gone (etcd issue 12136). The leader waits until the previous
+    /// change is reported as applied, because only one change may be pending.
     /// </summary>
     private void LeaveJointByItself()
     {
         if (_tracker.Config.AutoLeave && _log.Applied >= _pendingConfIndex && Role is RaftRole.Leader)
         {
-            // It may be refused while leadership is handed over; the next applied entry tries again, here or at the
-            // next leader, or the end of the transfer. Empty, as the whole next configuration is known already: it has
-            // no payload, so no limit refuses it.
+            // The proposal is refused during a leadership transfer. The next applied entry, here or at the next leader,
+            // or the end of the transfer retries it. The entry is empty because the next configuration is known
+            // already, so no size limit refuses it.
             OneEntry[0] = new Entry(0, 0, EntryType.EntryConfChangeV2, default);
             AppendProposals(OneEntry);
         }

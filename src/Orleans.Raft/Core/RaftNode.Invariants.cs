@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Orleans.Raft.Core;
 
-/// <content>The frame of every verb, faults, and what is always true.</content>
+/// <content>Code that runs before and after every verb, faults, and the checks of invariants.</content>
 public sealed partial class RaftNode
 {
     /// <summary>Everything about the node, over several lines.</summary>
@@ -18,7 +18,7 @@ public sealed partial class RaftNode
         return text.Append('\n').Append(_tracker.Describe()).ToString();
     }
 
-    /// <summary>Start of every verb that gets the time.</summary>
+    /// <summary>Runs at the start of every verb that takes the time.</summary>
     private bool Enter(in Input input, TimeSpan now)
     {
         if (!_hasStarted)
@@ -28,7 +28,8 @@ public sealed partial class RaftNode
             _promisedUntil = now + _config.VotePromise;
         }
 
-        // A host that mixes up two readings of its clock must not shorten a promise, nor lengthen a lease.
+        // Time never goes back here: clock readings that a host passes out of order must not shorten a promise or
+        // lengthen a lease.
         _now = now > _now ? now : _now;
         return EnterUntimed(input);
     }
@@ -40,12 +41,12 @@ public sealed partial class RaftNode
             return false;
         }
 
-        // Before it is processed: the last one in the evidence is the one that broke something.
+        // Recorded before it is processed, so that the last input in a fault report is the one that caused the fault.
         _inputs.Add(input, _now);
         return true;
     }
 
-    /// <summary>End of every verb that went well.</summary>
+    /// <summary>Runs at the end of every verb that did not throw.</summary>
     private StepResult Leave(StepResult result)
     {
         AssertInvariants();
@@ -58,13 +59,12 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// End of every verb that did not. A process holds thousands of groups, so the exception ends here: this replica
-    /// stops, the others live. Nothing that it had decided and not handed out leaves any more: it may be what the
-    /// broken invariant would have stopped.
+    /// Turns a verb's exception into a fault. A process holds thousands of groups, so only this replica stops. Output
+    /// that was not handed out yet is dropped, since the broken invariant may have affected it.
     /// </summary>
     private StepResult Fail(Exception exception)
     {
-        // Whatever it is, the node's state may be half changed: no output from now on is reliable.
+        // After any exception the node's state may be half changed, so no further output is reliable.
         var message = exception is InvariantViolationException ? exception.Message : exception.ToString();
         string state;
         try
@@ -94,9 +94,9 @@ public sealed partial class RaftNode
     private void AssertInvariants() => Sweep();
 
     /// <summary>
-    /// Everything that is true between two verbs, each with its reason. Debug builds look after every verb, the
-    /// simulator after every step in any build. What costs nothing is checked where it is decided as well, always
-    /// (<see cref="Invariant"/>): this sweep finds what is not checked there.
+    /// Checks every invariant that holds between two verbs. Debug builds run this after every verb, the simulator after
+    /// every step in any build. Cheap checks also run in all builds where the decision is made
+    /// (<see cref="Invariant"/>); this sweep covers the rest.
     /// </summary>
     private void Sweep()
     {
@@ -116,7 +116,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Term, vote and promise: what other replicas count on. Broken here, two leaders of one term are a matter of time.
+    /// Checks term, vote and promise, on which other replicas rely. A violation can lead to two leaders in one term.
     /// </summary>
     private void SweepTerm()
     {
@@ -138,14 +138,14 @@ public sealed partial class RaftNode
             $"a shorter timeout would break the promise that voters stick to: {_electionTimeout}"
         );
 
-        // Raft §5.4.2: the writer of an entry led in its term, and sent its term with it. (A replica that starts from
-        // nothing but a snapshot has seen no term yet.)
+        // Raft §5.4.2: an entry was written by the leader of its term, whose message brought that term here. (A replica
+        // that starts from only a snapshot has seen no term yet.)
         Invariant.Holds(
             Term == 0 || !_log.TryGetTerm(_log.LastIndex, out var last) || last <= Term,
             $"the log holds an entry of a term to come: {_log} in {Term}"
         );
 
-        // Else the host has stored a state that was taken back.
+        // Otherwise the host has stored a hard state that the node has since taken back.
         Invariant.Holds(_readyHardState.Term <= Term, $"handed out {_readyHardState}, now in term {Term}");
         Invariant.Holds(
             _readyHardState.Commit <= _log.Committed,
@@ -156,8 +156,8 @@ public sealed partial class RaftNode
             $"handed out {_readyHardState}, now vote={_vote}: a second vote in one term (Raft §5.2)"
         );
 
-        // No replica promises more than it sends in its answers to heartbeats, so that a group without a leader waits
-        // no longer than that.
+        // A replica promises no more than it states in its answers to heartbeats, so a group without a leader waits no
+        // longer than that.
         Invariant.Holds(
             !_hasStarted || _promisedUntil <= _now + _config.VotePromise,
             $"promised until {_promisedUntil}, now {_now}"
@@ -165,8 +165,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What is waiting to be handed out. Broken here, something leaves that was never decided, leaves twice, or leaves
-    /// before it is durable.
+    /// Checks the output that waits to be handed out. After a violation a message could be sent by mistake, twice, or
+    /// before its content is durable.
     /// </summary>
     private void SweepOutput()
     {
@@ -209,7 +209,8 @@ public sealed partial class RaftNode
                 $"a message of a term to come: {message}"
             );
 
-            // A kind that carries what it should not has got it from its former life in the pool.
+            // A field that does not belong to the message's type is left over from an earlier use of the pooled
+            // message.
             Invariant.Holds(
                 (message.Type is MessageType.MsgSnap) == (message.Snapshot is not null),
                 $"a snapshot travels in a message of its own: {message}"
@@ -247,8 +248,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What is handed out together fits together. The host does it without checks: nothing after this node would
-    /// notice.
+    /// Checks that the parts of a Ready are consistent. The host carries them out unchecked, so no later step would
+    /// notice an error.
     /// </summary>
     [Conditional("DEBUG")]
     private void AssertReady(Ready ready)
@@ -289,8 +290,8 @@ public sealed partial class RaftNode
             );
         }
 
-        // Two would be done one after the other, and the answers of the first would confirm what only the second makes
-        // true.
+        // Two writes would run one after the other, and the answers of the first would confirm what only the second
+        // makes durable.
         Invariant.Holds(writes <= 1, $"one Ready has {writes} writes");
         Invariant.Holds(
             writes == 1 || !_config.AsyncStorageWrites || !ready.MustSync,
@@ -299,8 +300,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What only a leader is. Broken here, it leads a term that is not its own, or credits others with more than they
-    /// have acknowledged.
+    /// Checks a leader's state. After a violation it could lead another replica's term, or credit peers with more than
+    /// they have acknowledged.
     /// </summary>
     private void SweepLeader()
     {
@@ -331,8 +332,8 @@ public sealed partial class RaftNode
             $"leadership is handed to {_transferee}, which does not vote: {_tracker.Config}"
         );
 
-        // Leader append-only: what follows its first entry is its own, and no later leader can have written before it
-        // stepped down.
+        // Leader append-only: all entries from the leader's first one on are its own, since it steps down before it
+        // accepts entries of a later leader.
         Invariant.Holds(
             _ownFirstIndex > 0 && _ownFirstIndex <= _log.LastIndex,
             $"the entry that starts its term is gone: {_ownFirstIndex} {_log}"
@@ -368,8 +369,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// On all other replicas nothing of a former leadership may be left over, or it would come back with the next
-    /// one.
+    /// Checks that a replica that does not lead keeps no leader state, which would take effect when it leads again.
     /// </summary>
     private void SweepOthers()
     {

@@ -6,8 +6,8 @@ namespace Orleans.Raft.Core;
 /// <content>Configuration changes (Raft §6; thesis §4) and handing leadership over (thesis §3.10).</content>
 public sealed partial class RaftNode
 {
-    // A configuration change is an entry like any other on its way (Raft §6): replicated, committed and applied in its
-    // place among the commands.
+    // A configuration change is an ordinary entry (Raft §6): it is replicated, committed and applied in order with the
+    // commands.
     private ProposeResult ProposeConfChange(EntryType type, byte[] data, TimeSpan now)
     {
         OneEntry[0] = new Entry(0, 0, type, data);
@@ -15,7 +15,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether a change may be appended now. One change at a time is what keeps the majorities of old and new
+    /// Whether a change may be appended now. Allowing one change at a time keeps the old and new majorities
     /// overlapping.
     /// </summary>
     private RefusalReason JudgeConfChange(in Entry entry)
@@ -23,7 +23,7 @@ public sealed partial class RaftNode
         Invariant.Holds(Role is RaftRole.Leader, $"only the leader knows what is pending: {this}");
         if (!ConfChangeCodec.TryDecode(entry, out var change))
         {
-            // It would be skipped when it is applied, on every replica. Refused here its proposer gets an error.
+            // Every replica would skip this entry when applying it. Refusing it here gives the proposer an error.
             return RefusalReason.ConfChangeMalformed;
         }
 
@@ -32,9 +32,9 @@ public sealed partial class RaftNode
             return RefusalReason.None;
         }
 
-        // By what is applied, not by what is committed: a change takes effect when it is applied, and the next one must
-        // start from there (thesis §4.1 lets it take effect when it is appended; then a change that is never committed
-        // would have to be taken back).
+        // Compares with the applied index, not the commit index: a change takes effect when it is applied, and the next
+        // change must build on it. (In thesis §4.1 a change takes effect when it is appended, so a change that is never
+        // committed has to be undone.)
         var isLeaving = change.Changes.IsEmpty;
         return _pendingConfIndex > _log.Applied ? RefusalReason.ConfChangePending
             : _tracker.Config.Voters.IsJoint && !isLeaving ? RefusalReason.ConfChangeJoint
@@ -45,8 +45,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A change takes effect. On every replica at the same place of the log, though not at the same time: that is what
-    /// joint majorities are for (Raft §6).
+    /// Puts a change into effect. All replicas do so at the same log index but at different times, which is why joint
+    /// majorities are needed (Raft §6).
     /// </summary>
     private void OnConfChangeApplied(ConfChangeV2 change)
     {
@@ -66,8 +66,8 @@ public sealed partial class RaftNode
         }
     }
 
-    // Followers need nothing: they count no quorum. A candidate that was demoted does no harm: it can't win without a
-    // majority that agrees.
+    // Only a leader has to react: followers count no quorum, and a demoted candidate still can't win without a
+    // majority.
     private void OnConfigurationChanged()
     {
         if (Role is not RaftRole.Leader)
@@ -77,8 +77,8 @@ public sealed partial class RaftNode
 
         if (_tracker.Find(Id) is not { IsLearner: false })
         {
-            // Without the switch it leads on, as etcd's does, and drops proposals: a leader must replicate the entry
-            // that removes it.
+            // Without StepDownOnRemoval a removed or demoted leader keeps leading, as in etcd: a leader must replicate
+            // the entry that removes it. A removed leader refuses proposals.
             if (_config.StepDownOnRemoval)
             {
                 BecomeFollower(Term);
@@ -87,9 +87,8 @@ public sealed partial class RaftNode
             return;
         }
 
-        // The quorum may have shrunk, so that reads are confirmed and more is committed than before. A leader that is
-        // the only voter now gets no answers that count, so nothing later would answer the reads it has (simulator,
-        // seed 330).
+        // The quorum may have shrunk, which can confirm reads and commit entries. If the leader is now the only voter,
+        // no later answer would count, so its waiting reads must be answered here.
         AnswerConfirmedReads();
         if (TryCommit())
         {
@@ -102,15 +101,15 @@ public sealed partial class RaftNode
 
         if (!_transferee.IsNone && !_tracker.Config.Voters.Contains(_transferee))
         {
-            // It can't win any more, and until the timeout no proposal would be taken.
+            // The target can no longer win, and the leader would refuse proposals until the timeout.
             AbortTransfer();
         }
     }
 
     private void ProbeAllPeers()
     {
-        // New members need not wait for a heartbeat or a proposal. Their answers show where their logs stand, mostly
-        // nowhere: then a snapshot follows.
+        // Probes at once, so that new members need not wait for a heartbeat or a proposal. Their answers show where
+        // their logs end; most are empty, and then a snapshot follows.
         for (var i = 0; i < _tracker.Count; i++)
         {
             var peer = _tracker.At(i);
@@ -128,9 +127,9 @@ public sealed partial class RaftNode
             : OnTransferRequest(to);
 
     /// <summary>
-    /// Thesis §3.10: bring the target's log up to date while no new entries come, then make it campaign. The leader
-    /// stays leader until the target's term reaches it, so a target that crashes or loses costs an election timeout in
-    /// which nothing is written, and no more.
+    /// Thesis §3.10: the leader refuses new entries, brings the target's log up to date, then makes the target
+    /// campaign. The leader keeps leading until it sees the target's new term, so a target that crashes or loses costs
+    /// at most an election timeout without writes.
     /// </summary>
     private StepResult OnTransferRequest(ReplicaId to)
     {
@@ -144,7 +143,7 @@ public sealed partial class RaftNode
             return Refuse(RefusalReason.UnknownPeer);
         }
 
-        // It would not campaign, and proposals would be refused for an election timeout in vain.
+        // A learner would not campaign, and the leader would refuse proposals for an election timeout in vain.
         if (peer.IsLearner)
         {
             return Refuse(RefusalReason.Learner);
@@ -155,7 +154,7 @@ public sealed partial class RaftNode
             return Ignore(RefusalReason.TransferInProgress);
         }
 
-        // Another target replaces the earlier one; this replica as target only ends the transfer.
+        // A new target replaces the earlier one. If the new target is this replica, the request only ends the transfer.
         AbortTransfer();
         if (to == Id)
         {
@@ -170,8 +169,8 @@ public sealed partial class RaftNode
         Trace(TraceKind.TransferStarted, to);
         if (peer.Match == _log.LastIndex)
         {
-            // It has everything; it could not win with less (Raft §5.4.1). Proposals are refused from now on, so that
-            // it stays so.
+            // The target has the whole log, which it needs to win (Raft §5.4.1). The leader refuses proposals from now
+            // on, so the target stays up to date.
             SendTimeoutNow(to);
         }
         else
@@ -191,7 +190,7 @@ public sealed partial class RaftNode
 
         Invariant.Holds(Leader != Id, $"a follower would ask itself to hand over: {this}");
 
-        // The request names the target as sender, so that it stays the same when it is forwarded.
+        // From holds the target, not the sender, so forwarding does not change the request.
         var message = NewMessage(MessageType.MsgTransferLeader, Leader);
         message.From = to;
         Send(message);
@@ -206,15 +205,15 @@ public sealed partial class RaftNode
             $"TimeoutNow to {to} before it has all that {this} has"
         );
 
-        // The message may arrive late, and the campaign that it starts ignores a working leader: no lease from here
-        // on.
+        // The message may arrive at any later time, and the campaign that it starts ignores a working leader. So the
+        // leader has no lease for the rest of its term.
         _hasSentTimeoutNow = true;
         Post(MessageType.MsgTimeoutNow, to, 0);
         Trace(TraceKind.TimeoutNowSent, to);
     }
 
-    // For hosts that know better than the timer that a leader is gone (etcd: MsgForgetLeader). With pre-vote and a
-    // quorum check no vote could be had otherwise before an election timeout is over.
+    // For hosts that learn before the timeout that the leader is gone (etcd: MsgForgetLeader). With pre-vote and quorum
+    // check, a follower would otherwise refuse to vote until an election timeout has passed.
     private StepResult OnForgetLeader()
     {
         if (Role is not RaftRole.Follower)
@@ -227,8 +226,8 @@ public sealed partial class RaftNode
             return Refuse(RefusalReason.LeaseBasedReads);
         }
 
-        // With leases refused above: a replica that drops its leader would vote for another while the lease still rests
-        // on it. Neither term nor vote: if the leader is alive, its next message brings it back.
+        // Lease reads are refused above because this replica could then vote while a lease still relies on it. Term and
+        // vote stay: if the leader is alive, its next message makes it known again.
         Leader = ReplicaId.None;
         return Accept();
     }

@@ -32,9 +32,9 @@ public sealed partial class RaftNode
         };
 
     /// <summary>
-    /// Passes proposals on to the leader. Nothing comes back: the message may be lost, or the leader may refuse it.
-    /// A host that needs the outcome turns forwarding off and sends to the leader itself, as Replication does, which
-    /// must tell what has failed from what may have been done.
+    /// Forwards proposals to the leader. There is no reply: the message may be lost, or the leader may refuse it. A
+    /// host that needs the outcome turns forwarding off and sends to the leader itself. Replication does so, because it
+    /// must tell failed commands from those with an unknown outcome.
     /// </summary>
     private ProposeResult ForwardProposals(IReadOnlyList<Entry> entries, ReplicaId from)
     {
@@ -49,8 +49,8 @@ public sealed partial class RaftNode
         }
 
         Invariant.Holds(Leader != Id, $"a follower would send itself what was proposed: {this}");
-        // The first sender stays on it, and there is no term: a proposal is meant for the replica that leads when it
-        // arrives, in whatever term.
+        // The message keeps its original sender and has no term: a proposal is meant for the replica that leads when it
+        // arrives, in any term.
         var message = NewMessage(MessageType.MsgProp, Leader);
         message.From = from;
         message.OwnEntries().AddRange(entries);
@@ -59,26 +59,27 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The leader's append: all entries or none, at consecutive indexes of its own term, sent and written at the same
-    /// time (thesis §10.2.1). Appended entries are not safe yet: they count once a quorum has them on its disks.
+    /// Appends all entries or none, at consecutive indexes in the leader's term. The leader sends and writes them in
+    /// parallel (thesis §10.2.1). They are committed only once a quorum has them on disk.
     /// </summary>
     private ProposeResult AppendProposals(IReadOnlyList<Entry> entries)
     {
         if (_tracker.Find(Id) is null)
         {
-            // It leads a group that it has left, until another leader is found; what it took now might be lost with it.
+            // This leader was removed and leads only until another is elected; entries that it accepted now might be
+            // lost with it.
             return ProposeResult.Refused(RefusalReason.NotMember, Leader);
         }
 
         if (!_transferee.IsNone)
         {
-            // The target has, or is about to have, everything (thesis §3.10). One entry more, and it would lose to
-            // a replica that has that entry.
+            // The target has, or is about to have, the whole log (thesis §3.10). With one more entry, the target could
+            // lose to a replica that has that entry.
             return ProposeResult.Refused(RefusalReason.TransferInProgress, Leader);
         }
 
-        // Judged before anything is appended: a proposal that is refused must leave no trace, or its caller could not
-        // safely try again.
+        // Checks before appending anything: a refused proposal must have no effect, or the caller could not safely
+        // retry.
         var replaced = RefusalReason.None;
         var (first, conf) = (_log.LastIndex + 1, _pendingConfIndex);
         for (var i = 0; i < entries.Count; i++)
@@ -88,7 +89,7 @@ public sealed partial class RaftNode
                 continue;
             }
 
-            // One change at a time: each is judged against all before it, those of the same proposal too.
+            // One change at a time: each is checked against all earlier changes, including those in the same proposal.
             var problem = JudgeConfChange(entries[i]);
             if (problem is RefusalReason.None)
             {
@@ -101,8 +102,8 @@ public sealed partial class RaftNode
             }
             else
             {
-                // As etcd does: an empty entry keeps the indexes that the caller may have counted on. In a copy, for
-                // the list is the caller's.
+                // As in etcd, an empty entry takes the change's place, so later entries keep the indexes that the
+                // caller expects. The list belongs to the caller, so it is copied.
                 replaced = problem;
                 entries = WithoutConfChange(entries, i);
             }
@@ -122,7 +123,7 @@ public sealed partial class RaftNode
 
     private void AppendOwn(IReadOnlyList<Entry> entries, long first)
     {
-        // Term and index are given here and nowhere else; what a proposer wrote into them does not matter.
+        // The leader assigns term and index here, and ignores the values that the proposer set.
         for (var i = 0; i < entries.Count; i++)
         {
             _log.Append(new Entry(Term, first + i, entries[i].Type, entries[i].Data));
@@ -147,8 +148,8 @@ public sealed partial class RaftNode
         return copy;
     }
 
-    // Whatever a leader writes by itself. Not by way of a proposal: nothing that refuses proposals may refuse the entry
-    // that starts its term.
+    // Appends an entry that the leader creates itself. Bypasses the checks for proposals, which must not refuse the
+    // first entry of a term.
     private void AppendOwn(Entry entry)
     {
         Invariant.Holds(Role is RaftRole.Leader, $"only a leader writes entries of its own: {this}");
@@ -158,9 +159,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The leader acknowledges its own entries when they are durable, as followers do: a message to itself that waits
-    /// for the disk, not an assignment. Counted at once they could be committed by a quorum of which one has lost them
-    /// in a power cut (thesis §10.2.1: it need not wait, if enough others have them).
+    /// Like a follower, the leader acknowledges its entries only when they are durable, by a message to itself that
+    /// waits for the disk. If it counted them at once, a power cut could take committed entries from a member of the
+    /// quorum. (Thesis §10.2.1: the commit need not wait for the leader's disk if enough followers have the entries.)
     /// </summary>
     private void AcknowledgeOwn()
     {
@@ -171,9 +172,9 @@ public sealed partial class RaftNode
         }
     }
 
-    // Bounds what a leader that reaches no quorum piles up in memory (etcd: MaxUncommittedEntriesSize). Bytes of
-    // payload, because that is what grows; released as entries are applied, since only then they need not be in memory
-    // any more.
+    // Limits the memory that a leader without a quorum fills with entries (etcd: MaxUncommittedEntriesSize). Counts
+    // payload bytes, which are what grows, and releases them when entries are applied, since the entries are needed in
+    // memory until then.
     private bool TryReserveUncommitted(IReadOnlyList<Entry> entries)
     {
         var size = 0L;

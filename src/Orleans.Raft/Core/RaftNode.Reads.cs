@@ -5,18 +5,18 @@ namespace Orleans.Raft.Core;
 /// <content>Heartbeats, and the linearizable reads that they confirm (thesis §6.4).</content>
 public sealed partial class RaftNode
 {
-    // Not "the committed entry has this term": a group's initial snapshot may carry the first leader's term.
+    // Compares indexes, not terms: a group's initial snapshot may carry the first leader's term.
     private bool HasCommittedInTerm => _log.Committed >= _ownFirstIndex;
 
     /// <summary>
-    /// Thesis §6.4. A leader takes the read; a follower sends it to the leader and reads its own state once it has
-    /// applied that far, which keeps the leader out of the data's way. A refusal is returned at once: etcd drops such a
-    /// read without an answer, and its caller runs into a timeout.
+    /// Thesis §6.4. A leader handles the read. A follower asks the leader for the read index and reads its own state
+    /// once it has applied that index, so no data passes through the leader. A refusal is returned at once, whereas
+    /// etcd drops such a read and lets the caller time out.
     /// </summary>
     private ReadIndexResult OnReadRequest(long context)
     {
-        // A leader's own answer is not enough: it may have been deposed without knowing (Raft §8). Whatever it answers,
-        // a quorum has confirmed.
+        // A leader can't simply answer: it may have been deposed without knowing (Raft §8). A quorum must confirm every
+        // answer.
         if (Role is RaftRole.Leader)
         {
             return TryTakeRead(Id, context, out var reason)
@@ -55,8 +55,8 @@ public sealed partial class RaftNode
                 : RefuseForwardedRead(message, reason);
         }
 
-        // Back to its sender would be a circle: two followers that each take the other for the leader pass it on for
-        // ever.
+        // Never forwards a request back to its sender: two followers that each take the other for the leader would pass
+        // it back and forth for ever.
         if (Leader.IsNone || Leader == message.From)
         {
             return RefuseForwardedRead(message, RefusalReason.NoLeader);
@@ -77,8 +77,8 @@ public sealed partial class RaftNode
         var message = NewMessage(MessageType.MsgReadIndex, Leader);
         (message.From, message.Context) = (from, context);
 
-        // Not in the message's own term, by which a request of an earlier term would be dropped instead of confirmed by
-        // heartbeats. A replica that passes a request on can't speak for the reader.
+        // The term goes into LogTerm, not Term: the leader would drop a request with an old Term, instead of confirming
+        // it by heartbeats. A replica that only forwards the request can't vouch for the reader's term.
         message.LogTerm = _config.ReadRequestsConfirm && from == Id ? Term : 0;
         Send(message);
     }
@@ -108,8 +108,8 @@ public sealed partial class RaftNode
 
     private void StartRead(ReplicaId from, long context)
     {
-        // The index is fixed now: what commits while the quorum confirms began after the read did, and need not
-        // be seen by it.
+        // The read index is fixed now. Entries that commit during the confirmation are concurrent with the read, which
+        // need not see them.
         Invariant.Holds(Role is RaftRole.Leader, $"only a leader knows what a read must see: {this}");
         Invariant.Holds(HasCommittedInTerm, $"a read is taken before the first commit of term {Term}: {_log}");
         if (_tracker.Config.Voters.IsSoleVoter(Id) || HasLeaseAt(_now))
@@ -135,14 +135,13 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// True while a quorum has promised not to vote for another replica, reckoned from when the heartbeats were sent
-    /// that it answered.
+    /// True while a quorum has promised not to vote for another replica. Each promise counts from when the leader sent
+    /// the heartbeat that was answered.
     /// </summary>
     private bool HasLeaseAt(TimeSpan now) =>
         _config.ReadOnlyOption is ReadOnlyOption.LeaseBased && !_hasSentTimeoutNow && _tracker.LeaseEnd(Id) > now;
 
-    // Each as if it came now: then it is newer than every heartbeat that has left, so nothing that was confirmed before
-    // can confirm it by mistake.
+    // Starts each read as if it had just arrived, so that no heartbeat that has already left can confirm it.
     private void ReleaseReadsAwaitingCommit()
     {
         while (_reads.TryTakeCommitted(out var read))
@@ -162,12 +161,12 @@ public sealed partial class RaftNode
             return;
         }
 
-        // Waits for no disk, and may be late or lost: an index that was confirmed once stays good enough for that read
-        // for ever.
+        // The answer does not wait for the disk, and may be delayed or lost: a confirmed index stays valid for that
+        // read.
         if (_config.DeferCommitNews && _tracker.Find(read.From) is { } peer)
         {
-            // It answers when it has applied that far. Mostly the heartbeat that confirmed the read has brought the
-            // commit index.
+            // The peer answers the read once it has applied that index, so it needs the commit index now. Usually the
+            // heartbeat that confirmed the read has carried it.
             peer.AwaitCommit(read.Index);
             if (MustSendCommit(peer))
             {
@@ -180,7 +179,7 @@ public sealed partial class RaftNode
         Send(answer);
     }
 
-    // At once, instead of leaving the caller to its timeout. A read is never lost by this: nothing has happened.
+    // Refuses the reads at once, so that callers need not time out. A read has no effect, so a retry is safe.
     private void RefuseAllReads()
     {
         while (_reads.TryTakeAny(out var read))
@@ -200,8 +199,8 @@ public sealed partial class RaftNode
 
     private StepResult RefuseForwardedRead(Message message, RefusalReason reason)
     {
-        // One of its own that a former leader has passed back is not answered by a message to itself; its host asks
-        // again, as after a lost message.
+        // A former leader may have forwarded this replica's own request back to it. The node sends no message to
+        // itself; the host retries, as after a lost message.
         if (message.From != Id && !message.From.IsNone)
         {
             PostReadRefusal(message.From, message.Context);
@@ -210,8 +209,8 @@ public sealed partial class RaftNode
         return Refuse(reason);
     }
 
-    // Etcd has no such answer; its raftpb knows the field, and etcd's own followers would take it for index 0, so it
-    // goes to ours only.
+    // Etcd has no such refusal. Its raftpb has the field, but an etcd follower would read the message as index 0, so
+    // the refusal is only for replicas of this library.
     private void PostReadRefusal(ReplicaId to, long context)
     {
         var answer = NewMessage(MessageType.MsgReadIndexResp, to);
@@ -228,9 +227,9 @@ public sealed partial class RaftNode
 
     private ReadIndexResult RefuseRead(RefusalReason reason) => new(false, false, reason, Leader);
 
-    // Every broadcast is a round of its own, so that an answer shows which one its sender has received. Etcd sends the
-    // read's context instead, which the caller chooses: one that was used before is confirmed by answers to the
-    // earlier heartbeats (its issue 392).
+    // Each broadcast has a new round number, so an answer shows which broadcast its sender received. Etcd sends the
+    // read's context instead, which the caller chooses, so answers to earlier heartbeats can confirm a read that reuses
+    // a context (etcd issue 392).
     private void BroadcastHeartbeat()
     {
         Invariant.Holds(Role is RaftRole.Leader, $"only a leader sends heartbeats: {this}");
@@ -242,9 +241,9 @@ public sealed partial class RaftNode
                 continue;
             }
 
-            // Learners too: their answers count in no quorum, but open their windows when something was lost.
-            // Not beyond what the peer is known to have: it may lack what is committed, and must not commit other
-            // entries in its place.
+            // Learners get heartbeats too: their answers count in no quorum, but resume sending after a loss. The
+            // commit index is capped at the peer's Match: beyond that the peer may hold other entries, which it must
+            // not commit.
             var commit = Math.Min(peer.Match, _log.Committed);
             var message = NewMessage(MessageType.MsgHeartbeat, peer.Id);
             (message.Commit, message.Context) = (commit, round);
@@ -259,8 +258,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A follower's sign of life. It opens what was waiting for one, counts for the quorum check, confirms the reads of
-    /// its round, and carries the promise that a lease rests on.
+    /// Handles a follower's answer to a heartbeat. The answer resumes paused replication, counts for the quorum check,
+    /// confirms the reads of its round, and carries the promise on which a lease rests.
     /// </summary>
     private StepResult OnHeartbeatAnswer(Message message)
     {
@@ -278,7 +277,8 @@ public sealed partial class RaftNode
 
         LearnNamedCommit(message);
 
-        // An answer to a heartbeat means that messages pass again: whatever was waited for may have been lost.
+        // Messages get through again. The answer that paused replication waits for may have been lost, so sending
+        // resumes.
         peer.IsRecentlyActive = true;
         peer.IsFlowPaused = false;
         if (peer.Match < _log.LastIndex || peer.State is ProgressState.Probe)
@@ -289,16 +289,16 @@ public sealed partial class RaftNode
         var round = message.Context;
         if (round <= 0 || round > _reads.Round)
         {
-            // Not of this leadership, or no round at all: it confirms nothing.
+            // The round is missing or was not started by this leader, so the answer confirms nothing.
             return Accept();
         }
 
-        // A round too old to know its time gives no lease and still confirms: reads need to know which round was
-        // answered, leases also when.
+        // If the round's send time is no longer known, the answer still confirms reads but extends no lease: reads need
+        // only the round number.
         peer.AnsweredHeartbeat(round);
         if (message.Promise > TimeSpan.Zero && _reads.TryGetSentAt(round, out var sentAt))
         {
-            // No replica promises a day; such a number is damaged, and less is always safe.
+            // No replica promises more than a day, so a larger value is corrupt. A shorter promise is always safe.
             var promise = message.Promise < LongestPromise ? message.Promise : LongestPromise;
             peer.Promised(sentAt + (promise * ((100 - _config.ClockDriftPercent) / 100.0)));
         }
@@ -309,7 +309,7 @@ public sealed partial class RaftNode
 
     private void AnswerConfirmedReads()
     {
-        // A quorum, of both halves while the configuration is joint: else the other half could have elected a leader
+        // A joint configuration needs a majority of both halves; otherwise the other half could have elected a leader
         // that has written meanwhile.
         while (true)
         {
@@ -324,7 +324,7 @@ public sealed partial class RaftNode
                 return;
             }
 
-            // The only voter confirms it with the next pass: no other replica would answer.
+            // A sole voter gets no answers, so the next pass of this loop confirms the new round.
             BroadcastHeartbeat();
             if (!_tracker.Config.Voters.IsSoleVoter(Id))
             {

@@ -11,8 +11,8 @@ public sealed partial class RaftNode
     public bool HasReady =>
         _fault is null
         && !_isAdvancePending
-        // A snapshot to store, and appends that are due, always come with news of one of these kinds; the sweep looks
-        // after that.
+        // A snapshot to store and appends that are due need no test of their own: they always come with one of these
+        // conditions, which SweepOutput checks.
         && (
             CurrentSoftState != _readySoftState
             || CurrentHardState != _readyHardState
@@ -24,9 +24,9 @@ public sealed partial class RaftNode
         );
 
     /// <summary>
-    /// Takes the work that has come up. In synchronous mode the host stores hard state, entries and snapshot, then
-    /// sends the messages, applies the committed entries, and calls <see cref="Advance"/>. In asynchronous mode the
-    /// messages to the local threads say it all.
+    /// Takes the pending work. In synchronous mode the host stores hard state, entries and snapshot, then sends the
+    /// messages, applies the committed entries, and calls <see cref="Advance"/>. In asynchronous mode the messages to
+    /// the local threads carry all work to store and apply.
     /// </summary>
     /// <returns>A view, valid until the next call of this method.</returns>
     public Ready Ready()
@@ -40,7 +40,7 @@ public sealed partial class RaftNode
 
         try
         {
-            // A verb may have become a fault meanwhile; then nothing leaves.
+            // If filling faults the node, the host gets an empty Ready.
             FillReady(ready);
             return ready;
         }
@@ -65,8 +65,8 @@ public sealed partial class RaftNode
         {
             Invariant.Holds(ReferenceEquals(ready, _ready), $"the Ready of another node is advanced: {this}");
             _isAdvancePending = false;
-            // In the order in which they were decided, like messages from the local threads in the other mode: that
-            // both modes decide the same rests on it.
+            // Steps the messages in the order of their creation, as the local threads deliver them in asynchronous
+            // mode, so that both modes make the same decisions.
             foreach (var message in _stepsOnAdvance)
             {
                 Invariant.Holds(
@@ -87,9 +87,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Gives a message back for reuse, when it is not in use any more. Optional: what is not given back is garbage.
-    /// The message's responses are messages of their own; the code that delivers them gives them back, after the
-    /// message that carried them.
+    /// Returns a message that is no longer in use to the pool. Optional: other messages are garbage-collected. The
+    /// message's responses are separate messages; the code that delivers them recycles them, after the message that
+    /// carried them.
     /// </summary>
     public void Recycle(Message message)
     {
@@ -98,8 +98,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// From now on committed entries are handed out only when more than so many are ready; with 0 at once. To the
-    /// protocol that is a host which applies slowly.
+    /// From now on the node hands out committed entries only when more than <paramref name="count"/> are ready; 0 means
+    /// at once. To the protocol this looks like a host that applies slowly.
     /// </summary>
     internal void GatherCommitted(int count) => _log?.Gathered = count;
 
@@ -118,12 +118,11 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Where every message passes: it gets its term here, and waits for the disk here if its content must be durable
-    /// first.
+    /// Queues a message: sets its term, and holds it back until the next write is durable if its type requires that.
     /// </summary>
     private void Send(Message message)
     {
-        // All that leaves passes here: what may not be sent before it is durable can't leave by another way.
+        // Every protocol message passes here, so none can bypass the wait for the disk.
         var ownTerm = message.Type.CarriesOwnTerm();
         Invariant.Holds(ownTerm == (message.Term != 0) || message.Reject, $"only votes choose their term: {message}");
         if (!ownTerm && message.Type is not (MessageType.MsgProp or MessageType.MsgReadIndex))
@@ -133,8 +132,8 @@ public sealed partial class RaftNode
 
         if (message.Type.WaitsForDisk() || (message.Type is MessageType.MsgVote && _config.VoteRequestsWaitForDisk))
         {
-            // Rejections too. They carry a term, which must not be lost once others have acted on it (Raft §5.1;
-            // etcd's msgsAfterAppend).
+            // Rejections wait too: they carry a term, which this replica must not lose once others have acted on it
+            // (Raft §5.1; etcd's msgsAfterAppend).
             _afterAppend.Add(message);
             return;
         }
@@ -148,13 +147,12 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Takes over all that has come up. What is handed out here counts as handed out, so it must be done: the order of
-    /// the lines is that of the dependencies between them, messages first, then what is to be written, then what is to
-    /// be applied.
+    /// Moves all pending work into the Ready. The node hands work out only once, so the host must do all of it. The
+    /// steps depend on each other in this order: messages, entries to write, entries to apply.
     /// </summary>
     private void FillReady(Ready ready)
     {
-        // First of all, since it makes messages, and an acknowledgement that waits for the disk.
+        // Comes first, because it creates messages and an acknowledgement that waits for the disk.
         SendWhatIsDue();
         if (CurrentSoftState != _readySoftState)
         {
@@ -169,16 +167,17 @@ public sealed partial class RaftNode
             ready.HardState = _readyHardState = hardState;
         }
 
-        // A change of only the commit index needs no fsync: after a power loss it is found again, at the latest by the
-        // next leader's first commit.
         ready.Snapshot = _log.Unstable.HasNextSnapshot ? _log.Unstable.Snapshot : null;
-        // Answers to reads were confirmed before this Ready, so they are right whatever else is in it, and wait for no
-        // disk.
+        // Answers to reads were confirmed before this Ready, so they depend on nothing else in it and don't wait for
+        // the disk.
         ready.TakeReadStates(_readStates);
         _messages = ready.SwapMessages(_messages);
         Invariant.Holds(_messages.Count == 0, $"{_messages.Count} messages would leave twice: {this}");
-        // What comes from now on is later than the heartbeats that leave with this Ready.
+        // Reads that arrive from now on are later than this Ready's heartbeats, and need a new round.
         _reads.CloseRound();
+
+        // A change of only the commit index needs no fsync: after a power loss the replica learns that index again, at
+        // the latest with the next leader's first commit.
         ready.MustSync = _log.Unstable.HasNextEntries || mustPersistTerm;
         if (_config.AsyncStorageWrites)
         {
@@ -214,8 +213,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The invariant that all of Raft rests on: what is stored never goes back, and a vote is given once in a term
-    /// (Raft §5.2).
+    /// Checks the invariant that all of Raft rests on: the stored term and commit index never fall, and a replica votes
+    /// once per term (Raft §5.2).
     /// </summary>
     private void AssertGrows(in HardState next)
     {
@@ -239,8 +238,8 @@ public sealed partial class RaftNode
             _stepsOnAdvance.Count == 0,
             $"{_stepsOnAdvance.Count} answers of an earlier Ready were never stepped: {this}"
         );
-        // The host sends after it has stored, so answers to others may go with the rest; the replica's own are stepped
-        // when it reports that.
+        // The host sends only after it has stored, so answers to other replicas go with the other messages. Answers to
+        // this replica itself are stepped in Advance.
         foreach (var message in _afterAppend)
         {
             if (message.To == Id)
@@ -253,7 +252,7 @@ public sealed partial class RaftNode
             }
         }
 
-        // In the order of the other mode's threads: first what the disk has, then what the state machine has.
+        // Same order as in asynchronous mode: first the report of the write, then the report of the applied entries.
         if (NeedsAppendAnswer(ready))
         {
             _stepsOnAdvance.Add(AppendAnswer(ready));
@@ -268,22 +267,25 @@ public sealed partial class RaftNode
         }
     }
 
-    // Work is sent in messages to two local threads. Each does its messages in order, and delivers a message's
-    // responses when it and all before it are done.
+    // Sends the work in messages to two local threads. Each thread handles its messages in order, and delivers a
+    // message's responses once that message and all earlier ones are done.
     private void FillAsynchronously(Ready ready)
     {
-        // A leader that stepped down since it took proposals acknowledges them to no replica, and they are in its log
-        // all the same.
+        // A snapshot raises the commit index, so it always comes with a hard state.
         Invariant.Holds(
             ready.Snapshot is null || ready.HardState is not null,
             $"a snapshot holds more than is committed here: {_log}"
         );
+
+        // Entries may need writing although no answer waits for them: a leader that has stepped down since it took
+        // proposals does not acknowledge them, but they stay in its log.
         if (_log.Unstable.HasNextEntries || ready.HardState is not null || _afterAppend.Count > 0)
         {
             var append = NewMessage(MessageType.MsgStorageAppend, ReplicaId.AppendThread);
             if (ready.HardState is { } hardState)
             {
-                // All three or none: a thread that finds term 0 has no hard state to write.
+                // Sets term, vote and commit together: the append thread takes term 0 to mean that there is no hard
+                // state to write.
                 Invariant.Holds(
                     hardState.Term > 0 || hardState.Vote.IsNone,
                     $"a vote in no term is to be stored: {hardState}"
@@ -297,14 +299,15 @@ public sealed partial class RaftNode
             append.OwnResponses().AddRange(_afterAppend);
             if (NeedsAppendAnswer(ready))
             {
-                // After the replica's own MsgAppResp, which looks up terms that this may release.
+                // Must follow the replica's own MsgAppResp, which looks up the terms of entries that this answer may
+                // release from memory.
                 append.OwnResponses().Add(AppendAnswer(ready));
             }
 
             ready.MessageList.Add(append);
         }
 
-        // Its own message, because applying may take long and only later reads wait for it; the disk does not.
+        // A separate message: applying may take long, and only reads have to wait for it, not writes to the disk.
         if (_log.HasNextCommitted(AppliesUnstable))
         {
             Invariant.Holds(
@@ -331,14 +334,15 @@ public sealed partial class RaftNode
         }
     }
 
-    // As long as any entry is not known to be durable, whether this write holds some of it or not: else a tail would
-    // stay in memory after a write whose answer was dropped. Of a snapshot no answer is ever dropped, so it has one.
+    // True while any entry is not known to be durable, even if this write has no entries: otherwise the tail would stay
+    // in memory after the answer to its write was dropped. The report of a snapshot is never dropped, so only the write
+    // that has the snapshot reports it.
     private bool NeedsAppendAnswer(Ready ready) => _log.Unstable.Count > 0 || ready.Snapshot is not null;
 
     /// <summary>
-    /// Names the end of the whole unstable tail in the current term, not only of what this write holds: else the tail
-    /// would never be released after a term that changed without entries. Dropped when the term has changed by then:
-    /// the tail may have been replaced, and replaced back (ABA).
+    /// Creates the append thread's answer. It has the current term and names the end of the whole unstable tail, not
+    /// only of this write; otherwise the tail would never be released after a term change without new entries. The node
+    /// ignores the position if the term has changed again: the tail may have been replaced and then restored (ABA).
     /// </summary>
     private Message AppendAnswer(Ready ready)
     {

@@ -8,9 +8,9 @@ namespace Orleans.Raft.Core;
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// Sends new entries, or a new commit index, to all members. At once as a rule, since a round trip is what a write
-    /// waits for; with gathered appends once per Ready, which costs no time where a burst of proposals is worked off
-    /// before the Ready is taken anyway.
+    /// Sends new entries, or a new commit index, to all members. By default it sends at once, since a write waits for
+    /// the round trip. With CoalesceAppends it sends once per Ready, which adds no delay if the host handles a burst of
+    /// proposals before it takes the Ready.
     /// </summary>
     private void BroadcastAppend()
     {
@@ -20,8 +20,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        // By position, not by enumerator, and to all members in the same order each time: nothing is allocated, and a
-        // replay sends the same.
+        // An index loop allocates nothing, and the fixed order of members makes a replay send the same messages.
         for (var i = 0; i < _tracker.Count; i++)
         {
             var peer = _tracker.At(i);
@@ -32,8 +31,8 @@ public sealed partial class RaftNode
         }
     }
 
-    // Gathered appends: what the verbs since the last Ready have made due. It decides nothing that they have not
-    // decided; it only counts the messages.
+    // With CoalesceAppends: sends what the verbs since the last Ready have put off. This changes only the number of
+    // messages, not any decision.
     private void SendWhatIsDue()
     {
         Invariant.Holds(
@@ -42,7 +41,7 @@ public sealed partial class RaftNode
         );
         if (_isOwnAckDue)
         {
-            // One for all entries of the burst: an acknowledgement of the last one covers all before it.
+            // One acknowledgement for the whole burst: the last entry's covers all earlier entries.
             _isOwnAckDue = false;
             Post(MessageType.MsgAppResp, Id, 0, _log.LastIndex);
         }
@@ -58,7 +57,7 @@ public sealed partial class RaftNode
             var peer = _tracker.At(i);
             if (peer.Id != Id)
             {
-                // The first message carries the news of what is committed, with entries or without.
+                // The first message may be empty if the peer needs the new commit index.
                 var isFirst = MustSendCommit(peer);
                 while (TrySendAppend(peer, mayBeEmpty: isFirst))
                 {
@@ -68,13 +67,13 @@ public sealed partial class RaftNode
         }
     }
 
-    // Without entries to go with.
+    // True when the peer needs the commit index even if there are no entries to send.
     private bool MustSendCommit(PeerProgress peer) =>
         peer.CanBumpCommit(_log.Committed) && (!_config.DeferCommitNews || peer.LacksAwaitedCommit);
 
     /// <summary>
-    /// Sends what the peer lacks, as far as its state, the window and the size limit allow; a snapshot where the log is
-    /// gone.
+    /// Sends the entries that the peer lacks, as far as its state, the window and the size limit allow. Sends a
+    /// snapshot if those entries are compacted.
     /// </summary>
     /// <returns>False when nothing was sent, so that callers that fill the window stop.</returns>
     private bool TrySendAppend(PeerProgress peer, bool mayBeEmpty)
@@ -85,28 +84,28 @@ public sealed partial class RaftNode
         );
         if (peer.IsPaused)
         {
-            // A probe is out, a snapshot is on its way, or the window is full. Its answer, or the answer to the next
-            // heartbeat, goes on from here.
+            // A probe or a snapshot is in flight, or the window is full. Sending resumes when the peer answers that
+            // message or the next heartbeat.
             return false;
         }
 
-        // The entry before: by it the follower checks whether its log fits (Raft §5.3). Where it is compacted away
-        // there is nothing to compare with, and only the state itself helps (Raft §7).
+        // The follower checks by the previous entry whether its log matches (Raft §5.3). If that entry is compacted,
+        // only a snapshot helps (Raft §7).
         var previous = peer.Next - 1;
         if (!_log.TryGetTerm(previous, out var previousTerm))
         {
             return TrySendSnapshot(peer);
         }
 
-        // Nothing to send: found out before a message is taken, as this is the usual end of every acknowledgement.
+        // Checks for nothing to send before renting a message, since most acknowledgements end here.
         var isThrottled = peer.Inflights.IsFull;
         if (!mayBeEmpty && (isThrottled || peer.Next > _log.LastIndex))
         {
             return false;
         }
 
-        // With a full window an empty message still goes out: if all messages of the window were lost its answer, or
-        // rejection, frees the window.
+        // An empty message goes out even with a full window: if all messages in the window were lost, the peer's answer
+        // or rejection frees the window.
         var message = NewMessage(MessageType.MsgApp, peer.Id);
         var entries = message.OwnEntries();
         if (!isThrottled && !_log.TryRead(peer.Next, _config.MaxSizePerMessage, entries))
@@ -129,7 +128,7 @@ public sealed partial class RaftNode
             $"terms fall from {previousTerm}/{previous} to {entries[0].Id}"
         );
 
-        // The whole commit index: the follower takes of it what its own log, as far as it was compared, reaches.
+        // Sends the full commit index; the follower caps it at the last entry that this message has matched.
         (message.LogTerm, message.Index, message.Commit) = (previousTerm, previous, _log.Committed);
         Send(message);
         peer.SentEntries(entries.Count, EntrySize.PayloadOf(CollectionsMarshal.AsSpan(entries)));
@@ -137,7 +136,7 @@ public sealed partial class RaftNode
         return true;
     }
 
-    // Raft §7. By reference in effect: hosting sends the state beside the message, and reports how that ended.
+    // Raft §7. The message only refers to the snapshot: the host sends the state separately, and reports the outcome.
     private bool TrySendSnapshot(PeerProgress peer)
     {
         // A snapshot to a member that may be down is wasted work; the next answer to a heartbeat tries again.
@@ -149,12 +148,12 @@ public sealed partial class RaftNode
         Invariant.Holds(snapshot.Id.Index > 0, $"the snapshot for peer={peer} is empty");
         if (snapshot.Id.Index <= peer.Match)
         {
-            // Older than what the peer has: the store is between a snapshot and the next one, and has cut its log
-            // already. Tried again later.
+            // The peer is already at or beyond this snapshot: the store has compacted its log and has no newer snapshot
+            // yet. A later attempt sends that one.
             return false;
         }
 
-        // Beyond the log it would be the state of another history: the store and the log are not of one replica.
+        // A snapshot beyond the end of the log would mean that the snapshot and the log belong to different replicas.
         Invariant.Holds(snapshot.Id.Index <= _log.LastIndex, $"snapshot {snapshot.Id} holds more than the log: {_log}");
         peer.BecomeSnapshot(snapshot.Id.Index);
         var message = NewMessage(MessageType.MsgSnap, peer.Id);
@@ -165,8 +164,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A follower's, or the own disk's, answer about the log. Everything of earlier terms was filtered before, so what
-    /// is acknowledged is acknowledged to this leadership: it may be counted (Raft §5.3, §5.4.2).
+    /// Handles the answer of a follower, or of the leader's own disk, to an append. Messages of earlier terms were
+    /// filtered out before, so this leader may count the acknowledgement (Raft §5.3, §5.4.2).
     /// </summary>
     private StepResult OnAppendAnswer(Message message)
     {
@@ -175,7 +174,7 @@ public sealed partial class RaftNode
             return Ignore(RefusalReason.UnknownPeer);
         }
 
-        // A rejection is a sign of life as good as any.
+        // A rejection also shows that the peer is alive.
         Invariant.Holds(message.Term == Term, $"an answer of another term would be counted in {Term}: {message}");
         peer.IsRecentlyActive = true;
         if (message.Reject)
@@ -184,13 +183,14 @@ public sealed partial class RaftNode
             return Accept();
         }
 
-        // A follower that has more than its leader in the leader's own term has made it up, or the leader has lost it.
+        // An acknowledgement beyond the leader's log in the leader's own term means that the follower is wrong or the
+        // leader has lost entries.
         Invariant.Holds(
             message.Index <= _log.LastIndex,
             $"{message} acknowledges more than this leader's log has: {_log}"
         );
-        // A probe may confirm what was known already, and still shows that the logs agree there: then entries flow. Any
-        // other repeat is old news.
+        // The answer to a probe may only repeat the known Match. It still shows that the logs agree there, so
+        // replication starts. Any other repeated acknowledgement is ignored.
         var wasProbeHit = peer.Match == message.Index && peer.State is ProgressState.Probe;
         if (peer.TryUpdate(message.Index) || wasProbeHit)
         {
@@ -202,10 +202,10 @@ public sealed partial class RaftNode
 
     private void OnAppendRejected(PeerProgress peer, Message message)
     {
-        // The follower has named the last position that may agree by its terms; skip what cannot agree by this log's
-        // terms. So at most one probe per term of either log is needed (the paper sketches it at the end of §5.3, with
-        // the hint on one side; etcd has it on both). Term 0 means that the follower does not know the hint's term any
-        // more, as after a compaction: then only its index is tried.
+        // The hint is the last position at which the follower's log may agree, judged by the follower's terms. The
+        // leader also skips what can't agree by its own terms, so it needs at most one probe per term of either log.
+        // (The paper sketches this for one side at the end of §5.3; etcd does it on both.) Term 0 means that the
+        // follower no longer knows the hint's term, as after a compaction; then the leader tries the hinted index.
         Invariant.Holds(peer.Id != Id, $"a leader's own disk refuses its entries: {message}");
         var hint = Math.Min(message.RejectHint, _log.LastIndex);
         hint = message.LogTerm > 0 ? _log.FindConflictByTerm(hint, message.LogTerm).Index : hint;
@@ -213,8 +213,8 @@ public sealed partial class RaftNode
         {
             if (peer.State is ProgressState.Replicate)
             {
-                // Something on the way was lost or overtaken. What else is in flight will be refused too: one message
-                // at a time until the logs meet again.
+                // An append was lost or overtaken, so the follower will reject the others in flight too. The leader
+                // sends one message at a time until the logs match again.
                 peer.BecomeProbe();
                 TracePeer(peer);
             }
@@ -224,9 +224,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A log has come closer. In this order: its own state, as what it may be sent depends on it; then what is
-    /// committed by it, as all members need that; then more entries for it; and at last the hand-over that waited
-    /// for it.
+    /// Handles a peer's higher Match, in this order: updates the peer's state, which decides what it may be sent;
+    /// commits, which all members wait for; sends the peer more entries; and continues a leadership transfer that
+    /// waited for the peer.
     /// </summary>
     private void OnMatchAdvanced(PeerProgress peer)
     {
@@ -234,12 +234,14 @@ public sealed partial class RaftNode
         {
             case ProgressState.Probe:
             case ProgressState.Snapshot when peer.Match + 1 >= _log.FirstIndex:
-                // Probed, the logs have met. After a snapshot, whichever it was sent: the log reaches it again.
+                // The probe has matched, or the peer has installed a snapshot (any snapshot) from which the leader's
+                // log can continue.
                 peer.BecomeReplicate();
                 TracePeer(peer);
                 break;
             case ProgressState.Snapshot:
-                // What it has acknowledged is from before the snapshot, and the log does not reach it.
+                // The acknowledgement is from before the snapshot; the entries that the peer needs next are still
+                // compacted.
                 break;
             case ProgressState.Replicate:
                 peer.Inflights.FreeTo(peer.Match);
@@ -252,7 +254,8 @@ public sealed partial class RaftNode
         }
         else if (peer.Id != Id && !_isBroadcastDue && MustSendCommit(peer))
         {
-            // It lacks what was committed while its log was behind, and need not wait for a heartbeat to learn of it.
+            // The peer lacks the commit index of entries that were committed while it was behind. Sending it now saves
+            // the wait for a heartbeat.
             TrySendAppend(peer, mayBeEmpty: true);
         }
 
@@ -272,8 +275,8 @@ public sealed partial class RaftNode
 
     private bool TryCommit()
     {
-        // The id names this term: entries of earlier terms are committed with one of it, never by their own count (Raft
-        // §5.4.2, figure 8).
+        // Only an entry of this term is committed by counting replicas; entries of earlier terms are committed along
+        // with it (Raft §5.4.2, figure 8).
         var before = _log.Committed;
         if (!_log.TryCommit(new EntryId(Term, _tracker.Committed())))
         {
@@ -291,22 +294,22 @@ public sealed partial class RaftNode
             && (before < _ownFirstIndex || (before < _pendingConfIndex && _log.Committed >= _pendingConfIndex))
         )
         {
-            // A new leader's first commit brings what its predecessor had not sent any more, and a change of members
-            // takes effect where it is applied.
+            // Two commits are announced at once: a new leader's first, which covers commits that its predecessor may
+            // not have announced, and a configuration change, which takes effect on a replica only when applied there.
             foreach (var peer in _tracker.Peers)
             {
                 peer.AwaitCommit(_log.Committed);
             }
         }
 
-        // Only now it knows what all earlier leaders had committed (Raft §8), so reads that have waited for that can
-        // start.
+        // After its first commit the leader knows all that earlier leaders committed (Raft §8), so the reads that
+        // waited for this can start.
 
         ReleaseReadsAwaitingCommit();
         return true;
     }
 
-    // Probe and Snapshot wait for an answer anyway.
+    // Only state Replicate changes: in Probe and Snapshot the leader waits for an answer anyway.
     private void OnUnreachable(ReplicaId id)
     {
         if (Role is RaftRole.Leader && _tracker.Find(id) is { State: ProgressState.Replicate } peer)
@@ -316,7 +319,7 @@ public sealed partial class RaftNode
         }
     }
 
-    // Unlike what is lost on the way this leaves no gap behind it, so the rest need not be sent a second time.
+    // Unlike a lost append, an unsent one leaves no gap, so the appends that left before it need not be resent.
     private void OnUnsent(ReplicaId id, long firstIndex)
     {
         if (Role is RaftRole.Leader && _tracker.Find(id) is { } peer)
@@ -325,8 +328,8 @@ public sealed partial class RaftNode
         }
     }
 
-    // The host's report about a transfer; the peer's acknowledgement may come before it, after it or never.
-    // Without either the peer would stay in state Snapshot, where nothing is sent to it.
+    // The host reports the end of a snapshot transfer; the peer's acknowledgement may come earlier, later or never.
+    // With neither, the peer would stay in state Snapshot, in which it gets no entries.
     private void OnSnapshotReported(ReplicaId id, bool succeeded)
     {
         if (Role is not RaftRole.Leader || _tracker.Find(id) is not { State: ProgressState.Snapshot } peer)

@@ -2,13 +2,13 @@ using System;
 
 namespace Orleans.Raft.Core;
 
-/// <content>Start, ticks, and the edges between roles (Raft figure 4).</content>
+/// <content>Start, ticks, and the transitions between roles (Raft figure 4).</content>
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// A replica restarts as a follower without a leader (Raft §5.2), with what figure 2 calls persistent state.
-    /// Whatever contradicts itself here was lost or mixed up by the disk or its operator: it must not vote, so it is
-    /// faulted, and has to come back as a new member.
+    /// A replica restarts as a follower without a leader (Raft §5.2), from the persistent state of figure 2.
+    /// Inconsistent state means that the disk or an operator has lost or mixed up data. Such a replica must not vote,
+    /// so it faults and has to rejoin as a new member.
     /// </summary>
     private void Recover(ILogReader log)
     {
@@ -23,8 +23,8 @@ public sealed partial class RaftNode
             $"applied={applied} is beyond last={_log.LastIndex}: its log is lost, it must be added anew"
         );
 
-        // A change of only the commit index is not synced, so after a power loss the state machine may be ahead of it;
-        // what is applied was committed.
+        // A change of only the commit index is not synced, so after a power loss the applied index may be higher. Every
+        // applied entry was committed.
         _log.CommitTo(Math.Max(hardState.Commit, applied));
         _log.AppliedTo(applied, 0);
         var problem = ConfChanger.Restore(_tracker, _log.LastIndex, confState);
@@ -32,36 +32,37 @@ public sealed partial class RaftNode
         Invariant.Holds(hardState.Term >= 0, $"stored {hardState}");
         Invariant.Holds(hardState.Term > 0 || hardState.Vote.IsNone, $"a stored vote in no term: {hardState}");
 
-        // The vote with the term: without it a restarted replica could vote again in a term, and elect a second leader
-        // (Raft §5.2, figure 2).
+        // Restores the vote with the term: otherwise a restarted replica could vote twice in a term and elect a second
+        // leader (Raft §5.2, figure 2).
         Term = hardState.Term;
         _vote = hardState.Vote;
         BecomeFollower(Term);
         Invariant.Holds(_log.Applied <= _log.Committed && _log.Committed <= _log.LastIndex, $"started with {_log}");
         _readySoftState = CurrentSoftState;
-        // A commit index that was raised above has yet to be stored.
+        // Starts from the stored hard state, so that the first Ready stores a commit index that was raised above.
         _readyHardState = hardState.IsEmpty ? CurrentHardState : hardState;
     }
 
     /// <summary>
-    /// A tick of a replica that does not lead: an election timeout without a leader makes it campaign (Raft §5.2), a
-    /// candidate anew.
+    /// A tick of a replica that does not lead. After an election timeout without a leader, a follower campaigns and a
+    /// candidate campaigns again (Raft §5.2).
     /// </summary>
     private void TickElection()
     {
-        // Counted also while it may not campaign, so that a learner that is promoted does not wait anew.
+        // Ticks count even while the replica may not campaign, so a promoted learner need not wait a whole timeout.
         _electionElapsed++;
         if (_electionElapsed >= _electionTimeout && IsPromotable() && !HasPromised)
         {
-            // Also where the campaign is refused below: it may try again after a whole timeout, not with every tick.
+            // Reset even if StartElection refuses, so that the next attempt comes after a whole timeout, not on every
+            // tick.
             _electionElapsed = 0;
             StartElection(_config.PreVote ? CampaignKind.PreElection : CampaignKind.Election);
         }
     }
 
     /// <summary>
-    /// A tick of a leader: first whether it may still lead, then heartbeats. So one that has lost its quorum sends none
-    /// that would hold followers to it.
+    /// A tick of a leader. The quorum check comes before the heartbeats, so a leader that has lost its quorum sends no
+    /// heartbeat that would keep followers from voting.
     /// </summary>
     private void TickLeader()
     {
@@ -87,7 +88,7 @@ public sealed partial class RaftNode
             }
         }
 
-        // Not where the quorum check has just ended its leadership: that has set the count back to 0.
+        // False if the quorum check has just made this replica step down, since that resets the counter.
         if (_heartbeatElapsed >= _config.HeartbeatTicks)
         {
             _heartbeatElapsed = 0;
@@ -101,13 +102,13 @@ public sealed partial class RaftNode
         Invariant.Holds(Role is RaftRole.Leader, $"only a leader needs answers of a quorum: {this}");
         if (!_tracker.IsQuorumActive())
         {
-            // In the same term: that a leader steps down proves nothing about the term, and any replica with a quorum
-            // may win the next one.
+            // The term stays: stepping down does not start a new term, and any replica with a quorum may win the next
+            // one.
             BecomeFollower(Term);
         }
 
-        // Cleared after the check, not before: an answer between two checks counts in the second. So a lost quorum is
-        // noticed after two timeouts at the latest.
+        // The flags are cleared after each check, so an answer between two checks counts in the second. A leader
+        // notices a lost quorum after two timeouts at the latest.
         foreach (var peer in _tracker.Peers)
         {
             if (peer.Id != Id)
@@ -117,7 +118,7 @@ public sealed partial class RaftNode
         }
     }
 
-    // Timeouts are counted in ticks; a group that slept has not been waiting.
+    // Restarts the timers: the time that a group slept does not count towards a timeout.
     private void OnWake(bool isLeaderLost)
     {
         _electionElapsed = 0;
@@ -133,19 +134,19 @@ public sealed partial class RaftNode
         }
         else if (isLeaderLost)
         {
-            // What is left to wait is the random part of the timeout, so that not all campaign at once.
+            // Only the random part of the timeout remains, so that the followers don't all campaign at once.
             Leader = ReplicaId.None;
             _electionElapsed = _config.ElectionTicks;
         }
     }
 
-    // Without a leader yet: the term's leader shows with its first message (see FollowLeader).
+    // The leader stays unknown until its first message arrives (see FollowLeader).
     private void BecomeFollower(long term)
     {
         Reset(term);
         Role = RaftRole.Follower;
 
-        // Answers that it was waiting for as leader no longer count.
+        // A former leader can no longer confirm the reads that wait.
         RefuseAllReads();
         Trace(TraceKind.RoleEntered);
     }
@@ -164,8 +165,8 @@ public sealed partial class RaftNode
     private void BecomeCandidate()
     {
         Invariant.Holds(Role is not RaftRole.Leader, $"a leader does not ask for votes: {this}");
-        // The vote for itself, with the term, is durable before it is counted: it is a message that waits for the disk
-        // (see Campaign).
+        // The candidate counts its own vote only once term and vote are durable: the vote is a message that waits for
+        // the disk (see Campaign).
         Reset(Term + 1);
         Invariant.Holds(_vote.IsNone, $"a vote of {_vote} in a term that has just begun: {this}");
         _vote = Id;
@@ -188,18 +189,19 @@ public sealed partial class RaftNode
         Leader = Id;
         _provenLeader = Id;
         _hasSentTimeoutNow = false;
-        // Of its own log it knows everything; of the others' nothing, so they are probed from its last entry on (Raft
-        // figure 2, nextIndex).
+        // The leader knows its own log, so it needs no probe. It probes the other logs, starting at its last entry
+        // (Raft figure 2, nextIndex).
         self.BecomeReplicate();
         self.IsRecentlyActive = true;
         Trace(TraceKind.RoleEntered);
 
-        // There may be a configuration change in the tail; no other one is proposed before the whole tail is applied.
+        // The tail may hold a configuration change, so the leader accepts no new change until the whole tail is
+        // applied.
         _pendingConfIndex = _log.LastIndex;
         _ownFirstIndex = _log.LastIndex + 1;
 
-        // Thesis §6.4, Raft §8: an entry of its own term, by which it learns what is committed. It has no payload, so
-        // no limit can refuse it.
+        // Thesis §6.4, Raft §8: by committing an entry of its own term the leader learns what is committed. The entry
+        // has no payload, so no limit can refuse it.
         AppendOwn(new Entry(0, 0, EntryType.EntryNormal, default));
         Invariant.Holds(_log.LastIndex == _ownFirstIndex, $"the term's first entry is to be {_ownFirstIndex}: {_log}");
         Invariant.Holds(
@@ -208,13 +210,13 @@ public sealed partial class RaftNode
         );
     }
 
-    // Every edge between terms or roles passes here, so that nothing of the former one is carried over by mistake.
+    // Runs on every change of term or role, except to pre-candidate, so that no state is carried over by mistake.
     private void Reset(long term)
     {
         Invariant.Holds(term >= Term, $"terms never fall: from {Term} to {term} (Raft §5.1)");
         if (Term != term)
         {
-            // A vote and what is known of the leader belong to the term; in the same term they stay, whatever the role.
+            // The vote and the proven leader belong to the term, so a change of role within a term keeps them.
             Term = term;
             _vote = ReplicaId.None;
             _provenLeader = ReplicaId.None;
@@ -227,7 +229,7 @@ public sealed partial class RaftNode
         AbortTransfer();
         _tracker.ResetVotes();
         var last = _log.LastIndex;
-        // Of others nothing is known in a new term; of itself, that the entries of earlier terms are there.
+        // The other replicas' logs are unknown again; this replica's own log matches up to its last entry.
         foreach (var peer in _tracker.Peers)
         {
             peer.Reset(peer.Id == Id ? last : 0, last + 1);
@@ -238,7 +240,7 @@ public sealed partial class RaftNode
         _isBroadcastDue = _isOwnAckDue = false;
     }
 
-    // Anew in every term (Raft §5.2): two replicas that drew the same would split the vote again and again.
+    // Drawn again in every term (Raft §5.2): two replicas with the same timeout would otherwise split every vote.
     private void DrawElectionTimeout()
     {
         _electionTimeout = _config.ElectionTicks + _jitter.Next(_config.ElectionTicks);
@@ -248,8 +250,8 @@ public sealed partial class RaftNode
         );
     }
 
-    // Proposals are taken again. TimeoutNow may be on its way all the same: its receiver campaigns, and that is
-    // harmless.
+    // The leader accepts proposals again. A TimeoutNow may still be in flight; its receiver then campaigns, which is
+    // safe.
     private void AbortTransfer()
     {
         if (!_transferee.IsNone)

@@ -1,12 +1,14 @@
 namespace Orleans.Raft.Core;
 
-/// <content>The gate for messages, the rules about terms (Raft §5.1), and the table of roles and messages.</content>
+/// <content>
+/// Validation of incoming messages, the rules about terms (Raft §5.1), and dispatch by role and message type.
+/// </content>
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// The gate. Messages come from a network, so they may be old, damaged or made up: what shows by itself that no
-    /// correct replica has sent it is refused here, and what is behind the gate may rely on that. What contradicts this
-    /// replica's own state is another matter: one of the two has lost something.
+    /// Validates a message, which comes from a network and may be old, damaged or forged. Refuses any message that,
+    /// judged by its content alone, no correct replica sends; the handlers rely on this. A message that contradicts
+    /// this replica's state is a different case: then the sender or this replica has lost data.
     /// </summary>
     private StepResult Admit(Message message)
     {
@@ -15,7 +17,7 @@ public sealed partial class RaftNode
         {
             if (message.Type is not (MessageType.MsgStorageAppendResp or MessageType.MsgStorageApplyResp))
             {
-                // The threads report what is done and nothing else: they have no vote.
+                // The local threads only report completed work; they take no other part in the protocol.
                 return Refuse(RefusalReason.MalformedMessage);
             }
         }
@@ -23,14 +25,13 @@ public sealed partial class RaftNode
         {
             if (message.Type.IsLocal())
             {
-                // From the wire it could acknowledge entries that this replica's disk does not have.
+                // A local message from the network could acknowledge entries that this replica's disk does not have.
                 return Refuse(RefusalReason.LocalMessage);
             }
 
             if (message.Type.IsResponse() && _tracker.Find(message.From) is null)
             {
-                // A removed replica may still answer. It counts in no quorum, and there is no progress to put its
-                // answer into.
+                // A removed replica may still answer, but it counts in no quorum and has no progress to update.
                 return Refuse(RefusalReason.UnknownPeer);
             }
         }
@@ -39,7 +40,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What no correct replica sends. To answer it, or to take it for a message of the present term, would be wrong.
+    /// True for a message that no correct replica sends. Such a message must not be answered or taken for one of the
+    /// current term.
     /// </summary>
     private bool IsMalformed(Message message)
     {
@@ -57,18 +59,17 @@ public sealed partial class RaftNode
 
         return message.Type switch
         {
-            // No leader and no candidate is in term 0, nor sends to itself.
+            // A leader or candidate is never in term 0 and never sends these to itself.
             MessageType.MsgApp
             or MessageType.MsgHeartbeat
             or MessageType.MsgVote
             or MessageType.MsgPreVote
             or MessageType.MsgTimeoutNow => message.Term == 0 || message.From == Id || message.From.IsNone,
 
-            // By hand one may be sent before the first election.
+            // A host may pass a snapshot with term 0 before the first election.
             MessageType.MsgSnap => (message.Term == 0 && Term > 0) || message.From == Id || message.From.IsNone,
 
-            // Its own vote and its own acknowledgement, once they are durable, are the only answers that a replica
-            // gives itself.
+            // A replica sends only two answers to itself: its vote and its acknowledgement, once they are durable.
             MessageType.MsgVoteResp => message.Term == 0,
             MessageType.MsgAppResp => message.Term == 0 || (message.From == Id && message.Reject),
             MessageType.MsgHeartbeatResp => message.Term == 0 || message.From == Id,
@@ -76,7 +77,7 @@ public sealed partial class RaftNode
             // A replica that has seen no term yet may refuse a pre-vote or a read.
             MessageType.MsgPreVoteResp or MessageType.MsgReadIndexResp => message.Term == 0 && !message.Reject,
 
-            // What is passed on carries no term and keeps its first sender: a read without one could not be
+            // Forwarded messages carry no term and keep their original sender. A read without a sender could not be
             // answered.
             MessageType.MsgReadIndex => message.From.IsNone,
             MessageType.MsgProp or MessageType.MsgTransferLeader => false,
@@ -94,8 +95,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Rules for all servers (Raft figure 2, §5.1): a higher term is adopted, a lower one is answered or ignored, and
-    /// only what is of the present term, or of none, reaches a role. So no role needs to look at terms again.
+    /// Rules for all servers (Raft figure 2, §5.1): the node adopts a higher term, and answers or ignores a message of
+    /// a lower term. Only messages of the current term, without a term, or of a pre-vote reach the handlers of the
+    /// roles.
     /// </summary>
     private StepResult StepWithTerm(Message message)
     {
@@ -103,8 +105,8 @@ public sealed partial class RaftNode
         {
             if (IsVoteRequest(message) && !message.IsCampaignTransfer && HasLeaderContact())
             {
-                // Stickiness (thesis §4.2.3): a replica that was cut off or removed does not depose a working leader.
-                // Without an answer, so that this replica's term does not change.
+                // Stickiness (thesis §4.2.3): a replica that was cut off or removed must not depose a working leader.
+                // The request is dropped unanswered, and this replica keeps its term.
                 return Ignore(RefusalReason.LeaderAlive);
             }
 
@@ -116,9 +118,9 @@ public sealed partial class RaftNode
         }
         else if (message.Type is MessageType.MsgVote && !message.IsCampaignTransfer && HasPromised)
         {
-            // The term may have come to this replica by an answer of another replica, after it promised: 3 campaigns
-            // and is ignored, then answers an old append of 2 in its new term, and asks 2 again. The leader of the term
-            // before still counts on 2 for its lease.
+            // This replica may have adopted the term from an answer, after it gave its promise. Example: 3 campaigns
+            // and 2 ignores it; 3 answers an old append of 2 with the new term, which 2 adopts; 3 asks 2 again. The
+            // lease of the previous term's leader still relies on 2.
             return Ignore(RefusalReason.LeaderAlive);
         }
 
@@ -137,8 +139,8 @@ public sealed partial class RaftNode
 
     private static bool IsVoteRequest(Message message) => message.Type is MessageType.MsgVote or MessageType.MsgPreVote;
 
-    // By ticks where the quorum check vouches for leaders, as etcd does; by the clock where something was promised,
-    // whatever the ticks say.
+    // With CheckQuorum a leader counts as alive for an election timeout in ticks, as in etcd. A promise not to vote
+    // holds by the clock, regardless of ticks.
     private bool HasLeaderContact() =>
         (_config.CheckQuorum && !Leader.IsNone && _electionElapsed < _config.ElectionTicks) || HasPromised;
 
@@ -146,19 +148,19 @@ public sealed partial class RaftNode
     {
         if (message.Type is MessageType.MsgPreVote || (message.Type is MessageType.MsgPreVoteResp && !message.Reject))
         {
-            // The term of a pre-vote is the one that would come; no replica is in it yet.
+            // A pre-vote carries the next term, which no replica has entered yet.
             return;
         }
 
-        // The message proves that the term exists. If it proves the leader, too, that is handled where a leader's
-        // messages are worked off.
+        // The message proves that the term exists. If it comes from the leader, FollowLeader records the leader
+        // afterwards.
         BecomeFollower(message.Term);
     }
 
     /// <summary>
-    /// A message of a term that is over. It must change nothing that belongs to the present one; some of them are
-    /// answered all the same, because without an answer their sender, or this replica, would be stuck (etcd answers two
-    /// of these kinds, docs/raft.md describes the others).
+    /// Handles a message of an earlier term, which must not change state that belongs to the current term. Some types
+    /// are still answered, because the sender or this replica would otherwise be stuck (etcd answers two of these
+    /// types; docs/raft.md describes the others).
     /// </summary>
     private StepResult OnOldTerm(Message message)
     {
@@ -167,8 +169,8 @@ public sealed partial class RaftNode
             && (_config.CheckQuorum || _config.PreVote || _config.ExplainRefusals)
         )
         {
-            // This replica raised its term while it was cut off and is ignored as a candidate: an answer in its term
-            // makes the leader step down and brings it back.
+            // This replica raised its term while it was cut off, and the others ignore its vote requests. An answer
+            // with the higher term makes the leader step down, so this replica can rejoin.
             Post(MessageType.MsgAppResp, message.From, 0);
         }
         else if (
@@ -176,8 +178,8 @@ public sealed partial class RaftNode
             || (message.Type is MessageType.MsgVote && _config.ExplainRefusals)
         )
         {
-            // With an answer: with mixed settings, or where this replica's configuration doesn't hold the candidate, it
-            // would wait for ever.
+            // Refuses explicitly. With mixed settings, or if this replica's configuration lacks the candidate, the
+            // candidate would otherwise wait for ever.
             LearnNamedCommit(message);
             var answer = NewMessage(
                 message.Type is MessageType.MsgVote ? MessageType.MsgVoteResp : MessageType.MsgPreVoteResp,
@@ -189,15 +191,15 @@ public sealed partial class RaftNode
         }
         else if (message.Type is MessageType.MsgStorageAppendResp && message.Snapshot is { } snapshot)
         {
-            // Entries that became durable in an old term may have been replaced since. A snapshot holds what is
-            // committed.
+            // Entries that became durable in an old term may have been replaced since, so only the snapshot counts: it
+            // holds committed state.
             OnSnapshotStored(snapshot);
         }
         else if (message.Type is MessageType.MsgVoteResp or MessageType.MsgPreVoteResp)
         {
-            // A replica that refuses a pre-vote stays in its own term. It may be the only one to know that the
-            // configuration in which the votes are requested is over (simulator, seed 2048632: {3} is left of {1,2,3,4}
-            // and has a higher term and a shorter log than the replicas that know that).
+            // A replica that refuses a pre-vote answers with its own, lower term. It may be the only replica to know
+            // that the candidate's configuration is outdated. Example: only 3 is left of {1,2,3,4}, and 3 has a higher
+            // term and a shorter log than the replicas that know of the change.
             LearnCommitOfAnswer(message);
         }
         else if (message.Type is MessageType.MsgReadIndexResp)
@@ -209,8 +211,7 @@ public sealed partial class RaftNode
         return Ignore(RefusalReason.OldTerm);
     }
 
-    // Three tables, one a role. Every kind of message stands in each of them: a new kind does not build until it
-    // is decided what each role does with it.
+    // One switch per role. Each lists every message type, so a new type does not compile until every role handles it.
     private StepResult StepLeader(Message message) =>
         message.Type switch
         {
@@ -294,7 +295,7 @@ public sealed partial class RaftNode
     /// </summary>
     private StepResult RejectSecondLeader(Message message)
     {
-        // A snapshot may be sent by any replica that has one, so it proves nothing.
+        // Any replica that has a snapshot may send it, so a snapshot does not prove a second leader.
         Invariant.Holds(
             message.From == Id || message.Type is MessageType.MsgSnap,
             $"second leader: {message} while {this}"

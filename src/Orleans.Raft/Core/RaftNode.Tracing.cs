@@ -4,8 +4,8 @@ namespace Orleans.Raft.Core;
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// Takes the oldest decision that was not taken yet. There is none unless <see cref="RaftConfig.IsTraced"/>. Of
-    /// decisions that are not taken only the latest are kept.
+    /// Takes the oldest traced decision. Returns false unless <see cref="RaftConfig.IsTraced"/> is set. If the host
+    /// takes too few, the node drops the oldest decisions.
     /// </summary>
     public bool TryTakeTrace(out TraceEvent traced)
     {
@@ -13,8 +13,8 @@ public sealed partial class RaftNode
         return _trace is not null && _trace.TryDequeue(out traced);
     }
 
-    // Arguments are values at hand, never looked up or formatted: this is called where every instruction counts, and
-    // mostly there is no listener.
+    // Callers pass only values that they have at hand, never looked up or formatted: this runs on hot paths, usually
+    // with tracing off.
     private void Trace(
         TraceKind kind,
         ReplicaId peer = default,
@@ -30,7 +30,7 @@ public sealed partial class RaftNode
 
         if (_trace.Count == MaxKeptTraces)
         {
-            // A host that asks for traces and doesn't take them must not run out of memory by it.
+            // Bounds memory if the host turns tracing on and never takes the events.
             _trace.Dequeue();
         }
 
@@ -40,7 +40,7 @@ public sealed partial class RaftNode
     private void TracePeer(PeerProgress peer) =>
         Trace(TraceKind.PeerStateChanged, peer.Id, new EntryId(0, peer.Match), peer.State);
 
-    /// <summary>At the end of a verb: what shows in its outcome, wherever inside it was decided.</summary>
+    /// <summary>At the end of a verb, traces a refusal and any change of leader or commit index.</summary>
     private void TraceOutcome(RefusalReason reason)
     {
         if (reason is not RefusalReason.None)

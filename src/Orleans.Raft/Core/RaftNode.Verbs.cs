@@ -3,8 +3,10 @@ using System.Collections.Generic;
 
 namespace Orleans.Raft.Core;
 
-/// <content>The verbs: each is framed by <c>Enter</c>, which keeps evidence and refuses a faulted replica, and turns
-/// what is thrown inside into a fault.</content>
+/// <content>
+/// The verbs. Each begins with <c>Enter</c>, which records the input and refuses it on a faulted replica, and each
+/// turns an exception into a fault.
+/// </content>
 public sealed partial class RaftNode
 {
     /// <summary>
@@ -12,9 +14,9 @@ public sealed partial class RaftNode
     /// afterwards.
     /// </summary>
     /// <remarks>
-    /// Etcd: <c>RawNode.Step</c>. Messages may be lost, doubled, late and out of order. They must be from the group's
-    /// other replicas, and meant for this incarnation of this replica: the host drops what was sent to an earlier one
-    /// (docs/safety.md#incarnations), which no number in a Raft message shows.
+    /// Etcd: <c>RawNode.Step</c>. Messages may be lost, duplicated, late and out of order. They must come from the
+    /// group's other replicas and be meant for this incarnation of this replica. A Raft message does not show the
+    /// incarnation, so the host must drop messages for an earlier one (docs/safety.md#incarnations).
     /// </remarks>
     /// <param name="message">The message.</param>
     /// <param name="now">Caller's monotonic time, read after the message had arrived: promises not to vote count from
@@ -74,9 +76,9 @@ public sealed partial class RaftNode
     /// unless forwarding is off.
     /// </summary>
     /// <remarks>
-    /// Accepted means appended to this leader's log and no more; the command is done when the entry of that term and
-    /// index is applied. Another entry at that index means that it is lost and was not done; until one of the two is
-    /// seen its outcome is unknown.
+    /// Accepted only means appended to this leader's log. The command is done when the entry with that term and index
+    /// is applied. If another entry is applied at that index, the command is lost and was not done. Until either
+    /// happens, the outcome is unknown.
     /// </remarks>
     /// <param name="data">The command; must not change as long as the entry is in use.</param>
     /// <param name="now">Caller's monotonic time.</param>
@@ -99,7 +101,7 @@ public sealed partial class RaftNode
 
         try
         {
-            // A refused proposal is an answer, not a problem of the node: the frame gets an accepted result.
+            // A refusal is reported in the ProposeResult; for Leave the verb itself has succeeded.
             var result = ProposeEntries(entries, Id);
             Leave(Accept());
             return result;
@@ -111,7 +113,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Proposes a configuration change. It takes effect where and when it is applied; one at a time.</summary>
+    /// <summary>
+    /// Proposes a configuration change. It takes effect on each replica when that replica applies it. Only one change
+    /// may be pending.
+    /// </summary>
     /// <remarks>
     /// Several voters at once pass through a joint configuration (Raft §6); one voter changes in a single step (thesis
     /// §4.1).
@@ -124,9 +129,9 @@ public sealed partial class RaftNode
         ProposeConfChange(EntryType.EntryConfChange, ConfChangeCodec.Encode(change), now);
 
     /// <summary>
-    /// A committed configuration change is being applied. To be called for each, in order, before the apply is
-    /// reported. A change that is impossible in the configuration at hand changes nothing, on every replica alike. To
-    /// reject a change, the host calls this with a change without operations on real replicas.
+    /// Applies a committed configuration change. The host calls this for each change, in order, before it reports the
+    /// entry as applied. A change that is impossible in the current configuration has no effect, on all replicas alike.
+    /// To reject a change, the host passes a change whose operations name <see cref="ReplicaId.None"/>.
     /// </summary>
     /// <returns>The configuration in force afterwards; to be stored with the applied index.</returns>
     public ConfState ApplyConfChange(ConfChangeV2 change)
@@ -134,7 +139,7 @@ public sealed partial class RaftNode
         ArgumentNullException.ThrowIfNull(change);
         if (!EnterUntimed(Input.Of(nameof(ApplyConfChange), change.Changes.Length)))
         {
-            // The configuration as it was: a faulted replica takes no part in anything, but its host may still ask.
+            // A faulted replica changes nothing, and returns its last configuration.
             return _tracker.ConfState();
         }
 
@@ -156,12 +161,12 @@ public sealed partial class RaftNode
     /// <see cref="ReadState"/> with the same context.
     /// </summary>
     /// <remarks>
-    /// Thesis §6.4. An answer may come with the next Ready, after a round of heartbeats, or never, if a message is
-    /// lost: ask again, under another context. The index of an answer is not behind anything that was committed, and
-    /// acknowledged anywhere, before the read began.
+    /// Thesis §6.4. The answer comes with the next Ready, after a round of heartbeats, or never if a message is lost;
+    /// then ask again with a new context. The answer's index covers every entry that was committed and acknowledged
+    /// anywhere before the read began.
     /// </remarks>
-    /// <param name="context">The caller's number for it: never used before, not by an earlier incarnation either; start
-    /// from a random number (docs/safety.md#incarnations).</param>
+    /// <param name="context">Identifies the read. Must never have been used before, even by an earlier incarnation, so
+    /// start from a random number (docs/safety.md#incarnations).</param>
     /// <param name="now">Caller's monotonic time, read after the read had begun: a lease is checked against it.</param>
     public ReadIndexResult ReadIndex(long context, TimeSpan now)
     {
@@ -187,8 +192,8 @@ public sealed partial class RaftNode
     /// Asks the leader, wherever it is, to hand leadership to a replica. Given up after an election timeout.
     /// </summary>
     /// <remarks>
-    /// Thesis §3.10. Meanwhile the leader refuses proposals. Accepted means begun: whether it succeeded shows in the
-    /// next leader's term.
+    /// Thesis §3.10. The leader refuses proposals during the transfer. Accepted only means that the transfer has begun;
+    /// it has succeeded if the target leads the next term.
     /// </remarks>
     public TransferResult TransferLeadership(ReplicaId to, TimeSpan now)
     {
@@ -217,8 +222,8 @@ public sealed partial class RaftNode
 
     /// <summary>Starts an election now.</summary>
     /// <remarks>
-    /// As if the election timer had run out (etcd: MsgHup). It neither skips pre-vote nor moves voters that have a
-    /// leader, and it is refused while this replica has promised not to.
+    /// Acts as if the election timer had run out (etcd: MsgHup). Pre-vote still runs, and voters that have a leader
+    /// still ignore the request. The call is ignored while this replica's promise not to vote holds.
     /// </remarks>
     public StepResult Campaign(TimeSpan now)
     {
@@ -238,8 +243,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A follower drops its leader without changing term: it may vote again, while the leader can still reach it.
-    /// Refused with lease reads.
+    /// Makes a follower forget its leader without changing term, so that it may vote again. The leader's next message
+    /// makes it follow again. Refused with lease reads.
     /// </summary>
     public StepResult ForgetLeader()
     {
@@ -258,7 +263,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>The last message to a peer was probably lost: send with care until it answers.</summary>
+    /// <summary>
+    /// Reports that the last message to a peer was probably lost. The leader sends one append at a time until the peer
+    /// answers.
+    /// </summary>
     public void ReportUnreachable(ReplicaId peer)
     {
         if (!EnterUntimed(Input.Of(nameof(ReportUnreachable), peer.Value)))
@@ -278,8 +286,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Appends to a peer never left, the first of them with entries from an index on: its channel is full. What left
-    /// before them counts as being on its way; they are sent again when something of it, or a heartbeat, is answered.
+    /// Reports that the appends from <paramref name="firstIndex"/> on never left, because the peer's channel is full.
+    /// Earlier appends still count as in flight. The leader resends when the peer answers one of those, or a heartbeat.
     /// </summary>
     internal void ReportUnsent(ReplicaId peer, long firstIndex)
     {
@@ -346,8 +354,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The replica will have no input for a while: room that work needed is given back. It decides nothing by it, and
-    /// drops nothing but the inputs that it keeps for failure reports. Uses up the last <see cref="Ready"/>.
+    /// Frees buffers, because the replica will have no input for a while. Changes no decision, and drops only the
+    /// inputs kept for failure reports. Invalidates the last <see cref="Ready"/>.
     /// </summary>
     internal void Shrink()
     {

@@ -5,13 +5,13 @@ using System.Diagnostics.CodeAnalysis;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// One replica of one Raft group as a value machine: inputs are verbs and messages, output is <see cref="Ready"/>. It
-/// does no I/O, knows no clock and no thread; calls must not overlap. It decides as etcd's raft library does, but for
-/// what docs/raft.md lists.
+/// One replica of one Raft group, as a deterministic state machine: inputs are verbs (method calls) and messages,
+/// output is <see cref="Ready"/>. It has no I/O, clock or thread; calls must not overlap. It decides as etcd's raft
+/// library does, except as listed in docs/raft.md.
 /// </summary>
 /// <remarks>
-/// No exception leaves it for a protocol outcome: what cannot be done is refused with a reason, and a broken invariant
-/// makes it <see cref="IsFaulted"/>.
+/// The node never throws for a protocol outcome: it refuses with a reason what cannot be done, and a broken invariant
+/// sets <see cref="IsFaulted"/>.
 /// </remarks>
 [Experimental("ORLEANSRAFT001")]
 public sealed partial class RaftNode : RaftNode.ITestHooks
@@ -20,8 +20,8 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
 
     private static readonly TimeSpan LongestPromise = TimeSpan.FromDays(1);
 
-    // All state is here; the other files hold behaviour, by concern. What must survive a restart is in Ready.HardState
-    // and the log, everything else is lost with the process and found again (Raft figure 2).
+    // All state is in this file; the other files hold behaviour, by concern. Only Ready.HardState and the log must
+    // survive a restart; the node rebuilds the rest (Raft figure 2).
     private readonly RaftConfig _config;
     private readonly RaftLog _log = null!;
     private readonly ProgressTracker _tracker;
@@ -29,32 +29,33 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     private readonly MessagePool _pool = new();
     private readonly InputRing _inputs = new();
 
-    // Carries a single proposal; null until there is one.
+    // Reused list for a single proposal; created on first use.
     private Entry[]? _oneEntry;
 
-    // Null unless tracing is on; then decisions not yet taken, and the last traced values of what is traced by its
-    // changes.
+    // Decisions that the host has not taken yet (null unless tracing is on), and the leader and commit index that were
+    // traced last.
     private readonly Queue<TraceEvent>? _trace;
     private ReplicaId _tracedLeader;
     private long _tracedCommit;
 
-    // Messages for the next Ready: those that may leave at once, and those that wait until what was decided before them
-    // is durable.
+    // Output for the next Ready. _messages may leave at once; _afterAppend waits until all earlier decisions are
+    // durable. In synchronous mode, _stepsOnAdvance holds this replica's messages to itself until Advance.
     private readonly List<Message> _afterAppend = [];
     private readonly List<Message> _stepsOnAdvance = [];
     private readonly List<ReadState> _readStates = [];
     private List<Message> _messages = [];
 
-    // One Ready for all: it is a view; null while none was taken since the node became idle. Its last values are
-    // what changes are compared with.
+    // The one Ready instance, which every call reuses; null until the first call and after Shrink. The two states are
+    // those last handed out, kept to detect changes.
     private Ready? _ready;
     private SoftState _readySoftState;
     private HardState _readyHardState;
 
-    // Synchronous mode: the host owes an Advance. A second Ready before it would hand out the same work twice.
+    // Synchronous mode: the host has yet to call Advance. A second Ready before that would hand out the same work
+    // twice.
     private bool _isAdvancePending;
 
-    // Part of the state, not shared: a replay of one node gives the same timeouts whatever the others do.
+    // Each node has its own generator, so a replay of one node gives the same timeouts whatever other nodes do.
     private ElectionJitter _jitter;
     private RaftFault? _fault;
 
@@ -62,44 +63,42 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     private TimeSpan _now;
     private bool _hasStarted;
 
-    // No vote and no campaign of its own before this time (docs/safety.md#leases): it was promised to a leader, or the
-    // replica may have promised it before it restarted.
+    // This replica neither votes nor campaigns before this time (docs/safety.md#leases). It has promised that to a
+    // leader, or may have before it restarted.
     private TimeSpan _promisedUntil;
 
-    // The replica that has this replica's vote in the term. Durable before it is sent, and never another one in the
-    // same term (Raft §5.2).
+    // This replica's vote in the current term. Durable before it is sent, and never changed within a term (Raft §5.2).
     private ReplicaId _vote;
 
-    // The replica that has proved to lead this term. There is one at most (Raft §5.2), also after it was dropped.
+    // The replica that has proved to lead this term; a term has at most one (Raft §5.2). Kept when Leader is cleared.
     private ReplicaId _provenLeader;
 
-    // Ticks. On a leader the first counts to the next quorum check and to the end of a transfer, elsewhere to a
-    // campaign.
+    // In ticks. On a leader _electionElapsed counts towards the next quorum check and the end of a transfer; on other
+    // replicas, towards a campaign.
     private int _electionElapsed;
     private int _heartbeatElapsed;
     private int _electionTimeout;
 
-    // Leader only. The replica that leadership is being handed to; whether a TimeoutNow was sent in this term, which
-    // ends leases for good.
+    // Leader only. The target of a leadership transfer, and whether a TimeoutNow was sent, which rules out leases for
+    // the rest of the term.
     private ReplicaId _transferee;
     private bool _hasSentTimeoutNow;
 
     // Leader only. Index of the latest configuration change in the log; no other one is proposed before it is applied.
     private long _pendingConfIndex;
 
-    // Leader only. Index of its first entry; once that is committed it knows what is committed. The term of the
-    // committed entry would not show it: a first snapshot may carry the first leader's term.
+    // Leader only. Index of the leader's first entry; once that is committed, the leader knows all that is committed.
+    // Comparing terms would not do: an initial snapshot may carry the first leader's term.
     private long _ownFirstIndex;
 
-    // Leader only, with CoalesceAppends: something is to be sent, and its own entries are to be acknowledged, when the
-    // next Ready is taken.
+    // Leader only, with CoalesceAppends: the next Ready must send appends, or acknowledge the leader's own entries.
     private bool _isBroadcastDue;
     private bool _isOwnAckDue;
 
     // Leader only. Payload bytes appended in this term and not yet applied.
     private long _uncommittedSize;
 
-    /// <summary>Starts a replica from its durable state. A log that contradicts itself makes it faulted.</summary>
+    /// <summary>Starts a replica from its durable state. The replica faults if that state is inconsistent.</summary>
     /// <param name="config">Settings.</param>
     /// <param name="log">Durable log; read synchronously, from inside the verbs.</param>
     /// <exception cref="ArgumentException">A setting is out of range.</exception>
@@ -119,8 +118,8 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
         }
         catch (Exception exception)
         {
-            // Etcd panics here. A process with thousands of groups starts, shows which one is damaged and why, and
-            // serves the others.
+            // Etcd panics here. A process with thousands of groups must still start, report the damaged group, and
+            // serve the others.
             Fail(exception);
         }
     }
@@ -152,7 +151,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     /// <summary>Last index of the log.</summary>
     public long LastIndex => _log?.LastIndex ?? 0;
 
-    /// <summary>Highest index that is applied and, as things stand, need not be sent to any peer.</summary>
+    /// <summary>Highest index that is applied and that no peer currently needs from this replica.</summary>
     internal long Consumed
     {
         get
@@ -168,7 +167,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     }
 
     /// <summary>
-    /// True when, as things stand, the answers of the append thread would commit nothing and let nothing be applied.
+    /// True when the append thread's answers would currently neither commit an entry nor allow one to be applied.
     /// </summary>
     internal bool CanDeferWritten =>
         Role switch
@@ -178,7 +177,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
             RaftRole.Candidate or RaftRole.PreCandidate => false,
         };
 
-    /// <summary>True when it leads, and acknowledgements would commit nothing and let nothing be sent.</summary>
+    /// <summary>True on a leader for which acknowledgements would currently cause no commit and no message.</summary>
     internal bool CanDeferAcknowledgements
     {
         get
@@ -209,8 +208,8 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
 
     bool ITestHooks.HasLeaseAt(TimeSpan now) => Role is RaftRole.Leader && HasLeaseAt(now);
 
-    // In synchronous mode the host stores what a Ready holds before it applies anything of it, so what is committed may
-    // be in the same Ready.
+    // In synchronous mode the host stores a Ready's entries before it applies any, so one Ready may hand out an entry
+    // both to store and to apply.
     private bool AppliesUnstable => !_config.AsyncStorageWrites;
 
     private Entry[] OneEntry => _oneEntry ??= new Entry[1];
@@ -221,7 +220,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
 
     private SoftState CurrentSoftState => new(Leader, Role);
 
-    /// <summary>Copy of what is worth knowing.</summary>
+    /// <summary>Returns a copy of the node's state, for diagnostics.</summary>
     public RaftStatus Status()
     {
         var peers = Array.Empty<PeerStatus>();
@@ -253,18 +252,18 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
             ? $"replica={Id} faulted: {_fault!.Message}"
             : $"replica={Id} {Role} term={Term} leader={Leader} {_log}";
 
-    // 0 means as a message's limit, and that may be 0 as well: one entry at a time. A limit of none would mean no entry
-    // ever.
+    // 0 means the same as MaxSizePerMessage, which may also be 0 (one entry at a time). The result is at least 1, since
+    // a limit of 0 would never let an entry be applied.
     private static long MaxApplyingSize(RaftConfig config) =>
         config.MaxCommittedSizePerReady == 0 ? Math.Max(1, config.MaxSizePerMessage) : config.MaxCommittedSizePerReady;
 
-    /// <summary>What tests may see and turn.</summary>
+    /// <summary>Internals that tests may read and set.</summary>
     internal interface ITestHooks
     {
         /// <summary>The drawn election timeout, until the next change of role.</summary>
         int ElectionTimeout { get; set; }
 
-        /// <summary>Looks at everything; throws what is broken.</summary>
+        /// <summary>Checks all invariants; throws if one is broken.</summary>
         void AssertInvariants();
 
         /// <summary>The configuration in force.</summary>

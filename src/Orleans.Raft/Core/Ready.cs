@@ -58,7 +58,7 @@ public sealed class Ready
 
     internal List<Message> MessageList => _messages;
 
-    // Also the lists' contents: a host has to take their items before it calls again.
+    // Also empties the lists, so the host must take their items before it asks for the next Ready.
     internal void Clear()
     {
         (SoftState, HardState, Snapshot, MustSync) = (null, null, null, false);
@@ -70,8 +70,7 @@ public sealed class Ready
     }
 
     /// <summary>
-    /// Lists change hands instead of being copied. Takes the filled list and gives its own, emptied one for the next
-    /// round.
+    /// Swaps lists to avoid a copy: takes the node's filled list, and returns this Ready's empty list for reuse.
     /// </summary>
     internal List<Message> SwapMessages(List<Message> filled)
     {
@@ -85,8 +84,8 @@ public sealed class Ready
         readStates.Clear();
     }
 
-    // Asynchronous mode: the same list is the message's, so that what is handed out is not copied a second time. The
-    // view ends when the message is given back.
+    // Asynchronous mode: the Ready shares the message's list, to avoid a second copy. The list is valid until the
+    // message is recycled.
     internal void UseEntries(List<Entry> entries) => EntryList = entries;
 
     internal void UseCommitted(List<Entry> entries) => CommittedList = entries;

@@ -5,8 +5,8 @@ using System.Globalization;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// The fields of an input that a failure report needs. Values, so that keeping them costs no allocation and no message
-/// is held on to.
+/// The fields of an input that a failure report needs. Copied by value, so recording allocates nothing and keeps no
+/// message alive.
 /// </summary>
 internal readonly record struct Input(
     string? Verb,
@@ -48,9 +48,8 @@ internal readonly record struct Input(
 
 /// <summary>The last inputs of a node: evidence when it faults.</summary>
 /// <remarks>
-/// A broken invariant mostly follows from a few inputs: the message that broke it, and those before it that changed the
-/// state. A process holds thousands of nodes, so the ring is small, holds values only, and is written always: a fault
-/// can't be foreseen.
+/// A broken invariant usually follows from the last few inputs. A fault can't be foreseen, so the ring records every
+/// input; a process holds thousands of nodes, so the ring is small and holds only values.
 /// </remarks>
 internal sealed class InputRing
 {
@@ -60,7 +59,7 @@ internal sealed class InputRing
     // Enough for the late answers that a sleeping node still gets.
     private const int FirstSize = 4;
 
-    // Grows to its size when it is used: most nodes sleep, and the ring would be the largest part of them.
+    // Grows on demand: most nodes sleep, and a full ring would be most of their memory.
     private (TimeSpan Now, Input Input)[] _ring = [];
     private int _start;
     private int _kept;
@@ -89,14 +88,14 @@ internal sealed class InputRing
     }
 
     /// <summary>
-    /// The node will have no input for a while. Its last ones were heartbeats and their answers, since it is idle: they
-    /// explain nothing, and are dropped.
+    /// Drops the recorded inputs when the node goes idle. They are heartbeats and their answers, which would explain no
+    /// fault.
     /// </summary>
     public void Shrink() => (_ring, _start, _kept) = ([], 0, 0);
 
     public IReadOnlyList<string> Describe()
     {
-        // Only when something broke, so here nothing needs to be cheap.
+        // Runs only after a fault, so it need not be fast.
         var lines = new List<string>();
         for (var i = 0; i < _kept; i++)
         {

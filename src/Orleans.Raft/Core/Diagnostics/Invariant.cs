@@ -6,8 +6,8 @@ using System.Text;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// Checks of what can never be false while no state was lost or corrupted. Always on: the alternative to stopping is to
-/// un-commit data. The message is built only when the condition fails.
+/// Checks conditions that hold unless state was lost or corrupted. On in all builds, because continuing could un-commit
+/// data. The message is built only when the condition fails.
 /// </summary>
 internal static class Invariant
 {

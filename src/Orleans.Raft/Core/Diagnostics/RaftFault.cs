@@ -5,7 +5,8 @@ using System.Text;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// Why a replica stopped for good, with what it was doing. The host keeps it, shows it, and never retries.
+/// Why a replica stopped for good, with its state and last inputs. The host keeps and reports the fault, and never
+/// retries.
 /// </summary>
 /// <param name="Message">The broken invariant or the failed read, in words.</param>
 /// <param name="State">The node's state when it happened, as <see cref="RaftNode.Describe"/> prints it.</param>

@@ -4,8 +4,8 @@ namespace Orleans.Raft.Core;
 /// Seeded source of election timeouts, part of the node's state so that a run can be repeated (splitmix64).
 /// </summary>
 /// <remarks>
-/// A source that nodes share would make each one's timeouts depend on what the others did: a fault could not be
-/// replayed from one node's inputs.
+/// If nodes shared a generator, each node's timeouts would depend on the other nodes, and a fault could not be replayed
+/// from one node's inputs.
 /// </remarks>
 internal struct ElectionJitter(ulong seed)
 {
@@ -15,7 +15,7 @@ internal struct ElectionJitter(ulong seed)
     public int Next(int bound)
     {
         Invariant.Holds(bound > 0, $"nothing can be drawn below {bound}");
-        // The remainder prefers small numbers by one part in 2^64 / bound, which no election notices.
+        // The modulo bias is one part in 2^64 / bound, too small to affect elections.
         unchecked
         {
             var z = _state += 0x9e3779b97f4a7c15;
@@ -26,8 +26,8 @@ internal struct ElectionJitter(ulong seed)
     }
 
     /// <summary>
-    /// Replicas that were given the same seed, as by a shared configuration file, must still draw differently: else
-    /// they split every vote.
+    /// Mixes the id into the seed. Replicas with the same seed, as from a shared configuration file, must draw
+    /// different timeouts, or they split every vote.
     /// </summary>
     public static ulong Mix(ulong seed, ReplicaId id) => unchecked(seed ^ ((ulong)id.Value * 0xd1342543de82ef95));
 }

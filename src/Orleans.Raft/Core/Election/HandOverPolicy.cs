@@ -3,11 +3,12 @@ using System;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// How long a leader's disk or storage may keep it waiting before it hands over. Not long at first, since the others are
-/// mostly better off. Where they are not, leadership would go round for ever, and each time proposals are refused for up
-/// to an election timeout: so it is twice as long after each time, until all has been well for a while.
+/// How long a leader waits for its stalled disk or storage before it hands leadership over. The first wait is short,
+/// since the other replicas are usually healthy. If they are slow too, leadership would circle for ever, and each
+/// transfer refuses proposals for up to an election timeout. So the wait doubles after each hand-over, and is reset
+/// after a long time without a stall.
 /// </summary>
-/// <param name="least">How long at first.</param>
+/// <param name="least">The first wait.</param>
 internal sealed class HandOverPolicy(TimeSpan least)
 {
     private const int MaxDoublings = 6;
@@ -19,9 +20,10 @@ internal sealed class HandOverPolicy(TimeSpan least)
     private TimeSpan Present => least * (1 << _doublings);
 
     /// <summary>
-    /// True when a leader should hand over now. Call it on followers, too: time without trouble resets the backoff.
+    /// True when a leader should hand over now. Call it on followers too: the backoff is reset after a long time in
+    /// which no call has reported a stall.
     /// </summary>
-    /// <param name="age">How long the oldest of what waits has been waiting.</param>
+    /// <param name="age">How long the oldest pending operation has waited.</param>
     /// <param name="now">Monotonic time.</param>
     public bool IsOver(TimeSpan age, TimeSpan now)
     {
@@ -39,10 +41,12 @@ internal sealed class HandOverPolicy(TimeSpan least)
         return age >= Present && IsRested(now);
     }
 
-    /// <summary>True when it has kept the lead for a while, or has waited long enough since it last tried.</summary>
+    /// <summary>
+    /// True when the pause after the last change of leader, or the last attempt to hand over, has passed.
+    /// </summary>
     public bool IsRested(TimeSpan now) => now >= _notBefore;
 
-    /// <summary>It hands over. What comes to nothing is tried again, later and later.</summary>
+    /// <summary>Records a hand-over. If it fails, it is retried with a growing backoff.</summary>
     public void HandedOver(TimeSpan now)
     {
         _doublings = Math.Min(_doublings + 1, MaxDoublings);
@@ -50,7 +54,8 @@ internal sealed class HandOverPolicy(TimeSpan least)
     }
 
     /// <summary>
-    /// No replica can take over now; tried again soon, since that shows nothing about the others' disks.
+    /// No replica can take over now. Retries soon and without backoff, since this says nothing about the other
+    /// replicas' disks.
     /// </summary>
     public void Postpone(TimeSpan now) => _notBefore = now + least;
 

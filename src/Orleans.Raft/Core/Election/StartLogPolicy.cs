@@ -3,8 +3,8 @@ using System;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// When a wait for others is worth a line, and when it is a warning: peers that are just starting are no problem, those
-/// that are still waited for after a while are.
+/// Decides when to log a wait for peers, and at which level. Waiting for peers that are just starting is normal; a
+/// longer wait is a warning.
 /// </summary>
 internal sealed class StartLogPolicy
 {
@@ -19,9 +19,10 @@ internal sealed class StartLogPolicy
     /// True when there is something new to log; the same reason is logged once more when it becomes a warning.
     /// </summary>
     /// <param name="what">What is waited for.</param>
-    /// <param name="isTrouble">True for what doesn't pass by itself.</param>
+    /// <param name="isTrouble">True for a problem that will not go away by itself.</param>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="isWarning">True when it has lasted, or is a problem anyway.</param>
+    /// <param name="isWarning">True when the wait has reached <see cref="Limit"/>, or <paramref name="isTrouble"/> is
+    /// set.</param>
     public bool HasNews(string what, bool isTrouble, TimeSpan now, out bool isWarning)
     {
         _since ??= now;

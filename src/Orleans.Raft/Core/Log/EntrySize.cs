@@ -8,9 +8,9 @@ namespace Orleans.Raft.Core;
 /// Size of an entry in the protocol's encoding (raftpb.Entry), by which messages and pages are limited.
 /// </summary>
 /// <remarks>
-/// Computed here, not by Wire: Core knows no codec, and a node must cut its messages at the same places on every
-/// replica and in every replay, also where nothing is encoded at all. That both agree is a property test. Etcd limits
-/// by this size too, so the traces would show a difference.
+/// Computed here, not by Wire: Core has no codec for messages, and a node must split messages at the same places on
+/// every replica and in every replay, even if nothing is encoded. A property test checks that this size equals Wire's.
+/// Etcd limits by the same size, so its recorded traces would show a difference.
 /// </remarks>
 [Experimental("ORLEANSRAFT001")]
 public static class EntrySize
@@ -18,7 +18,7 @@ public static class EntrySize
     /// <summary>Encoded size of one entry.</summary>
     public static int Of(in Entry entry) => Of(entry.Term, entry.Index, entry.Data.Length);
 
-    /// <summary>Encoded size of an entry of which only the numbers are at hand.</summary>
+    /// <summary>Encoded size of an entry with the given term, index and payload length.</summary>
     public static int Of(long term, long index, int dataLength)
     {
         // Type, term and index are always written, each after one byte of field tag; the data only where there is some.
@@ -26,7 +26,7 @@ public static class EntrySize
         return dataLength == 0 ? size : size + 1 + VarintLength(dataLength) + dataLength;
     }
 
-    /// <summary>Encoded size of entries, saturating.</summary>
+    /// <summary>Total encoded size of entries.</summary>
     public static long Of(ReadOnlySpan<Entry> entries)
     {
         var size = 0L;
@@ -54,7 +54,7 @@ public static class EntrySize
             size += Of(entries[i]);
             if (size > maxBytes)
             {
-                // An entry larger than the limit is sent by itself. Held back it would stop the log for ever.
+                // An entry larger than the limit is sent alone; holding it back would block the log for ever.
                 return Math.Max(i, 1);
             }
         }
@@ -63,7 +63,7 @@ public static class EntrySize
     }
 
     /// <summary>
-    /// Bytes of data only: what windows and uncommitted limits count, since it is what occupies memory.
+    /// Payload bytes only. The in-flight and uncommitted limits count these, since payloads are what occupies memory.
     /// </summary>
     internal static long PayloadOf(ReadOnlySpan<Entry> entries)
     {

@@ -30,7 +30,7 @@ public interface ILogReader
     /// </summary>
     bool TryRead(long low, long high, long maxBytes, List<Entry> into);
 
-    /// <summary>The latest snapshot, or false while none can be had; the node tries again later.</summary>
+    /// <summary>The latest snapshot. False while none is available; the node tries again later.</summary>
     bool TryGetSnapshot(out Snapshot snapshot);
 }
 

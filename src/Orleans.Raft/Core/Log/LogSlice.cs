@@ -3,8 +3,8 @@ using System.Collections.Generic;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// Entries of a leader's log and the entry before them (Raft §5.3). Checked once at the gate by
-/// <see cref="IsWellFormed"/>, assumed after it.
+/// Entries of a leader's log and the entry before them (Raft §5.3). Checked once on arrival by
+/// <see cref="IsWellFormed"/>; later code assumes that the slice is valid.
 /// </summary>
 /// <param name="Term">Term of the leader whose log this is.</param>
 /// <param name="Previous">The entry before the first one.</param>
@@ -16,8 +16,8 @@ internal readonly record struct LogSlice(long Term, EntryId Previous, IReadOnlyL
     /// <summary>Indexes follow each other, terms never fall and never exceed the leader's.</summary>
     public bool IsWellFormed()
     {
-        // Without room for the entries' own indexes the sums below would overflow: no log is that long, so the
-        // position is forged or damaged.
+        // Rejects a position so high that the entries' indexes would overflow. No log is that long, so the position is
+        // forged or damaged.
         if (Previous.Index < 0 || Previous.Term < 0 || Previous.Index > long.MaxValue - Entries.Count - 1)
         {
             return false;
@@ -35,8 +35,8 @@ internal readonly record struct LogSlice(long Term, EntryId Previous, IReadOnlyL
             term = entry.Term;
         }
 
-        // A leader's log holds nothing from after its own term (Raft §5.4.2: it would have lost its leadership by
-        // then).
+        // A leader's log has no entry of a later term than the leader's (Raft §5.4.2: the leader would have stepped
+        // down).
         return term <= Term;
     }
 

@@ -55,8 +55,8 @@ public sealed class MemoryLogStorage : ILogReader
                 continue;
             }
 
-            // As a disk's log does: what is written at an index replaces what was there and all behind it, which
-            // belonged to another leader's log.
+            // As in a log on disk, an entry replaces the entry at its index and all later ones, which came from another
+            // leader.
             TruncateFrom(entry.Index);
             _entries.Add(PayloadMemory.Detach(in entry));
         }
@@ -71,7 +71,7 @@ public sealed class MemoryLogStorage : ILogReader
         ArgumentNullException.ThrowIfNull(snapshot);
         if (snapshot.Id.Index < FirstIndex)
         {
-            // An older one would bring back a start of the log that other parts of the host have already dropped.
+            // An older snapshot would move the start of the log back to entries that the host has already dropped.
             return;
         }
 
@@ -90,12 +90,13 @@ public sealed class MemoryLogStorage : ILogReader
         }
 
         var dropped = (int)(index - _before.Index);
-        // Its term stays known: the next entry is sent with it, and compared by it (Raft §7, last included term).
+        // Keeps the last dropped entry's term: an append of the next entry is sent and matched with it (Raft §7, last
+        // included term).
         _before = _entries[_head + dropped - 1].Id;
         CollectionsMarshal.AsSpan(_entries).Slice(_head, dropped).Clear();
 
-        // Moving the rest costs as much as what was dropped since the last time, so compaction entry by entry stays
-        // linear.
+        // Moves the remaining entries only when more than half are dropped, so compacting entry by entry takes linear
+        // time.
         _head += dropped;
         if (_head > _entries.Count / 2)
         {
@@ -106,7 +107,7 @@ public sealed class MemoryLogStorage : ILogReader
         return true;
     }
 
-    /// <summary>Drops entries after an index: in tests, what a failing disk does.</summary>
+    /// <summary>Drops entries after an index; tests use this to simulate a failing disk.</summary>
     public void TruncateAfter(long index)
     {
         if (index < LastIndex)
@@ -157,7 +158,9 @@ public sealed class MemoryLogStorage : ILogReader
     /// <summary>The entries from <see cref="FirstIndex"/> on, until the next change.</summary>
     internal ReadOnlySpan<Entry> Entries => CollectionsMarshal.AsSpan(_entries)[_head..];
 
-    /// <summary>Drops all entries; the log goes on behind a position, which may be an earlier one.</summary>
+    /// <summary>
+    /// Drops all entries; the log continues after <paramref name="position"/>, which may lie before its current start.
+    /// </summary>
     internal void ResetTo(EntryId position, ConfState confState)
     {
         _entries.Clear();

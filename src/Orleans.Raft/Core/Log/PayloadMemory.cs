@@ -4,13 +4,13 @@ using System.Runtime.InteropServices;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// Payloads are slices, mostly of the message that brought them, and keep all of it in memory.
+/// A payload is usually a slice of the message in which it arrived, and keeps that whole message in memory.
 /// </summary>
 internal static class PayloadMemory
 {
     /// <summary>
-    /// The entry as a log in memory keeps it: on its own where it is the smaller part. Each group drops its entries in
-    /// its own time, so those of idle ones would keep messages that were full of a busy one's.
+    /// Copies the payload if it is less than half of its array, for logs that stay in memory. Groups compact
+    /// independently, so an idle group's entry would otherwise keep alive a buffer full of a busy group's entries.
     /// </summary>
     public static Entry Detach(in Entry entry) =>
         MemoryMarshal.TryGetArray(entry.Data, out var slice) && slice.Count < slice.Array!.Length / 2

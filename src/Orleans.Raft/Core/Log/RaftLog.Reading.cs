@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace Orleans.Raft.Core;
 
-/// <content>Entries of the log, from the store and from the tail that is not durable yet, as if they stood in one place.</content>
+/// <content>Reads entries from the store and from the unstable tail as one log.</content>
 internal sealed partial class RaftLog
 {
     /// <summary>Appends the next page of committed entries to <paramref name="into"/>.</summary>
@@ -52,7 +52,7 @@ internal sealed partial class RaftLog
 
     private void Read(long low, long high, long maxBytes, List<Entry> into)
     {
-        // What is committed and not applied is never compacted: the host may cut its log only below what it has applied
+        // Committed entries that are not applied yet are never compacted: the host may compact only applied entries
         // (docs/safety.md#applied-index).
         var available = TryRead(low, high, maxBytes, into);
         Invariant.Holds(available, $"entries [{low}, {high}) are needed and compacted, first={FirstIndex}");
@@ -65,8 +65,8 @@ internal sealed partial class RaftLog
             return false;
         }
 
-        // Two parts, of which the second begins only where the first went to its end: an entry of the tail behind a
-        // stored part that the limit has cut would leave a gap between them.
+        // Reads the stored part first, and the tail only if the size limit did not cut the stored part short; otherwise
+        // the result would have a gap.
         Invariant.Holds(low <= high && high <= LastIndex + 1, $"[{low}, {high}) of {this}");
         var stable = Math.Min(high, _unstable.Offset);
         var size = 0L;
@@ -103,7 +103,8 @@ internal sealed partial class RaftLog
         {
             entries = entries[..EntrySize.PrefixWithin(entries, maxBytes - size)];
 
-            // The prefix has at least one entry; after stored ones it must fit as well.
+            // PrefixWithin returns at least one entry, even over the limit. After stored entries, that entry is added
+            // only if it fits.
             if (size > 0 && entries.Length == 1 && size + EntrySize.Of(entries[0]) > maxBytes)
             {
                 return;

@@ -5,8 +5,8 @@ using System.Runtime.InteropServices;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// The replicated log of one replica: what is durable, read through <see cref="ILogReader"/>, and the tail that is not,
-/// with the three cursors Committed ≥ Applying ≥ Applied.
+/// The log of one replica: the durable part, read through <see cref="ILogReader"/>, and the tail that is not durable
+/// yet, with the three cursors Committed ≥ Applying ≥ Applied.
 /// </summary>
 internal sealed partial class RaftLog
 {
@@ -15,8 +15,8 @@ internal sealed partial class RaftLog
     private readonly long _maxApplyingSize;
     private readonly List<Entry> _scan = [];
 
-    // Encoded bytes handed out for application and not yet applied. Bounds memory of a slow state machine over many
-    // Readys.
+    // Encoded bytes handed out to be applied and not yet applied. Counted across Readys, to bound memory when the state
+    // machine is slow.
     private long _applyingSize;
 
     // Set when the last page was cut by size or the bound is reached; cleared as entries are reported applied.
@@ -28,15 +28,15 @@ internal sealed partial class RaftLog
         var last = storage.LastIndex;
         Invariant.Holds(first >= 1 && last >= first - 1, $"stored log has first={first} last={last}");
 
-        // Where the disk's log ends the tail begins. Nothing is known to be committed yet but what was compacted away:
-        // only that ever is (Raft §7).
+        // The unstable tail begins where the stored log ends. So far only the compacted entries are known to be
+        // committed, since only committed entries are ever compacted (Raft §7).
         _storage = storage;
         _maxApplyingSize = maxApplyingSize;
         _unstable = new UnstableLog(last + 1);
         Committed = Applying = Applied = first - 1;
     }
 
-    /// <summary>Gives room back that work needed.</summary>
+    /// <summary>Frees unused buffers.</summary>
     public void Shrink()
     {
         _unstable.Shrink();
@@ -52,7 +52,7 @@ internal sealed partial class RaftLog
     /// <summary>Highest index reported as applied.</summary>
     public long Applied { get; private set; }
 
-    /// <summary>Entries are handed out for application only when more than so many are ready.</summary>
+    /// <summary>Committed entries are handed out to be applied only when more than this number are ready.</summary>
     public int Gathered { get; set; }
 
     public UnstableLog Unstable => _unstable;
@@ -76,12 +76,13 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// A snapshot is not yet durable. Until it is, nothing may be applied, since the state it belongs to is not there.
+    /// True while a snapshot is not yet durable. No entry may be applied meanwhile, since the snapshot's state is not
+    /// installed.
     /// </summary>
     public bool HasPendingSnapshot => _unstable.Snapshot is not null;
 
     /// <summary>
-    /// Term of an entry, looked up in the tail first: what it holds replaces what is stored at the same index.
+    /// Term of an entry. Looks in the unstable tail first, whose entries replace stored entries at the same index.
     /// </summary>
     public bool TryGetTerm(long index, out long term)
     {
@@ -90,8 +91,8 @@ internal sealed partial class RaftLog
             return true;
         }
 
-        // The term before the first entry is known too: it is what the log was compacted or restored to.
-        // No sum with the index: it may come from a message, and be any number.
+        // The term at FirstIndex - 1 is known too: the log was compacted or restored to that entry. No arithmetic on
+        // the index: it may come from a message, and could overflow.
         if (index < FirstIndex - 1 || index > LastIndex)
         {
             return false;
@@ -127,9 +128,9 @@ internal sealed partial class RaftLog
         {
             var first = slice.Entries[conflict].Index;
 
-            // What is committed is in the log of every leader to come (leader completeness, Raft §5.4.3). A leader that
-            // has other entries was elected by voters that have lost what they had acknowledged, or this replica has
-            // committed what it should not have: to go on would lose it here too.
+            // Every future leader has all committed entries (leader completeness, Raft §5.4.3). A conflict means that
+            // the leader's voters have lost acknowledged entries, or that this replica has committed wrongly.
+            // Continuing would lose the entry here too.
             Invariant.Holds(
                 first > Committed,
                 $"entry {slice.Entries[conflict].Id} of {slice} conflicts with committed={Committed}"
@@ -137,14 +138,14 @@ internal sealed partial class RaftLog
             _unstable.TruncateAndAppend(slice.Entries, conflict);
         }
 
-        // Not beyond the slice: what follows it in this log may not be in the leader's.
+        // Commits no further than the slice: later entries of this log may not be in the leader's log.
         CommitTo(Math.Min(leaderCommit, slice.LastIndex));
         return true;
     }
 
     /// <summary>
-    /// True when a leader's slice has something else where this log is committed: others have committed that since, and
-    /// it leads no more.
+    /// True when a leader's slice contradicts a committed entry of this log. A later leader has then committed that
+    /// entry, so the sender is deposed.
     /// </summary>
     public bool HasCommittedOther(in LogSlice slice)
     {
@@ -158,19 +159,18 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// Appends an entry of this replica's own, as leader: behind all it has, as a leader never replaces entries of its
-    /// log (Raft §5.3).
+    /// Appends the leader's own entry at the end; a leader never replaces entries of its log (Raft §5.3).
     /// </summary>
     public void Append(in Entry entry) => _unstable.Append(entry);
 
     /// <summary>
-    /// The highest position at or below <paramref name="index"/> that may agree with a log whose entry there is of
-    /// <paramref name="term"/>: skips what is of later terms, so that leader and follower need at most one probe a
-    /// term. Term 0 where it is not known any more.
+    /// The highest position at or below <paramref name="index"/> that may agree with another log whose entry at that
+    /// index has <paramref name="term"/>. Skips entries of later terms, so that leader and follower need at most one
+    /// probe per term. The result has term 0 if its term is no longer known.
     /// </summary>
     public EntryId FindConflictByTerm(long index, long term)
     {
-        // Linear, but only over what two logs disagree about; both sides skip a term per message.
+        // Linear, but only over the entries on which the logs disagree; each side skips a term per message.
         Invariant.Holds(index <= LastIndex, $"a hint is looked for at {index}, beyond last={LastIndex}");
         for (; index > 0; index--)
         {
@@ -189,8 +189,8 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// Moves the commit index forward. Beyond the end means that entries are gone which this replica had acknowledged,
-    /// and with them maybe the quorum.
+    /// Moves the commit index forward. An index beyond the end faults: this replica has then lost entries that it had
+    /// acknowledged, and they may no longer be on a quorum.
     /// </summary>
     public void CommitTo(long index)
     {
@@ -221,11 +221,13 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// The host has applied up to an index; <paramref name="size"/> is what was reckoned for it when it was handed out.
+    /// The host has applied up to an index; <paramref name="size"/> is the size counted for those entries when they
+    /// were handed out.
     /// </summary>
     public void AppliedTo(long index, long size)
     {
-        // Backwards would apply entries twice, and beyond the commit index something that a new leader may replace.
+        // Moving back would apply entries twice; moving beyond the commit index would apply entries that a new leader
+        // may replace.
         Invariant.Holds(
             index >= Applied && index <= Committed,
             $"applied moves from {Applied} to {index}, committed={Committed}"
@@ -254,14 +256,14 @@ internal sealed partial class RaftLog
 
     public void StableSnapshotTo(long index) => _unstable.StableSnapshotTo(index);
 
-    /// <summary>The log becomes a snapshot and nothing after it; durable when the host reports it.</summary>
+    /// <summary>Replaces the whole log by a snapshot, which is pending until the host reports it as durable.</summary>
     public void Restore(Snapshot snapshot)
     {
-        // A snapshot from behind would un-commit what is between.
+        // An older snapshot would un-commit the entries after it.
         Invariant.Holds(snapshot.Id.Index > Committed, $"snapshot {snapshot.Id} is not beyond committed={Committed}");
         Invariant.Holds(snapshot.Id.Term > 0, $"the term of snapshot {snapshot.Id} had no leader");
-        // Applied stays behind until the host has installed the state: until then nothing is handed out, as there is
-        // nothing to apply it to.
+        // Applied does not move until the host has installed the snapshot's state. No entries are handed out before
+        // that.
         Committed = snapshot.Id.Index;
         _unstable.Restore(snapshot);
         Invariant.Holds(
@@ -271,15 +273,15 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// True when there is something to apply and room for it. Nothing while a snapshot is being installed: its state
-    /// comes first.
+    /// True when committed entries wait to be applied and the size limit allows more. False while a snapshot is being
+    /// installed.
     /// </summary>
     public bool HasNextCommitted(bool allowUnstable) =>
         !_applyingPaused && !HasPendingSnapshot && Applying + Gathered < MaxAppliable(allowUnstable);
 
     /// <summary>
-    /// The snapshot for a follower that lacks the log's start. Etcd may offer one that is being installed; here the
-    /// replica does not lead meanwhile, so the question does not come up.
+    /// The snapshot for a follower that needs compacted entries. Etcd may offer a snapshot that is still being
+    /// installed; here a replica never leads during an installation.
     /// </summary>
     public bool TryGetSnapshot(out Snapshot snapshot)
     {
@@ -291,16 +293,16 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// What is always true of a log between two verbs. Looks at every entry of the tail, so it is for Debug builds and
-    /// the simulator.
+    /// Checks the log's invariants between two verbs. Visits every entry of the tail, so it is for Debug builds and the
+    /// simulator.
     /// </summary>
     public void AssertInvariants()
     {
         Invariant.Holds(FirstIndex >= 1, $"indexes are 1-based: {this}");
         Invariant.Holds(FirstIndex <= LastIndex + 1, $"the log ends before it starts: {this}");
 
-        // Committed first, then handed out, then reported. With two of them swapped, entries would be applied that may
-        // still be replaced.
+        // An entry is first committed, then handed out, then reported as applied. In any other order the host could
+        // apply entries that may still be replaced.
         Invariant.Holds(Applied <= Applying, $"applied before it was handed out: {this}");
         Invariant.Holds(Applying <= Committed, $"handed out before it was committed: {this}");
         Invariant.Holds(Committed <= LastIndex, $"committed beyond the end: {this}");
@@ -321,15 +323,16 @@ internal sealed partial class RaftLog
     public override string ToString() =>
         $"log=[{FirstIndex}, {LastIndex}] committed={Committed} applying={Applying} applied={Applied} {_unstable}";
 
-    // In asynchronous mode only what is on this replica's own disk is applied: else a power loss could leave state that
-    // the log doesn't reach.
+    // In asynchronous mode only entries on this replica's own disk are applied; otherwise a power loss could leave the
+    // state ahead of the log.
     private long MaxAppliable(bool allowUnstable) =>
         allowUnstable ? Committed : Math.Min(Committed, _unstable.Offset - 1);
 
-    // What is compacted away here can't be compared any more.
+    // A compacted entry can't be compared, so it counts as no contradiction.
     private bool Contradicts(EntryId id) => TryGetTerm(id.Index, out var term) && term != id.Term;
 
-    // Entries that the log has already are not written again: they may be on their way to the disk, or acknowledged.
+    // Skips the entries that the log already has. They must not be written again: they may be in a pending write, or
+    // acknowledged.
     private int FindConflict(IReadOnlyList<Entry> entries)
     {
         var i = 0;

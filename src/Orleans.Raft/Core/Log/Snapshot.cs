@@ -4,8 +4,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// State of the state machine at one position of the log (Raft §7). Large ones travel beside the message; see
-/// <see cref="Data"/>.
+/// State of the state machine at one position of the log (Raft §7). The host sends a large state separately from the
+/// message; see <see cref="Data"/>.
 /// </summary>
 [Experimental("ORLEANSRAFT001")]
 public sealed class Snapshot

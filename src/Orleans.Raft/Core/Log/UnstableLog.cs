@@ -46,14 +46,16 @@ internal sealed class UnstableLog
     /// <summary>Entries in [<paramref name="low"/>, <paramref name="high"/>); valid until the next change.</summary>
     public ReadOnlySpan<Entry> Slice(long low, long high)
     {
-        // The buffer is larger than what it holds: a wrong bound would give entries that were truncated.
+        // The buffer extends beyond the live entries, so a wrong bound would silently return slots that are not in the
+        // log.
         Invariant.Holds(low >= Offset && high <= EndIndex, $"[{low}, {high}) of {this}");
         Invariant.Holds(low <= high, $"[{low}, {high}) ends before it starts: {this}");
         return _entries.AsSpan(_start + (int)(low - Offset), (int)(high - low));
     }
 
     /// <summary>
-    /// Term at an index, if it is held here, or is that of the snapshot; else the durable log has it.
+    /// Term at an index that is in this tail or is the snapshot's. False otherwise; the caller then asks the durable
+    /// log.
     /// </summary>
     public bool TryGetTerm(long index, out long term)
     {
@@ -71,8 +73,8 @@ internal sealed class UnstableLog
     }
 
     /// <summary>
-    /// What is held has been handed out. It stays here, readable, until the host reports it as durable: the disk may
-    /// fail it yet, and readers must not wait.
+    /// Marks the entries and the snapshot as handed out for writing. They stay readable here until the host reports
+    /// them as durable: the write may still fail, and readers must not wait for it.
     /// </summary>
     public void AcceptInProgress()
     {
@@ -81,20 +83,21 @@ internal sealed class UnstableLog
     }
 
     /// <summary>
-    /// The log is durable up to an entry; entries of another term have been replaced since, and the report is stale.
+    /// Releases the entries up to <paramref name="id"/>, which are durable. Ignores a stale report, whose entry has
+    /// been replaced since.
     /// </summary>
     public void StableTo(EntryId id)
     {
-        // An entry of another term at that index: a write was under way, a new leader replaced the tail, and the older
-        // write's completion comes now. To accept it would drop entries that no disk has.
+        // Another term at that index means that a new leader replaced the tail during the write. Accepting the report
+        // would release entries that are not on disk.
         if (id.Index < Offset || id.Index >= EndIndex || !TryGetTerm(id.Index, out var term) || term != id.Term)
         {
             return;
         }
 
-        // Equal by term and index, so it is the entry that was handed out: log matching leaves no way for another
-        // leader to bring it back within one term, and answers of an earlier term are ignored. Etcd describes the
-        // schedule that this would be (ABA) in a comment.
+        // Term and index match, so this is the entry that was handed out. It can't have been replaced and restored
+        // (ABA, described in a comment in etcd): that takes a change of term, and reports of an earlier term are
+        // ignored.
         Invariant.Holds(
             id.Index < NextIndex,
             $"entry {id} is reported as durable and was not handed out since it was replaced: {this}"
@@ -106,17 +109,18 @@ internal sealed class UnstableLog
         _start = _count == 0 ? 0 : _start + done;
         if (_count == 0 && _entries.Length > MaxKeptEntries)
         {
-            // A burst is over. A process holds thousands of logs, so room for it is not kept.
+            // Frees the large buffer after a burst, because a process holds thousands of logs.
             _entries = [];
         }
 
-        // What is durable is never handed out again, whatever was to be written a moment ago.
+        // Durable entries are never handed out for writing again.
         Offset = id.Index + 1;
         NextIndex = Math.Max(NextIndex, Offset);
     }
 
     /// <summary>
-    /// A snapshot is durable. Not by being the latest: a newer one may have come while it was stored.
+    /// Releases the snapshot with this index, which is durable. A newer snapshot that arrived during the write stays
+    /// pending.
     /// </summary>
     public void StableSnapshotTo(long index)
     {
@@ -131,8 +135,8 @@ internal sealed class UnstableLog
     /// <summary>A snapshot takes the place of everything held.</summary>
     public void Restore(Snapshot snapshot)
     {
-        // Writes of the old entries may still be under way. Their completion names indexes below the new offset, or
-        // terms that are not here, and is ignored.
+        // Writes of the old entries may still be in progress. StableTo ignores their reports, which name an index below
+        // the new offset or a term that does not match.
         Invariant.Holds(
             Snapshot is null || snapshot.Id.Index > Snapshot.Id.Index,
             $"snapshot {snapshot.Id} is older than the one being installed: {this}"
@@ -177,12 +181,12 @@ internal sealed class UnstableLog
             var kept = (int)(first - Offset);
             _entries.AsSpan(_start + kept, _count - kept).Clear();
             _count = kept;
-            // What was handed out above is to be handed out again, as it is another entry now.
+            // The replaced indexes hold new entries, which must be handed out again.
             NextIndex = Math.Min(NextIndex, first);
         }
 
-        // Whatever was cut, what is left is a prefix of a log that once was whole, and what comes fits to it (log
-        // matching, Raft §5.3).
+        // The remaining entries are a prefix of a valid log, and the new entries continue that prefix (log matching,
+        // Raft §5.3).
         Invariant.Holds(
             LastTerm <= entries[from].Term,
             $"terms never fall along a log: {entries[from].Id} after term {LastTerm}"
@@ -208,7 +212,7 @@ internal sealed class UnstableLog
         );
     }
 
-    /// <summary>Gives room back if nothing is held.</summary>
+    /// <summary>Frees the buffer if it is empty.</summary>
     public void Shrink()
     {
         if (_count == 0)
@@ -218,7 +222,7 @@ internal sealed class UnstableLog
         }
     }
 
-    /// <summary>What is always true of the tail.</summary>
+    /// <summary>Checks the tail's invariants.</summary>
     public void AssertInvariants()
     {
         Invariant.Holds(Offset >= 1, $"indexes are 1-based: {this}");
@@ -249,11 +253,12 @@ internal sealed class UnstableLog
         $"unstable [{Offset}, {EndIndex}) "
         + $"next={NextIndex}{(Snapshot is null ? "" : $" snapshot={Snapshot.Id}")}{(IsSnapshotInProgress ? " in progress" : "")}";
 
-    // 0 where the tail is empty: then the store knows the last term, and is not read for a check.
+    // 0 if the tail is empty. Only the store knows the last term then, and a mere check is not worth a read.
     private long LastTerm => _count == 0 ? 0 : _entries[_start + _count - 1].Term;
 
-    // Makes room at the end: by moving to the front while that frees at least half of the buffer, else by a larger one.
-    // So appending costs a constant on average and the steady state of a busy group allocates nothing.
+    // Makes room at the end: moves the entries to the front if they then fill at most half of the buffer, and otherwise
+    // allocates a larger buffer. So appending takes amortized constant time, and a busy group in steady state allocates
+    // nothing.
     private void Reserve(int added)
     {
         if (_start + _count + added <= _entries.Length)

@@ -25,13 +25,15 @@ public enum ConfChangeType
 [Experimental("ORLEANSRAFT001")]
 public enum ConfChangeTransition
 {
-    /// <summary>Single step where possible, else joint and left by itself.</summary>
+    /// <summary>
+    /// A single step if possible; otherwise a joint configuration that the leader leaves automatically.
+    /// </summary>
     Auto = 0,
 
-    /// <summary>Joint, left by itself.</summary>
+    /// <summary>A joint configuration that the leader leaves automatically.</summary>
     JointImplicit = 1,
 
-    /// <summary>Joint, left by an empty change.</summary>
+    /// <summary>A joint configuration that the host leaves by proposing an empty change.</summary>
     JointExplicit = 2,
 }
 
@@ -41,7 +43,9 @@ public enum ConfChangeTransition
 [Experimental("ORLEANSRAFT001")]
 public readonly record struct ConfChangeSingle(ConfChangeType Type, ReplicaId Replica);
 
-/// <summary>The single-step form of a configuration change (etcd's first version), kept for the log's sake.</summary>
+/// <summary>
+/// The single-step form of a configuration change (etcd's first version), kept because logs may contain it.
+/// </summary>
 /// <param name="Type">What to do.</param>
 /// <param name="Replica">The replica.</param>
 /// <param name="Context">Opaque to Raft.</param>

@@ -6,14 +6,14 @@ using System.Diagnostics.CodeAnalysis;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// Bytes of configuration changes in entries: etcd's raftpb encoding. It stands in Core, not in Wire, because a leader
-/// judges changes that are proposed, and a candidate looks for changes that are not applied.
+/// Encodes configuration changes in entries, in etcd's raftpb format. The codec is in Core, not in Wire, because a
+/// leader checks proposed changes, and a candidate looks for unapplied ones.
 /// </summary>
 /// <remarks>
-/// Every replica must read the same change from the same bytes, else their configurations part for ever. So reading has
-/// no settings and no tolerance of its own: a known field of the wrong kind, a number that is no operation and bytes
-/// that end too early are no change at all, on every replica alike, and the entry is applied as one that changes
-/// nothing. Unknown fields are passed over, as protobuf does: a newer etcd may write them.
+/// Every replica must decode the same change from the same bytes, or their configurations diverge for ever. So decoding
+/// is strict and has no settings. A known field with the wrong wire type, an unknown operation or truncated bytes make
+/// the change invalid on every replica alike, and its entry is applied without effect. Unknown varint and
+/// length-delimited fields are skipped, as in protobuf: a newer etcd may write them.
 /// </remarks>
 [Experimental("ORLEANSRAFT001")]
 public static class ConfChangeCodec
@@ -40,8 +40,8 @@ public static class ConfChangeCodec
     public static byte[] Encode(ConfChange change)
     {
         ArgumentNullException.ThrowIfNull(change);
-        // Etcd's field 1 is an id that Raft does not look at. Its encoder writes it all the same, and equal bytes can
-        // be compared by golden files.
+        // Field 1 is an id that Raft ignores. Etcd's encoder writes it anyway, and writing the same bytes allows a
+        // comparison with golden files.
         return
         [
             .. Number(1, 0),
@@ -57,7 +57,7 @@ public static class ConfChangeCodec
     /// </summary>
     public static bool TryDecode(in Entry entry, out ConfChangeV2 change)
     {
-        // By the entry's type, never by the look of its bytes: some bytes are both forms.
+        // The entry's type decides the form, because some byte sequences are valid in both forms.
         change = new ConfChangeV2();
         return entry.Type switch
         {
@@ -82,8 +82,8 @@ public static class ConfChangeCodec
         return true;
     }
 
-    // Fields may come in any order and more than once, as protobuf allows: of numbers and bytes the last counts,
-    // operations add up.
+    // As in protobuf, fields may come in any order and more than once. The last transition and the last context win;
+    // operations accumulate.
     private static bool TryDecodeGeneral(ReadOnlyMemory<byte> data, ref ConfChangeV2 change)
     {
         if (
@@ -155,8 +155,8 @@ public static class ConfChangeCodec
         return !reader.IsBroken;
     }
 
-    // Replica 0 is allowed: an operation on no replica is how a host rejects a change that is committed already. The
-    // numbers of the local threads are not: they would become members that get entries.
+    // Replica 0 is allowed: a host uses it to reject a change that is already committed. The ids of the local threads
+    // are not allowed, since they would become members and be sent entries.
     private static bool IsKnown(long type, long replica) =>
         type is >= 0 and <= (long)ConfChangeType.AddLearnerNode
         && replica >= 0
@@ -164,7 +164,7 @@ public static class ConfChangeCodec
 
     private static byte[] Number(int field, long value) => [.. VarintOf((field << 3) | Varint), .. VarintOf(value)];
 
-    // Changes are rare and small, so that an array for each field is no matter. No bytes are no field.
+    // Changes are rare and small, so an array per field is acceptable. An empty value is not written.
     private static byte[] Blob(int field, ReadOnlySpan<byte> data) =>
         data.IsEmpty ? [] : [.. VarintOf((field << 3) | Bytes), .. VarintOf(data.Length), .. data];
 
@@ -182,8 +182,8 @@ public static class ConfChangeCodec
     private readonly record struct Field(int Number, int Wire, long Value, ReadOnlyMemory<byte> Blob);
 
     /// <summary>
-    /// Protobuf as far as the three messages need it: varints and bytes. Fixed widths and groups stand in none of them,
-    /// so they break the reading instead of being skipped by code that nothing would ever test.
+    /// Reads the subset of protobuf that the three messages use: varints and length-delimited fields. Fixed-width
+    /// fields and groups count as malformed, since code to skip them would never be exercised.
     /// </summary>
     private ref struct Reader(ReadOnlyMemory<byte> data)
     {
@@ -191,15 +191,14 @@ public static class ConfChangeCodec
 
         public bool IsBroken { get; private set; }
 
-        /// <summary>Moves to the next field with a number; false at the end, and at malformed bytes.</summary>
+        /// <summary>Moves to the next field that has this number; false at the end, and at malformed bytes.</summary>
         public bool TryFind(int number, int wire, out Field field)
         {
             while (TryNext(out field))
             {
                 if (field.Number == number)
                 {
-                    // A known field of another wire type: a parser that passed over it would read a change of
-                    // replica 0.
+                    // A known field with another wire type is malformed: skipping it would yield a change of replica 0.
                     IsBroken = field.Wire != wire;
                     return !IsBroken;
                 }
@@ -216,7 +215,8 @@ public static class ConfChangeCodec
                 return false;
             }
 
-            // A tag has 32 bits, as in every protobuf parser: a reader that took more would go on where others end.
+            // A tag has 32 bits, as in every protobuf parser; allowing more would accept input that other parsers
+            // reject.
             if (
                 !TryVarint(out var tag)
                 || tag > uint.MaxValue
@@ -231,8 +231,8 @@ public static class ConfChangeCodec
             return true;
         }
 
-        // What stands behind a tag. Fixed widths and groups end the reading here: their length is not looked at, so
-        // nothing behind them could be found.
+        // Reads the value after a tag. A fixed-width field or a group is an error: the reader does not determine its
+        // length, so it could not find the next field.
         private bool TryField(int number, int wire, out Field field)
         {
             field = default;
@@ -245,7 +245,8 @@ public static class ConfChangeCodec
             {
                 if (value > long.MaxValue)
                 {
-                    // Etcd's numbers are unsigned, ours are not; no valid term, index or replica comes near.
+                    // Etcd's numbers are unsigned and Core's are signed; no valid term, index or replica id is this
+                    // large.
                     return false;
                 }
 
@@ -253,7 +254,7 @@ public static class ConfChangeCodec
                 return true;
             }
 
-            // Before anything is made of it: a length is the sender's claim, and may be any number.
+            // The length comes from the sender and may be any number, so it is checked before use.
             if (value > (ulong)_rest.Length)
             {
                 return false;
@@ -273,8 +274,8 @@ public static class ConfChangeCodec
                 value |= (ulong)(span[i] & 0x7f) << (7 * i);
                 if (span[i] < 0x80)
                 {
-                    // Ten bytes hold 70 bits; of the tenth only one bit is left of 64. More would be cut off by the
-                    // shift, and read as another number.
+                    // Ten bytes hold 70 bits, so the tenth byte may use only its lowest bit. The shift would drop
+                    // higher bits and yield a wrong number.
                     _rest = _rest[(i + 1)..];
                     return i < 9 || span[i] == 1;
                 }

@@ -47,14 +47,14 @@ internal sealed class ConfChanger
         new ConfChanger(tracker, 0).Work(change);
 
     /// <summary>
-    /// Makes the tracker hold a stored configuration, at a start or from a snapshot. Null, or why what is stored is
-    /// none.
+    /// Installs a stored configuration in the tracker, at a start or from a snapshot. Returns null, or why the
+    /// configuration is invalid.
     /// </summary>
     public static string? Restore(ProgressTracker tracker, long lastIndex, ConfState state)
     {
         tracker.Install(MembershipConfig.Empty, []);
-        // From nothing, not from the configuration at hand: what a snapshot does not name is not a member, and progress
-        // made in another one means nothing.
+        // Starts from the empty configuration: a replica that the snapshot does not name is no member, and progress
+        // from another configuration does not carry over.
         var changer = new ConfChanger(tracker, lastIndex);
         changer._incoming.UnionWith(state.Voters);
         changer._outgoing.UnionWith(state.VotersOutgoing);
@@ -74,8 +74,8 @@ internal sealed class ConfChanger
         return changer.Finish();
     }
 
-    // No change at all leaves a joint configuration; several voters, or the request for it, enter one; what is left is
-    // simple (thesis §4.3).
+    // An empty change leaves a joint configuration. Several operations, or a joint transition, enter one. Any other
+    // change is a single step (thesis §4.3).
     private string? Work(ConfChangeV2 change) =>
         change.LeavesJoint ? LeaveJoint()
         : change.EntersJoint ? EnterJoint(change.Transition is not ConfChangeTransition.JointExplicit, change.Changes)
@@ -94,8 +94,8 @@ internal sealed class ConfChanger
             return "a configuration without voters cannot become joint";
         }
 
-        // Both halves begin equal. So the first joint configuration needs no more than the old one did, and nothing
-        // that is committed gets lost on the way.
+        // Both halves start as the old voters. So every quorum of the joint configuration includes a majority of the
+        // old one, and no committed entry is lost.
         _outgoing.UnionWith(_incoming);
         Invariant.Holds(
             _learnersNext.Count == 0 && !_autoLeave,
@@ -110,7 +110,7 @@ internal sealed class ConfChanger
         return problem;
     }
 
-    // What was put off while the outgoing half still voted happens now, and a replica that is in no half is dropped.
+    // Demotes the voters whose demotion was deferred, and drops the replicas that were only in the outgoing half.
     private string? LeaveJoint()
     {
         if (_outgoing.Count == 0)
@@ -143,7 +143,7 @@ internal sealed class ConfChanger
         return null;
     }
 
-    // One voter at a time, so that any majority of before and any of after have one in common.
+    // Changes at most one voter, so that every old majority shares a voter with every new majority.
     public string? Simple(ImmutableArray<ConfChangeSingle> changes)
     {
         if (_outgoing.Count > 0)
@@ -167,16 +167,15 @@ internal sealed class ConfChanger
         return before.Count > 1 ? "more than one voter changes without a joint configuration" : null;
     }
 
-    // In the order in which they are written, each on what the one before left: adding and removing the same replica is
-    // allowed and does nothing. Etcd's order too, so that the same entry gives the same configuration in both.
+    // Applies the operations in order, each to the result of the one before; adding a new replica and removing it again
+    // is allowed and has no effect. Etcd uses the same order, so the same entry gives the same configuration in both.
     private string? Apply(ImmutableArray<ConfChangeSingle> changes)
     {
         foreach (var change in changes)
         {
             if (change.Replica.IsNone)
             {
-                // The host's way to reject a change that is committed already: it is applied, without an effect, on
-                // every replica.
+                // A host rejects an already committed change this way: every replica applies it without effect.
                 continue;
             }
 
@@ -192,14 +191,14 @@ internal sealed class ConfChanger
                     Remove(change.Replica);
                     break;
                 case ConfChangeType.UpdateNode:
-                    // Its address or the like: the host reads that from the entry's context.
+                    // The replica's address or similar data changed; the host reads that from the entry's context.
                     break;
                 default:
                     return $"unknown operation {change.Type}";
             }
         }
 
-        // Nothing could ever be committed again, not even the way back.
+        // Without voters nothing could be committed again, not even a change that adds a voter.
         return _incoming.Count == 0 ? "no voter would be left" : null;
     }
 
@@ -221,8 +220,8 @@ internal sealed class ConfChanger
         Invariant.Holds(_incoming.Contains(id) && !_members[id].IsLearner, $"{id} was made a voter and is none");
     }
 
-    // A new member, a voter that is demoted, or a learner already. A voter of the outgoing half becomes a learner
-    // later, when that half is left (thesis §4.2.1 has learners; etcd adds learners-next for this case).
+    // Adds a learner, demotes a voter, or keeps a learner. A voter of the outgoing half becomes a learner only when the
+    // joint configuration is left (thesis §4.2.1 has learners; etcd adds LearnersNext for this case).
     private void MakeLearner(ReplicaId id)
     {
         if (!_members.TryGetValue(id, out var member))
@@ -232,8 +231,7 @@ internal sealed class ConfChanger
             return;
         }
 
-        // Its progress stays, also of one that is a learner already: it has acknowledged what it has, whether that
-        // counts or not.
+        // An existing member keeps its progress: its acknowledgements stay true whether or not it votes.
         Remove(id);
         _members[id] = member;
         if (_outgoing.Contains(id))
@@ -253,7 +251,7 @@ internal sealed class ConfChanger
         );
     }
 
-    // Replicas of the outgoing half still get entries: it may be needed for a quorum until the joint
+    // A replica of the outgoing half stays a member and gets entries: a quorum may need it until the joint
     // configuration is left.
     private void Remove(ReplicaId id)
     {
@@ -266,7 +264,7 @@ internal sealed class ConfChanger
         }
     }
 
-    /// <summary>The copy takes effect, if it is a configuration at all.</summary>
+    /// <summary>Installs the copy in the tracker if it is valid. Returns null, or why it is invalid.</summary>
     public string? Finish()
     {
         if (CheckInvariants() is { } problem)
@@ -286,14 +284,15 @@ internal sealed class ConfChanger
 
         Invariant.Holds(position == peers.Length, $"{position} of {peers.Length} members have progress");
 
-        // All at once at the end: a problem found on the way has changed nothing, and no quorum is ever counted in half
-        // of a change.
+        // Installs everything at the end, so that a failed change leaves the tracker untouched and no quorum is counted
+        // in a half-changed configuration.
         var voters = new JointConfig(new MajorityConfig([.. _incoming]), new MajorityConfig([.. _outgoing]));
         _tracker.Install(new MembershipConfig(voters, [.. _learners], [.. _learnersNext], _autoLeave), peers);
         return null;
     }
 
-    // As a refusal, not as a fault: what is proposed, or stored, may be nonsense without this replica being broken.
+    // Returns the problem instead of faulting: a proposed or stored configuration may be invalid although this replica
+    // is intact.
     private string? CheckInvariants()
     {
         foreach (var (id, member) in _members)

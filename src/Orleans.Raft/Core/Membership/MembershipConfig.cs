@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace Orleans.Raft.Core;
 
-/// <summary>A configuration in the form in which decisions are made. A value: changes make a new one.</summary>
+/// <summary>
+/// A configuration in the form that quorum decisions use. Immutable: a change creates a new instance.
+/// </summary>
 /// <param name="Voters">Replicas that vote.</param>
 /// <param name="Learners">Replicas that get entries and don't vote; none is a voter of either half.</param>
 /// <param name="LearnersNext">Voters of the outgoing half that become learners when it is left. They keep voting until
@@ -17,7 +19,7 @@ internal sealed record MembershipConfig(
 {
     public static readonly MembershipConfig Empty = new(default, [], [], false);
 
-    /// <summary>What is always true of a configuration (thesis §4.1, §4.3), however it came about.</summary>
+    /// <summary>Checks the invariants of any configuration (thesis §4.1, §4.3).</summary>
     public void AssertInvariants()
     {
         Voters.Incoming.AssertInvariants();
@@ -34,7 +36,7 @@ internal sealed record MembershipConfig(
         );
         foreach (var learner in Learners)
         {
-            // It would be counted in a quorum by its acknowledgements and ignored in another by its role.
+            // A replica that is both would count as a voter in one quorum and be ignored as a learner in another.
             Invariant.Holds(!Voters.Contains(learner), $"{learner} votes and learns: {this}");
         }
 

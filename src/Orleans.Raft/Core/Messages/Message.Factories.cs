@@ -3,7 +3,7 @@ using System.Collections.Generic;
 
 namespace Orleans.Raft.Core;
 
-/// <summary>One factory per kind of message that travels: it shows which fields the kind carries.</summary>
+/// <summary>Factory methods for the messages between replicas; each shows which fields its kind carries.</summary>
 public sealed partial class Message
 {
     /// <summary>A message as it arrived, field by field; for codecs.</summary>
@@ -44,7 +44,9 @@ public sealed partial class Message
             Responses = responses ?? NoResponses,
         };
 
-    /// <summary>Entries behind <paramref name="previous"/>, or none to probe or to send the commit index.</summary>
+    /// <summary>
+    /// Sends the entries after <paramref name="previous"/>; without entries it probes or carries the commit index.
+    /// </summary>
     public static Message Append(
         ReplicaId from,
         ReplicaId to,

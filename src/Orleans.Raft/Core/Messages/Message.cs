@@ -71,7 +71,9 @@ public sealed partial class Message
     /// </summary>
     public TimeSpan Promise { get; internal set; }
 
-    /// <summary>True in votes of a leadership transfer, which stickiness does not stop.</summary>
+    /// <summary>
+    /// True in the vote requests of a leadership transfer, which voters answer even if they have a working leader.
+    /// </summary>
     public bool IsCampaignTransfer { get; internal set; }
 
     /// <summary>Entries to append, or to apply.</summary>
@@ -106,7 +108,7 @@ public sealed partial class Message
         return _ownResponses;
     }
 
-    /// <summary>Clears everything but the lists' capacity, and that too where it is unusual.</summary>
+    /// <summary>Clears all fields. The lists keep their capacity, except an unusually large list of entries.</summary>
     internal void Clear()
     {
         (Type, From, To, Vote) = (default, default, default, default);

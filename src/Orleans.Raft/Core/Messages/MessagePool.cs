@@ -3,16 +3,15 @@ using System.Collections.Generic;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// Messages of one node that its host has given back. Bounded in number, and no message keeps room for more entries
-/// than a usual burst has: a process holds thousands of nodes.
+/// Messages that the host has returned to one node for reuse. A process holds thousands of nodes, so the pool limits
+/// the number of messages, and no message keeps capacity for more entries than a usual burst has.
 /// </summary>
 internal sealed class MessagePool
 {
-    // What a node has under way to six peers at a time with room to spare; what is beyond is garbage, as it would be
-    // without a pool.
+    // More than a node has in flight to six peers at a time. Further messages are left to the garbage collector.
     private const int MaxIdle = 64;
 
-    // Null until something comes back.
+    // Created when the first message is returned.
     private Stack<Message>? _idle;
 
     /// <summary>An empty message.</summary>
@@ -32,13 +31,15 @@ internal sealed class MessagePool
         return message;
     }
 
-    /// <summary>Takes a message back. Twice the same is once: else two would be given the same one.</summary>
+    /// <summary>
+    /// Takes a message back. A second return of the same message is ignored, or the pool would rent it out twice.
+    /// </summary>
     public void Return(Message message)
     {
         _idle ??= [];
         if (!message.IsInPool && _idle.Count < MaxIdle)
         {
-            // Cleared now, not when it is rented: idle it must not keep payloads alive.
+            // Cleared on return, not on rent, so that an idle message keeps no payloads alive.
             message.Clear();
             message.IsInPool = true;
             _idle.Push(message);
@@ -49,6 +50,6 @@ internal sealed class MessagePool
         }
     }
 
-    /// <summary>The node will send nothing for a while: what is idle becomes garbage.</summary>
+    /// <summary>Drops the pooled messages, because the node will send nothing for a while.</summary>
     public void Shrink() => _idle = null;
 }

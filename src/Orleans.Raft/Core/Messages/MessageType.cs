@@ -30,7 +30,7 @@ public enum MessageType
     /// <summary>A snapshot to install.</summary>
     MsgSnap = 7,
 
-    /// <summary>Heartbeat, carries the commit index and the position of pending reads.</summary>
+    /// <summary>Heartbeat; carries the commit index and the number of the round that confirms reads.</summary>
     MsgHeartbeat = 8,
 
     /// <summary>Answer to <see cref="MsgHeartbeat"/>.</summary>

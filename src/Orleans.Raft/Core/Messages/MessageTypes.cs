@@ -38,7 +38,10 @@ public static class MessageTypes
             or MessageType.MsgPreVoteResp => false,
         };
 
-    /// <summary>Answers, the local threads' too; those of replicas that are not tracked are refused.</summary>
+    /// <summary>
+    /// True for answers, including those of the local threads. The node refuses answers from replicas that it does not
+    /// track.
+    /// </summary>
     public static bool IsResponse(this MessageType type) =>
         type
             is MessageType.MsgAppResp
@@ -50,15 +53,15 @@ public static class MessageTypes
                 or MessageType.MsgStorageApplyResp;
 
     /// <summary>
-    /// Answers that promise something about the disk, rejections too: they leave only when what was decided before them
-    /// is durable.
+    /// Answers that make a promise about the disk, including rejections. They are sent only when all earlier decisions
+    /// are durable.
     /// </summary>
     internal static bool WaitsForDisk(this MessageType type) =>
         type is MessageType.MsgAppResp or MessageType.MsgVoteResp or MessageType.MsgPreVoteResp;
 
     /// <summary>
-    /// Kinds that only the leader of a term sends. A snapshot counts: only a leader sends one, though having one proves
-    /// nothing.
+    /// Kinds that a node sends only as leader. Includes snapshots, although a received snapshot does not prove that its
+    /// sender leads.
     /// </summary>
     internal static bool IsFromLeader(this MessageType type) =>
         type is MessageType.MsgApp or MessageType.MsgHeartbeat or MessageType.MsgSnap or MessageType.MsgTimeoutNow;

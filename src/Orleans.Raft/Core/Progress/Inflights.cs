@@ -7,7 +7,7 @@ namespace Orleans.Raft.Core;
 /// the limit.
 /// </summary>
 /// <remarks>
-/// A value, since it is a part of a peer's progress and of nothing else: a copy is a window of its own.
+/// A mutable struct, embedded in a peer's progress. Use it by reference: a copy would count separately.
 /// </remarks>
 internal struct Inflights(int maxMessages, long maxBytes)
 {
@@ -57,7 +57,7 @@ internal struct Inflights(int maxMessages, long maxBytes)
         );
     }
 
-    /// <summary>Messages that reach to <paramref name="index"/> or beyond never left.</summary>
+    /// <summary>Removes the messages that end at or after <paramref name="index"/>, because they never left.</summary>
     public void TakeBackFrom(long index)
     {
         while (Count > 0 && _ring[(_start + Count - 1) & (_ring.Length - 1)] is var last && last.Index >= index)
@@ -72,15 +72,16 @@ internal struct Inflights(int maxMessages, long maxBytes)
         );
     }
 
-    /// <summary>Nothing is in flight any more, or nothing of it counts.</summary>
+    /// <summary>Forgets all messages in flight.</summary>
     public void Reset()
     {
-        // The bytes too: a window that counted lost messages would stay full for ever (etcd raft issue 54).
+        // Resets the bytes too: a window that still counted lost messages would stay full for ever (etcd raft issue
+        // 54).
         Count = _start = 0;
         Bytes = 0;
     }
 
-    /// <summary>Gives room back if nothing is in flight.</summary>
+    /// <summary>Frees the ring if nothing is in flight.</summary>
     public void Shrink()
     {
         if (Count == 0)
@@ -91,8 +92,7 @@ internal struct Inflights(int maxMessages, long maxBytes)
     }
 
     /// <summary>
-    /// What is always true, for the peer that has acknowledged <paramref name="match"/> and is sent
-    /// <paramref name="next"/> next.
+    /// Checks the invariants, given the peer's <paramref name="match"/> and <paramref name="next"/> indexes.
     /// </summary>
     public void AssertInvariants(long match, long next)
     {
@@ -113,8 +113,8 @@ internal struct Inflights(int maxMessages, long maxBytes)
         Invariant.Holds(bytes == Bytes, $"{bytes} bytes are in flight, {Bytes} are counted");
     }
 
-    // Lazily, because a process holds thousands of groups, most of which are idle. A power of two, so that positions
-    // wrap by a mask.
+    // Grows on demand, because a process holds thousands of mostly idle groups. The size is a power of two, so
+    // positions wrap by a mask.
     private void Grow()
     {
         var larger = new (long, long)[Math.Max(4, _ring.Length * 2)];

@@ -2,20 +2,23 @@ using System;
 
 namespace Orleans.Raft.Core;
 
-/// <summary>What a leader knows about one replica's log, itself included, and how it sends to it.</summary>
+/// <summary>
+/// What a leader knows about the log of one member (possibly itself), and how it sends to that member.
+/// </summary>
 internal sealed class PeerProgress
 {
     private Inflights _inflights;
 
-    // Highest commit index sent; what was sent to a log that did not match may not have been taken, so it is bounded by
-    // Next - 1.
+    // Highest commit index sent to the peer. A peer takes no commit index from an append that it rejects, so this falls
+    // to Next - 1 when Next moves back.
     private long _sentCommit;
 
-    // The commit index that it must get without delay; 0 where the next append or heartbeat is soon enough.
+    // The commit index that the peer needs at once; 0 if the next append or heartbeat is soon enough.
     private long _awaitedCommit;
 
-    // Messages that may be in flight by what the way there took when it was full last; it grows with each
-    // acknowledgement. Else as much would be read from the log each time as the limits allow, and thrown away.
+    // Limit on messages in flight: set to the number in flight when the peer's channel was last full, and raised by
+    // each acknowledgement. Without it the leader would keep reading entries from the log that the channel then
+    // discards.
     private int _window = int.MaxValue;
 
     public PeerProgress(
@@ -61,7 +64,7 @@ internal sealed class PeerProgress
     /// <summary>Latest round of heartbeats that it answered in this term.</summary>
     public long AnsweredRound { get; private set; }
 
-    /// <summary>Leader's monotonic time until which it will not vote, as far as its answers say.</summary>
+    /// <summary>Until when the peer has promised not to vote, in the leader's monotonic time.</summary>
     public TimeSpan PromisedUntil { get; private set; } = TimeSpan.MinValue;
 
     public ref Inflights Inflights => ref _inflights;
@@ -86,7 +89,7 @@ internal sealed class PeerProgress
         PromisedUntil = TimeSpan.MinValue;
     }
 
-    /// <summary>An answer to a round; answers overtake each other, so the latest counts.</summary>
+    /// <summary>Records the answer to a round. Answers may be reordered, so the highest round counts.</summary>
     public void AnsweredHeartbeat(long round)
     {
         Invariant.Holds(round > 0, $"{this} answers round {round}, and rounds start at 1");
@@ -96,10 +99,12 @@ internal sealed class PeerProgress
     /// <summary>A promise not to vote; it is never taken back, so the longest counts.</summary>
     public void Promised(TimeSpan until) => PromisedUntil = until > PromisedUntil ? until : PromisedUntil;
 
-    /// <summary>Something was lost, or a snapshot has arrived: one message, then wait.</summary>
+    /// <summary>
+    /// Enters state Probe (send one message, then wait), after a lost message or a snapshot transfer.
+    /// </summary>
     public void BecomeProbe()
     {
-        // The snapshot that was on its way may have arrived: probe behind it.
+        // The pending snapshot may have arrived, so probing starts after it.
         var next = State is ProgressState.Snapshot ? Math.Max(Match + 1, PendingSnapshot + 1) : Match + 1;
         EnterState(ProgressState.Probe);
         RegressTo(next);
@@ -108,13 +113,13 @@ internal sealed class PeerProgress
     /// <summary>The logs agree up to <see cref="Match"/>: send without waiting.</summary>
     public void BecomeReplicate()
     {
-        // From behind what is matched, though more may be on its way: what arrives twice is ignored there, and what was
-        // lost would be missed.
+        // Sends from Match + 1 even if later entries are in flight: the peer ignores duplicates, and those entries may
+        // have been lost.
         EnterState(ProgressState.Replicate);
         Next = Match + 1;
     }
 
-    /// <summary>The log does not reach back to what the peer lacks.</summary>
+    /// <summary>Enters state Snapshot, because the entries that the peer lacks are compacted.</summary>
     public void BecomeSnapshot(long index)
     {
         Invariant.Holds(index > 0, $"the snapshot for {this} is empty");
@@ -129,12 +134,12 @@ internal sealed class PeerProgress
     }
 
     /// <summary>
-    /// The snapshot did not arrive. Probe from Match, not from behind a snapshot that was never applied.
+    /// The snapshot did not arrive, so probing resumes from Match instead of from the snapshot's index.
     /// </summary>
     public void AbortSnapshot()
     {
-        // In this order: BecomeProbe looks behind a snapshot that is on its way (etcd's comment in stepLeader warns of
-        // the same).
+        // PendingSnapshot must be cleared first, or BecomeProbe would probe after the snapshot (etcd warns of the same
+        // in stepLeader).
         Invariant.Holds(State is ProgressState.Snapshot, $"no snapshot is on its way that could be lost: {this}");
         PendingSnapshot = 0;
         BecomeProbe();
@@ -154,14 +159,13 @@ internal sealed class PeerProgress
                     _inflights.Add(Next - 1, bytes);
                 }
 
-                // Optimistically: Next moves at once, not when the answer comes, so that the next message need not wait
-                // for it. A message that fills the window, or an empty one that goes out with a full window, is the
-                // last until an answer arrives.
+                // Next advances at once, so the next message need not wait for an answer. Sending pauses until an
+                // answer arrives if the window is full after this message, even if the message was empty.
                 IsFlowPaused = _inflights.IsFull || _inflights.Count >= _window;
                 break;
             case ProgressState.Probe:
-                // One message with entries at a time. An empty one costs nothing and may carry news of what is
-                // committed, so it does not count.
+                // Only one probe with entries may be in flight. An empty append is cheap and may carry a new commit
+                // index, so it does not pause sending.
                 IsFlowPaused = count > 0;
                 break;
             case ProgressState.Snapshot:
@@ -171,8 +175,8 @@ internal sealed class PeerProgress
     }
 
     /// <summary>
-    /// Entries from an index on never left. What left before them is still on its way, and its answer goes on from
-    /// here.
+    /// Takes back the entries from an index on, which never left. Earlier appends are still in flight, and an answer to
+    /// them resumes sending.
     /// </summary>
     public void TakeBackFrom(long index)
     {
@@ -185,7 +189,7 @@ internal sealed class PeerProgress
                 RegressTo(first);
             }
 
-            // Never 0: with nothing in flight there would be no answer to open it again.
+            // At least 1: with nothing in flight, no acknowledgement would ever widen the window.
             _window = Math.Max(1, _inflights.Count);
             IsFlowPaused = true;
         }
@@ -196,13 +200,13 @@ internal sealed class PeerProgress
     /// </summary>
     public void SentCommit(long commit) => _sentCommit = commit;
 
-    /// <summary>Something waits until the peer commits up to an index.</summary>
+    /// <summary>Notes that the peer needs this commit index without delay.</summary>
     public void AwaitCommit(long index) => _awaitedCommit = Math.Max(_awaitedCommit, index);
 
     /// <summary>True when the awaited commit index was not sent to it yet.</summary>
     public bool LacksAwaitedCommit => _sentCommit < _awaitedCommit;
 
-    /// <summary>True when the peer could commit more than was sent to it.</summary>
+    /// <summary>True when sending the commit index would let the peer commit more.</summary>
     public bool CanBumpCommit(long committed) => committed > _sentCommit && _sentCommit < Next - 1;
 
     /// <summary>
@@ -216,7 +220,7 @@ internal sealed class PeerProgress
             return false;
         }
 
-        // Next may run ahead of it by what is in flight, but what is acknowledged is never sent again.
+        // Next may be ahead of Match by the entries in flight, but never falls to an acknowledged entry.
         Match = index;
         Next = Math.Max(Next, index + 1);
         IsFlowPaused = false;
@@ -229,7 +233,9 @@ internal sealed class PeerProgress
         return true;
     }
 
-    /// <summary>A rejection of the append behind <paramref name="rejected"/>. False when it is old news.</summary>
+    /// <summary>
+    /// Handles the rejection of the append after index <paramref name="rejected"/>. False when the rejection is stale.
+    /// </summary>
     public bool TryDecreaseTo(long rejected, long hint)
     {
         Invariant.Holds(rejected >= 0 && hint >= 0, $"{this} rejects what is behind {rejected} and hints at {hint}");
@@ -237,30 +243,29 @@ internal sealed class PeerProgress
         {
             if (rejected <= Match)
             {
-                // It has acknowledged that since, or before: messages overtake each other.
+                // Stale: the peer has also acknowledged that index, and messages may be reordered.
                 return false;
             }
 
-            // To Match, not to the rejected index: the rejection may be older than the acknowledgement that set Match,
-            // and Next must stay above it.
+            // Goes back to Match + 1, not to the rejected index: the rejection may be older than the acknowledgement
+            // that set Match, and Next must stay above Match.
             RegressTo(Match + 1);
             return true;
         }
 
         if (Next - 1 != rejected)
         {
-            // One probe is out at a time, so a rejection of another place is of an earlier one.
+            // Only one probe is in flight, so a rejection of another index answers an earlier probe.
             return false;
         }
 
-        // At least one step back, or leader and follower could go on like this for ever, and never below what is
-        // matched.
+        // Goes back at least one index, or the same probe could be rejected for ever, but never below Match + 1.
         RegressTo(Math.Max(Math.Min(rejected, hint + 1), Match + 1));
         IsFlowPaused = false;
         return true;
     }
 
-    /// <summary>What is always true of a peer, as its leader sees it.</summary>
+    /// <summary>Checks the invariants of a peer's progress.</summary>
     public void AssertInvariants()
     {
         Invariant.Holds(Match >= 0, $"nothing lies before the first index: {this}");
@@ -297,7 +302,7 @@ internal sealed class PeerProgress
             _inflights.IsFull
         );
 
-    // Nothing of the former state's bookkeeping means anything in the next one.
+    // Clears the bookkeeping of the previous state, which has no meaning in the new one.
     private void EnterState(ProgressState state)
     {
         State = state;
@@ -311,7 +316,7 @@ internal sealed class PeerProgress
     {
         Invariant.Holds(next > Match, $"back to {next}, which {this} has acknowledged");
 
-        // The peer does not know a commit index from messages that it could not take.
+        // The peer has not learned the commit index from appends that it rejected or never got.
         Next = next;
         _sentCommit = Math.Min(_sentCommit, next - 1);
     }

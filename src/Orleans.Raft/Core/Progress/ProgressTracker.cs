@@ -10,7 +10,7 @@ namespace Orleans.Raft.Core;
 /// </summary>
 internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightBytes)
 {
-    // Made by an election's first answer: most nodes rest, and no election goes on.
+    // Created on the first answer of an election; most nodes are idle and hold no election.
     private Dictionary<ReplicaId, bool>? _votes;
     private PeerProgress[] _peers = [];
 
@@ -24,7 +24,9 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     /// <summary>Answers counted in the election that is going on.</summary>
     public int VoteCount => _votes?.Count ?? 0;
 
-    /// <summary>By position, for loops in which sending may change what is looked at.</summary>
+    /// <summary>
+    /// The member at a position, for loops that send messages and so may change the members' progress.
+    /// </summary>
     public PeerProgress At(int position) => _peers[position];
 
     /// <summary>Progress of a member, or null for any other replica.</summary>
@@ -43,8 +45,8 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     }
 
     /// <summary>
-    /// Progress of a new member. Nothing is known of its log, so it is probed from the end; its rejection shows where
-    /// it really stands.
+    /// Creates the progress of a new member. Its log is unknown, so the leader probes from the end of its own log; the
+    /// member's rejection then shows where the logs agree.
     /// </summary>
     public PeerProgress NewPeer(ReplicaId id, long lastIndex, bool isLearner) =>
         new(id, 0, Math.Max(lastIndex, 1), isLearner, maxInflightMessages, maxInflightBytes)
@@ -54,7 +56,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
             IsRecentlyActive = true,
         };
 
-    /// <summary>Another configuration takes effect, whole: half of a change is never visible.</summary>
+    /// <summary>Replaces configuration and progress together, so that no caller sees half of a change.</summary>
     public void Install(MembershipConfig config, PeerProgress[] peers)
     {
         // A voter must have progress, or it would be counted as having nothing and never be sent anything.
@@ -67,7 +69,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     public long Committed() => Config.Voters.CommittedIndex(new MatchOf(this));
 
     /// <summary>
-    /// The latest round of heartbeats that a quorum has answered. The leader needs no answer of itself.
+    /// The latest round of heartbeats that a quorum has answered. The leader counts as having answered every round.
     /// </summary>
     public long AnsweredRound(ReplicaId self) => Config.Voters.CommittedIndex(new RoundOf(this, self));
 
@@ -85,7 +87,9 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
     public bool IsQuorum(ReplicaId one, ReplicaId other) =>
         Config.Voters.VoteResult(new Pair(one, other)) is VoteResult.Won;
 
-    /// <summary>True when a member is no quorum alone, and no other has acknowledged more than it has.</summary>
+    /// <summary>
+    /// True when the member is not a quorum by itself, and no other member has acknowledged more than it has.
+    /// </summary>
     public bool NeedsOthersToCommit(ReplicaId id)
     {
         var match = Find(id)?.Match ?? 0;
@@ -100,14 +104,14 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
         return !IsQuorum(id, id);
     }
 
-    /// <summary>A new election, or none: answers to an earlier one must not count in it.</summary>
+    /// <summary>Forgets the votes, so that answers to an earlier election don't count in the next.</summary>
     public void ResetVotes() => _votes = null;
 
     /// <summary>Counts a vote; only the first answer of a voter counts.</summary>
     public VoteResult RecordVote(ReplicaId voter, bool granted)
     {
-        // A vote once given is durable where it was given, so a second answer that differs is a late one of another
-        // question (etcd keeps the first too).
+        // A voter's vote is durable and never changes, so a second, different answer is a late answer to another
+        // request (etcd also keeps the first).
         Invariant.Holds(!voter.IsNone && !voter.IsLocalThread, $"{voter} is no voter of {Config}");
         _votes ??= [];
         _votes.TryAdd(voter, granted);
@@ -136,7 +140,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
         return text.ToString();
     }
 
-    /// <summary>What is always true of a configuration and the progress of its members.</summary>
+    /// <summary>Checks the invariants of the configuration and of its members' progress.</summary>
     public void AssertInvariants()
     {
         Config.AssertInvariants();
@@ -155,7 +159,7 @@ internal sealed class ProgressTracker(int maxInflightMessages, long maxInflightB
             peer.AssertInvariants();
         }
 
-        // Each counted voter must be sent to, or a quorum could never be reached.
+        // Every voter needs progress, or it would get no entries and a quorum might never be reached.
         foreach (var voter in Config.Voters.Incoming.Voters)
         {
             Invariant.Holds(Find(voter) is not null, $"voter {voter} of {Config} has no progress");

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Core;
 /// </summary>
 internal interface IReplicaIndex
 {
-    /// <summary>The number, or 0 where nothing is known.</summary>
+    /// <summary>The voter's number; the lowest possible value (0 for an index) if it is unknown.</summary>
     long IndexOf(ReplicaId id);
 }
 

@@ -16,23 +16,22 @@ internal readonly record struct JointConfig(MajorityConfig Incoming, MajorityCon
     public bool Contains(ReplicaId id) => Incoming.Contains(id) || Outgoing.Contains(id);
 
     /// <summary>
-    /// True when this replica is the only voter of both halves, so that no other one could confirm anything. One voter
-    /// is not enough: it must be this one.
+    /// True when <paramref name="id"/> is the only voter in both halves, so that it needs no confirmation from another
+    /// replica. False if the only voter is another replica.
     /// </summary>
     public bool IsSoleVoter(ReplicaId id) =>
         Incoming.Count == 1 && Incoming.Contains(id) && (!IsJoint || (Outgoing.Count == 1 && Outgoing.Contains(id)));
 
     /// <summary>
-    /// What both halves have reached: an entry that only the new half has could be lost to a leader that the old half
-    /// elects (Raft §6).
+    /// The highest number that both halves have reached. An entry that only the new half has could be overwritten by a
+    /// leader that the old half elects (Raft §6).
     /// </summary>
     public long CommittedIndex<TIndex>(in TIndex acknowledged)
         where TIndex : struct, IReplicaIndex =>
         Math.Min(Incoming.CommittedIndex(acknowledged), Outgoing.CommittedIndex(acknowledged));
 
     /// <summary>
-    /// Won in both halves, or lost in either: a candidate that only one half elects could meet another one that the
-    /// other half elects (Raft §6).
+    /// Won if won in both halves, lost if lost in either. Otherwise each half could elect its own leader (Raft §6).
     /// </summary>
     public VoteResult VoteResult<TVotes>(in TVotes votes)
         where TVotes : struct, IReplicaVotes

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Core;
 internal readonly struct MajorityConfig(ReplicaId[] voters)
 {
     /// <summary>
-    /// What an empty quorum has committed: it never stands in the way of the other half of a joint one.
+    /// The committed index of an empty set of voters; it never limits the other half of a joint configuration.
     /// </summary>
     public const long Unbounded = long.MaxValue;
 
@@ -48,9 +48,8 @@ internal readonly struct MajorityConfig(ReplicaId[] voters)
             sorted[j] = index;
         }
 
-        // The highest number that more than half have reached is the one at which more than half stand at or above
-        // (Raft §5.3, figure 2: matchIndex of a majority). With an even number of voters the majority is one more than
-        // half: of 4 the 2nd smallest is on 3.
+        // Picks the highest number that a majority has reached (Raft §5.3, figure 2: matchIndex of a majority). A
+        // majority is count / 2 + 1 voters: of 4 voters, 3 have reached the second smallest number.
         return sorted[count - ((count / 2) + 1)];
     }
 
@@ -74,8 +73,8 @@ internal readonly struct MajorityConfig(ReplicaId[] voters)
             }
         }
 
-        // An empty quorum wins, so that a joint one behaves as its other half.
-        // A missing answer is no refusal: an election goes on while the missing votes could still win it.
+        // An empty set of voters wins, so that a joint configuration with an empty half behaves as its other half. A
+        // missing answer is not a refusal: the election continues while the missing votes could still win it.
         var needed = IsEmpty ? 0 : (Count / 2) + 1;
         Invariant.Holds(granted + missing <= Count, $"{granted} votes granted and {missing} missing of {Count}");
         return granted >= needed ? Core.VoteResult.Won
@@ -83,7 +82,7 @@ internal readonly struct MajorityConfig(ReplicaId[] voters)
             : Core.VoteResult.Lost;
     }
 
-    /// <summary>Ascending and distinct: a voter that stands twice would be counted twice.</summary>
+    /// <summary>Checks that the voters ascend and are distinct: a duplicate would be counted twice.</summary>
     public void AssertInvariants()
     {
         for (var i = 0; i < Count; i++)

@@ -9,9 +9,9 @@ public enum VoteResult
     /// <summary>Undecided: missing votes can still win or lose it.</summary>
     Pending = 1,
 
-    /// <summary>A quorum will not vote for it.</summary>
+    /// <summary>The candidate can no longer get a quorum.</summary>
     Lost,
 
-    /// <summary>A quorum has voted for it.</summary>
+    /// <summary>A quorum has voted for the candidate.</summary>
     Won,
 }

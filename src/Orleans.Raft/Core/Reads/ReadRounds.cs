@@ -4,21 +4,21 @@ using System.Collections.Generic;
 namespace Orleans.Raft.Core;
 
 /// <summary>A read that waits.</summary>
-/// <param name="From">The replica that sent it; none or this replica for a local read.</param>
+/// <param name="From">The replica that sent it; this replica for a local read.</param>
 /// <param name="Context">The sender's number for it.</param>
 /// <param name="Index">Commit index when the read was taken.</param>
-/// <param name="Round">Round of heartbeats that confirms it; 0 until the term's first commit.</param>
+/// <param name="Round">Round of heartbeats that confirms it; 0 until the read has a round.</param>
 internal readonly record struct PendingRead(ReplicaId From, long Context, long Index, long Round);
 
 /// <summary>
-/// Reads of one leadership and the rounds of heartbeats that confirm them. A read is confirmed by a quorum's answers to
-/// a round that started after it, or to any later one: a lost answer heals with the next tick, and a context that is
-/// used twice does no harm.
+/// The reads of one leadership and the rounds of heartbeats that confirm them. A read is confirmed when a quorum
+/// answers any round that was sent after the read arrived. So the next round makes up for a lost answer, and a reused
+/// context does no harm.
 /// </summary>
 internal sealed class ReadRounds
 {
-    // Rounds whose time is known, for leases. An answer that is later than so many heartbeats comes from a promise that
-    // is over anyway.
+    // Number of rounds whose send time is kept, for leases. The promise in an answer to an older round has expired
+    // anyway.
     private const int KnownRounds = 32;
 
     private readonly Queue<PendingRead> _confirming = [];
@@ -31,10 +31,12 @@ internal sealed class ReadRounds
     /// <summary>Number of the latest round; 0 before the first.</summary>
     public long Round { get; private set; }
 
-    /// <summary>The latest round's heartbeats have not left yet: a read that comes now is still before them.</summary>
+    /// <summary>
+    /// True until the latest round's heartbeats leave; a read that arrives meanwhile can use that round.
+    /// </summary>
     public bool IsRoundOpen { get; private set; }
 
-    /// <summary>Reads that wait, for whatever.</summary>
+    /// <summary>Number of waiting reads, in all queues.</summary>
     public int PendingCount => _confirming.Count + _awaitingCommit.Count + _gathered.Count;
 
     /// <summary>Reads wait for a round that is under way.</summary>
@@ -49,7 +51,7 @@ internal sealed class ReadRounds
     /// <summary>Starts a round whose heartbeats are sent not before <paramref name="now"/>.</summary>
     public long StartRound(TimeSpan now)
     {
-        // A lease is reckoned from here. Time that went back would let it end later than the promises it rests on.
+        // Leases count from this time. If time went back, a lease could outlast the promises on which it rests.
         Invariant.Holds(
             Round == 0 || now >= _sentAt[Round % KnownRounds],
             $"round {Round + 1} starts at {now}, before round {Round}"
@@ -66,7 +68,8 @@ internal sealed class ReadRounds
     }
 
     /// <summary>
-    /// The heartbeats have been handed out. A read that comes now may be later than they are, and needs the next round.
+    /// The heartbeats have been handed out. A read that arrives now may have begun after they were sent, so it needs
+    /// the next round.
     /// </summary>
     public void CloseRound() => IsRoundOpen = false;
 
@@ -81,19 +84,19 @@ internal sealed class ReadRounds
     /// <summary>Keeps a read until the leader knows what is committed.</summary>
     public void AwaitCommit(ReplicaId from, long context)
     {
-        // Without an index: that is what it waits for. It gets one when it is taken as if it came then.
+        // The read has no index yet; it gets one after the first commit, as if it had arrived then.
         Invariant.Holds(!from.IsNone, $"read {context} has no sender");
         _awaitingCommit.Enqueue(new PendingRead(from, context, 0, 0));
     }
 
     /// <summary>
-    /// Keeps a read until a quorum has answered the open round: then this replica was still leader after the read had
-    /// come.
+    /// Keeps a read until a quorum has answered the open round, which proves that this replica still led after the read
+    /// arrived.
     /// </summary>
     public void AwaitRound(ReplicaId from, long context, long committed)
     {
-        // Heartbeats that have left could be answered although a new leader was elected before the read came: a stale
-        // read.
+        // Heartbeats that have already left could have been answered before a new leader was elected and this read
+        // arrived. Confirming the read by them would allow a stale read.
         Invariant.Holds(
             IsRoundOpen,
             $"read {context} would be confirmed by round {Round}, whose heartbeats left before it came"
@@ -108,7 +111,7 @@ internal sealed class ReadRounds
     /// <summary>Keeps a read for the next round, which is not open yet.</summary>
     public void Gather(ReplicaId from, long context)
     {
-        // Without an index: it gets the one of the moment in which its round starts.
+        // The read has no index yet; it gets the commit index when its round starts.
         Invariant.Holds(IsConfirming, $"no round is under way that would bring read {context} to its own");
         _gathered.Enqueue(new PendingRead(from, context, 0, 0));
     }
@@ -122,7 +125,7 @@ internal sealed class ReadRounds
     /// <summary>Takes the oldest read whose round, or a later one, a quorum has answered.</summary>
     public bool TryTakeConfirmed(long round, out PendingRead read)
     {
-        // In order: a round confirms all reads of earlier ones, so the oldest is never kept waiting by a younger one.
+        // Reads are queued by round, and a round also confirms all earlier rounds, so only the head needs a check.
         Invariant.Holds(round >= 0, $"a quorum has answered round {round}");
         if (_confirming.TryPeek(out read) && read.Round <= round)
         {
@@ -138,8 +141,8 @@ internal sealed class ReadRounds
         _confirming.TryDequeue(out read) || _awaitingCommit.TryDequeue(out read) || _gathered.TryDequeue(out read);
 
     /// <summary>
-    /// Leadership is over, and its reads are taken. Answers to its rounds carry a term that is over and never arrive
-    /// here.
+    /// Resets the rounds when leadership ends, after all reads were taken. Late answers to these rounds carry an old
+    /// term and never get here.
     /// </summary>
     public void Reset()
     {
@@ -149,7 +152,7 @@ internal sealed class ReadRounds
         IsRoundOpen = false;
     }
 
-    /// <summary>Gives room back that reads of a busy time needed.</summary>
+    /// <summary>Frees the queues' unused capacity.</summary>
     public void Shrink()
     {
         _confirming.TrimExcess();
@@ -157,7 +160,7 @@ internal sealed class ReadRounds
         _gathered.TrimExcess();
     }
 
-    /// <summary>What is always true of the reads that wait.</summary>
+    /// <summary>Checks the invariants of the rounds and the waiting reads.</summary>
     public void AssertInvariants()
     {
         Invariant.Holds(Round >= 0, $"rounds start at 1: {Round}");

@@ -9,7 +9,9 @@ public enum ProposeStatus
     /// <summary>Appended to the leader's log at <see cref="ProposeResult.Id"/>; not yet committed.</summary>
     Accepted = 0,
 
-    /// <summary>Sent to the leader; there is no answer but the entry's application, if it is committed.</summary>
+    /// <summary>
+    /// Sent to the leader. No reply comes; the proposer sees the entry only if it is committed and applied.
+    /// </summary>
     Forwarded,
 
     /// <summary>

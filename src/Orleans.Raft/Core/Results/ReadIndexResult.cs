@@ -3,8 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// What became of a read request. When it was taken, a <see cref="ReadState"/> follows in a later Ready, if no message
-/// is lost.
+/// What became of a read request. If it was accepted, a <see cref="ReadState"/> follows in a later Ready unless a
+/// message is lost.
 /// </summary>
 /// <param name="IsAccepted">True when an answer can come; ask again, under a new context, when none does in
 /// time.</param>

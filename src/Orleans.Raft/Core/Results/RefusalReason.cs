@@ -6,12 +6,10 @@ namespace Orleans.Raft.Core;
 [Experimental("ORLEANSRAFT001")]
 public enum RefusalReason
 {
-    /// <summary>It was not.</summary>
+    /// <summary>Not refused or ignored.</summary>
     None = 0,
 
-    /// <summary>
-    /// The replica has faulted; <see cref="RaftNode.Fault"/> has the reason. It answers everything with this.
-    /// </summary>
+    /// <summary>The replica has faulted and refuses every input; <see cref="RaftNode.Fault"/> has the cause.</summary>
     Faulted,
 
     /// <summary>No leader is known; retry after an election.</summary>
@@ -41,7 +39,7 @@ public enum RefusalReason
     /// <summary>Too many reads wait for the leader's first commit; retry later.</summary>
     PendingReadLimit,
 
-    /// <summary>Proposals are not forwarded by configuration; ask the leader.</summary>
+    /// <summary>The settings turn forwarding of proposals off; send the proposal to the leader.</summary>
     ForwardingDisabled,
 
     /// <summary>An earlier configuration change is not yet applied.</summary>
@@ -83,7 +81,7 @@ public enum RefusalReason
     /// <summary>The message has no meaning for this role, and that is normal.</summary>
     Irrelevant,
 
-    /// <summary>Leadership, or its term, ended before the answer was sure; ask again.</summary>
+    /// <summary>The leader lost its leadership, or could not confirm the read; ask again.</summary>
     LeadershipLost,
 
     /// <summary>Lease reads are configured; forgetting the leader would break the promise not to vote.</summary>

@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// Outcome of a request to hand leadership over. Whether the transfer succeeds shows in the next leader.
+/// Outcome of a request to hand leadership over. Only the next leader's identity shows whether the transfer succeeded.
 /// </summary>
 /// <param name="IsAccepted">True when the transfer goes on, here or at the leader it was sent to.</param>
 /// <param name="IsForwarded">True when the request went to the leader.</param>

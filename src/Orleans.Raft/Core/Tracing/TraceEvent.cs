@@ -3,9 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace Orleans.Raft.Core;
 
 /// <summary>
-/// One decision of a node, for logs and for the reports of tests. A value that the host takes when it likes
-/// (<see cref="RaftNode.TryTakeTrace"/>), not a callback: no foreign code runs inside a verb, so none can throw there,
-/// call the node again, or make a replay differ.
+/// One decision of a node, for logs and test reports. The host polls for events (<see cref="RaftNode.TryTakeTrace"/>).
+/// There is no callback, so no foreign code can throw inside a verb, re-enter the node, or make a replay differ.
 /// </summary>
 /// <param name="Kind">What happened.</param>
 /// <param name="Replica">The replica.</param>
@@ -14,7 +13,7 @@ namespace Orleans.Raft.Core;
 /// <param name="Leader">The leader it knows afterwards, or none.</param>
 /// <param name="Peer">The other replica concerned, or none.</param>
 /// <param name="Position">The position concerned, see <see cref="TraceKind"/>.</param>
-/// <param name="Sending">How entries are sent to the peer from now on, where that is what happened.</param>
+/// <param name="Sending">The peer's new state, for <see cref="TraceKind.PeerStateChanged"/>.</param>
 /// <param name="Reason">Why something was refused, or none.</param>
 [Experimental("ORLEANSRAFT001")]
 public readonly record struct TraceEvent(

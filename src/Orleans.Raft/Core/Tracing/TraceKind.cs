@@ -9,12 +9,10 @@ public enum TraceKind
     /// <summary>The replica entered a role, perhaps the same one in a new term.</summary>
     RoleEntered = 0,
 
-    /// <summary>The replica knows another leader than before, or none any more.</summary>
+    /// <summary>The known leader changed, possibly to none.</summary>
     LeaderChanged,
 
-    /// <summary>
-    /// The replica gave its vote, or would give it, in a pre-vote; the position is the candidate's last entry.
-    /// </summary>
+    /// <summary>The replica granted a vote or a pre-vote; the position is the candidate's last entry.</summary>
     VoteGranted,
 
     /// <summary>The replica refused a vote; the position is the candidate's last entry.</summary>
@@ -26,9 +24,7 @@ public enum TraceKind
     /// <summary>The commit index moved; the position has no term.</summary>
     Committed,
 
-    /// <summary>
-    /// The leader sends to a peer in another way than before; the position is what the peer has acknowledged.
-    /// </summary>
+    /// <summary>A peer's <see cref="ProgressState"/> changed; the position is what the peer has acknowledged.</summary>
     PeerStateChanged,
 
     /// <summary>A snapshot goes to a peer.</summary>
