@@ -37,13 +37,14 @@ internal sealed partial class BootClock : TimeProvider
             );
     }
 
-    // It takes nanoseconds and blocks nothing: the runtime need not be told of it.
+    // The call takes nanoseconds and never blocks, so it can skip the GC transition.
     [SuppressGCTransition]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     [LibraryImport("libc", EntryPoint = "clock_gettime")]
     private static partial int GetTime(int clock, out Time time);
 
-    // Without that attribute the library is looked for when it is first called, which is on Windows only.
+    // No SuppressGCTransition here, so the runtime loads kernel32 only on the first call, which happens only on
+    // Windows.
     [DefaultDllImportSearchPaths(DllImportSearchPath.System32)]
     [LibraryImport("kernel32")]
     private static partial long GetTickCount64();

@@ -4,22 +4,23 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Knows the activations whose deactivation has begun. Orleans' directory leaves these out when it recovers a range,
-/// so their grains may be active elsewhere; yet their timers tick until their last call has ended, and a call that
-/// waited in a filter goes on (docs/safety.md#single-activation).
+/// Tracks the activations whose deactivation has begun. Orleans' directory omits them when it recovers a range, so
+/// their grains may be activated elsewhere. Yet Orleans runs their timers until their last call has ended, and
+/// continues calls that waited in a filter (docs/safety.md#single-activation).
 /// </summary>
 /// <param name="find">The activation to which this silo delivers a grain's calls; null if there is none.</param>
 internal sealed class Deactivations(Func<GrainId, IGrainContext?> find) : IActivationWorkingSetObserver
 {
-    // Weak: Orleans abandons an activation whose call never ends without saying so. The value is the number of
-    // recoveries that had ended when the deactivation began.
+    // Weak keys: Orleans abandons an activation whose call never ends, without a notification. The value is the number
+    // of recoveries that had ended when the deactivation began.
     private readonly ConditionalWeakTable<object, StrongBox<long>> _begun = [];
     private long _recoveriesBegun;
     private long _recoveriesEnded;
 
     /// <summary>
-    /// Looks activations up in Orleans' internal list: nothing public says that one was given up. Where a release of
-    /// Orleans lacks that list none is found, so that all whose deactivation has begun count as replaced.
+    /// Looks activations up in Orleans' internal ActivationDirectory, since no public API shows that an activation was
+    /// abandoned. If a release of Orleans lacks that class, every activation whose deactivation has begun counts as
+    /// replaced.
     /// </summary>
     public static Deactivations Create(IServiceProvider services)
     {
@@ -29,14 +30,16 @@ internal sealed class Deactivations(Func<GrainId, IGrainContext?> find) : IActiv
             : new Deactivations(static _ => null);
     }
 
-    /// <summary>Whether the deactivation has begun, of a grain that has an entry in the directory.</summary>
+    /// <summary>
+    /// Whether the grain's deactivation has begun. False for grains that don't use the grain directory.
+    /// </summary>
     public bool HasBegun(IGrainContext grain) =>
         _begun.TryGetValue(grain, out _)
         && grain.GetComponent<PlacementStrategy>() is not { IsUsingGrainDirectory: false };
 
     /// <summary>
-    /// Whether a recovery may have left the grain out, since its deactivation had begun; or Orleans has given it up as
-    /// stuck, which frees its entry while its calls go on.
+    /// Whether a deactivating grain may be active elsewhere: a recovery may have omitted it, or Orleans has abandoned
+    /// it as stuck, which frees its directory entry while its calls continue.
     /// </summary>
     public bool MayBeReplaced(IGrainContext grain) =>
         _begun.TryGetValue(grain, out var ended)
@@ -61,6 +64,6 @@ internal sealed class Deactivations(Func<GrainId, IGrainContext?> find) : IActiv
     public void OnDeactivating(IActivationWorkingSetMember member) =>
         _begun.TryAdd(member, new StrongBox<long>(Volatile.Read(ref _recoveriesEnded)));
 
-    /// <summary>From here on Orleans runs no tick.</summary>
+    /// <summary>Orleans runs no more timer ticks for this activation, so it needs no tracking.</summary>
     public void OnDeactivated(IActivationWorkingSetMember member) => _begun.Remove(member);
 }

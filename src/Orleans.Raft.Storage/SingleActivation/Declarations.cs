@@ -4,8 +4,8 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Silos that were declared dead and whose lease may not be over yet, with the moment from which this process knows it.
-/// That moment is later than the declaration, so the time reckoned from it is long enough.
+/// Silos that were declared dead and whose lease may not be over yet, each with the time at which this process learned
+/// of the declaration. That time is later than the declaration, so a wait counted from it is long enough.
 /// </summary>
 internal sealed class Declarations(TimeProvider clock)
 {
@@ -15,7 +15,7 @@ internal sealed class Declarations(TimeProvider clock)
     /// <summary>Completes when the next declaration is noted.</summary>
     public Task Changed => Volatile.Read(ref _changed).Task;
 
-    /// <summary>Notes a declaration that the table has. Only the first time counts.</summary>
+    /// <summary>Notes a declaration that is stored in the table. Only the first call for a silo counts.</summary>
     public void Note(SiloAddress silo, LeaseMark mark)
     {
         if (_silos.TryAdd(silo, (clock.GetTimestamp(), mark.Hold)))
@@ -26,7 +26,10 @@ internal sealed class Declarations(TimeProvider clock)
         }
     }
 
-    /// <summary>How long the silo's status must not become <c>Dead</c> yet; 0 when its lease is surely over.</summary>
+    /// <summary>
+    /// Time until the silo's status may become <c>Dead</c>: 0 when its lease is surely over, infinite if no declaration
+    /// is noted.
+    /// </summary>
     public TimeSpan Remaining(SiloAddress silo)
     {
         if (!_silos.TryGetValue(silo, out var declared))
@@ -38,7 +41,7 @@ internal sealed class Declarations(TimeProvider clock)
         return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
     }
 
-    /// <summary>Forgets all silos but those that are not dead yet.</summary>
+    /// <summary>Forgets all silos except the given ones, whose status is not <c>Dead</c> yet.</summary>
     public void Keep(IReadOnlyCollection<SiloAddress> silos)
     {
         foreach (var silo in _silos.Keys.Where(silo => !silos.Contains(silo)).ToList())

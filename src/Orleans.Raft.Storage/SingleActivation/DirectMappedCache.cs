@@ -8,9 +8,9 @@ using Orleans.Runtime.GrainDirectory;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// An array in front of Orleans' cache of grain addresses, which reads a clock, counts and writes to the entry on every
-/// call. It saves about what the look at the lease costs. Single activation does not depend on it: a silo that gets a
-/// call by an outdated address asks the directory before it activates the grain.
+/// An array in front of Orleans' cache of grain addresses, which on every look-up reads a clock, updates a counter and
+/// writes to the entry. The array saves about as much time as the lease check costs. Single activation does not depend
+/// on it: a silo that gets a call through an outdated address asks the directory before it activates the grain.
 /// </summary>
 internal sealed class DirectMappedCache : IGrainDirectoryCache, IAsyncDisposable
 {
@@ -26,7 +26,8 @@ internal sealed class DirectMappedCache : IGrainDirectoryCache, IAsyncDisposable
     {
         (_inner, _slots) = (inner, new GrainAddress?[Math.Clamp(options.CacheSize, 1, MaxSlots)]);
 
-        // The inner cache expires entries by their last use, so it must see each grain that is in use now and then.
+        // The inner cache expires entries by their last use. Clearing the array periodically lets it see which grains
+        // are still in use.
         var period = options.MaximumCacheTTL / 4;
         _expiry = clock.CreateTimer(_ => Array.Clear(_slots), null, period, period);
     }
@@ -34,7 +35,9 @@ internal sealed class DirectMappedCache : IGrainDirectoryCache, IAsyncDisposable
     /// <inheritdoc/>
     public IEnumerable<(GrainAddress ActivationAddress, int Version)> KeyValues => _inner.KeyValues;
 
-    /// <summary>Creates it in front of the LRU cache that Orleans would use, whatever the caching strategy.</summary>
+    /// <summary>
+    /// Creates the cache in front of Orleans' LRU cache, regardless of the configured caching strategy.
+    /// </summary>
     public static DirectMappedCache Create(IServiceProvider services)
     {
         var options = services.GetRequiredService<IOptions<GrainDirectoryOptions>>().Value;
@@ -67,7 +70,8 @@ internal sealed class DirectMappedCache : IGrainDirectoryCache, IAsyncDisposable
             return false;
         }
 
-        // A change since the look-up may have emptied the slot before it is filled here.
+        // A concurrent change may have cleared the slot between the look-up and this write. The result may then be
+        // stale, so the slot is cleared again.
         Interlocked.Exchange(ref slot, result);
         if (Volatile.Read(ref _changeCount) != changeCount)
         {

@@ -13,5 +13,5 @@ internal interface IMembershipReads
 /// <summary>One row of the membership table, as far as the lease is concerned.</summary>
 /// <param name="Silo">The silo's address, in its parsable form.</param>
 /// <param name="Status">Its status.</param>
-/// <param name="Mark">What <see cref="LeaseMark"/> says of it.</param>
+/// <param name="Mark">The lease recorded in its row.</param>
 internal sealed record SiloStanding(string Silo, Runtime.SiloStatus Status, LeaseMark Mark);

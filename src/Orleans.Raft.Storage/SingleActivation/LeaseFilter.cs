@@ -6,13 +6,14 @@ using Orleans.Serialization.Invocation;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Lets a grain call begin only while the silo has a lease. It looks at the clock when the call's turn has come, so a
-/// call that waited in a queue while the silo was frozen is refused, too. System targets, grain services, observers
-/// and this library's own grains are served always: replicas and voters do not depend on the lease.
+/// Lets a grain call begin only while the silo has a lease. The filter checks the clock when the call's turn starts, so
+/// it also refuses a call that was queued while the silo was frozen. System targets, grain services, observers and this
+/// library's own grains are always served: replicas and voters do not depend on the lease.
 /// </summary>
 internal sealed class LeaseFilter : IIncomingGrainCallFilter
 {
-    // A timer's tick is a call that must reach the timer, or it never ticks again; see LeasedTimerRegistry.
+    // A timer tick is a call too. The filter must let it through, or the timer never ticks again; LeasedTimerRegistry
+    // checks the lease instead.
     private const string TimerTick = "IGrainTimerInvoker";
 
     private readonly SiloLease _lease;
@@ -43,7 +44,7 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
         _isOnlyFilter = new Lazy<bool>(() => services.GetServices<IIncomingGrainCallFilter>().Count() == 1);
     }
 
-    /// <summary>Whether a grain, or whatever else is called, needs no lease.</summary>
+    /// <summary>Whether the target of a call is served without a lease.</summary>
     public static bool IsExempt(object? grain) =>
         grain is SystemTarget || grain?.GetType().Assembly == typeof(Configuration.RaftOptions).Assembly;
 
@@ -78,8 +79,8 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
                 + "it may be active on another silo by now. Repeat the call."
         );
 
-    // Calls the method as Orleans does in a silo without filters. The rest of the chain, context.Invoke(), would add an
-    // async method and copy every response: together 3 % of an empty call within a silo.
+    // Invokes the method directly, as Orleans does in a silo without filters. context.Invoke() would add an async
+    // method and copy every response, which together cost 3 % of an empty call within a silo.
     private Task InvokeMethodAsync(IIncomingGrainCallContext context)
     {
         var call = context.Request.Invoke();
@@ -89,8 +90,8 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
             return Task.CompletedTask;
         }
 
-        // Runs in the grain's turn, so no other call changes the result before it is copied. An await would do the same
-        // for 3 % more.
+        // The continuation runs in the grain's turn, so no other call changes the result before it is copied. An await
+        // would do the same but cost 3 % more.
         return call.AsTask()
             .ContinueWith(
                 _respond,

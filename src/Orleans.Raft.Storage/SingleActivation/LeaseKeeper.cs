@@ -5,9 +5,9 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Asks the voters again and again whether this silo was declared dead, and extends or ends its lease by the answer. Asks
-/// Orleans to write the status <c>Dead</c> of other silos that were declared dead when their leases are over: any silo
-/// does, so that one that ends meanwhile leaves nothing undone.
+/// Periodically asks the voters whether this silo was declared dead, and extends or ends its lease accordingly. Also
+/// asks Orleans to write the status <c>Dead</c> for other silos that were declared dead, once their leases are over.
+/// Every silo does this, so an eviction completes even if the silo that began it stops.
 /// </summary>
 internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
@@ -65,8 +65,8 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     {
         lifecycle.Subscribe(nameof(LeaseKeeper), ServiceLifecycleStage.AfterRuntimeGrainServices, Start, StopAsync);
 
-        // The silo becomes a member that serves with a lease, and not before. It must have seen its row by then, or it
-        // would take a table from which it was removed for one that it has yet to join.
+        // The silo becomes active only when it has a lease and has seen its own row. Otherwise it could mistake a table
+        // from which it was removed for a table that it has yet to join.
         lifecycle.Subscribe(
             nameof(LeaseKeeper),
             ServiceLifecycleStage.BecomeActive - 1,
@@ -118,7 +118,8 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     /// <summary>Asks once; returns when to ask next.</summary>
     private async Task<TimeSpan> AskAsync(TimeSpan pause)
     {
-        // The other half is for the next voter, where this one is frozen. Slower answers leave gaps between leases anyway.
+        // Waits half a lease at most, which leaves the other half for the next voter if this voter is frozen. Slower
+        // answers would leave gaps between leases anyway.
         using var limit = new CancellationTokenSource(_lease.Length / 2, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stopping.Token);
         var asked = _lease.Now();
@@ -142,7 +143,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
             }
             else
             {
-                // The start waits for the next answer.
+                // The silo's start waits until a read shows its row, so the next read comes sooner.
                 pause /= QuestionsInLease;
             }
         }
@@ -156,8 +157,8 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     }
 
     /// <summary>
-    /// A silo that was declared dead says in the table that it serves no more, which frees its grains at once, and is
-    /// ended by Orleans, as any that finds itself dead there.
+    /// If this silo was declared dead, writes its own status <c>Dead</c>, which frees its grains at once. Otherwise
+    /// refreshes Orleans' view. Orleans stops any silo that finds itself dead in the table.
     /// </summary>
     private async Task EndAsync(SiloStanding? own)
     {
@@ -205,7 +206,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         return pause;
     }
 
-    // Orleans ends the process of a silo that writes its own death before that tells the others.
+    // When a silo writes its own status Dead, Orleans ends its process before the silo has told the other silos.
     private bool HasEndedUnnoticed(SiloStanding silo) =>
         silo is { Mark.IsDeclaredDead: true, Status: SiloStatus.Dead }
         && _membership.CurrentSnapshot.GetSiloStatus(SiloAddress.FromParsableString(silo.Silo))

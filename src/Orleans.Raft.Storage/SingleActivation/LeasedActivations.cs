@@ -16,8 +16,8 @@ internal sealed class LeasedActivations(SiloLease lease) : IConfigureGrainContex
         [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out IConfigureGrainContext? configurator
     )
     {
-        // The context of a stateless worker has no lifecycle, and its workers are not configured. Their calls need the
-        // lease as all others do.
+        // The context of a stateless worker has no lifecycle, and Orleans does not configure its workers. Their calls
+        // still need the lease, which LeaseFilter checks.
         var placement = properties.Properties.GetValueOrDefault(WellKnownGrainTypeProperties.PlacementStrategy);
         configurator = placement == StatelessWorkerPlacement ? null : this;
         return configurator is not null;
@@ -26,7 +26,8 @@ internal sealed class LeasedActivations(SiloLease lease) : IConfigureGrainContex
     /// <inheritdoc/>
     public void Configure(IGrainContext context)
     {
-        // Twice: the state is read in between, which may take longer than the lease, and OnActivateAsync comes after.
+        // Checks twice: the grain's state is read between the two stages, which may take longer than the lease.
+        // OnActivateAsync runs after the second check.
         var check = new Check(lease, context);
         context.ObservableLifecycle.Subscribe(nameof(LeasedActivations), GrainLifecycleStage.First, check);
         context.ObservableLifecycle.Subscribe(nameof(LeasedActivations), GrainLifecycleStage.Last, check);

@@ -5,10 +5,10 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Makes a silo's death known to Orleans only when the silo serves no more. A silo that the others evict is declared
-/// dead first, by a mark in its row that ends its lease; its status becomes <c>Dead</c> after the lease is surely over.
-/// Whatever Orleans frees when it sees that status (entries of the grain directory, ranges of it, connections) is free in
-/// fact, on whichever silo and however late it sees it. A silo that ends itself refuses calls before its row says so.
+/// Lets Orleans see a silo as dead only when that silo has stopped serving. An evicted silo is first declared dead by a
+/// mark in its row, which stops the renewal of its lease; its status becomes <c>Dead</c> once the lease is surely over.
+/// So whatever Orleans frees on that status (directory entries, directory ranges, connections) is really free, on any
+/// silo and at any later time. A silo that stops itself refuses calls before it updates its row.
 /// </summary>
 internal sealed partial class LeasedMembershipTable : IMembershipTable
 {
@@ -55,10 +55,11 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
     {
         if (entry.SiloAddress.Equals(_self))
         {
-            // The entry itself, which Orleans keeps.
+            // Changes the entry itself, not a copy, because Orleans keeps this object.
             entry.FaultZone = LeaseMark.Of(_lease.Length).Value;
 
-            // Before the answer: where that is lost, Orleans finds the row and does not insert it again.
+            // Set before the insert is answered: if the answer is lost, Orleans finds the row and does not insert it
+            // again.
             _hasJoined = true;
         }
 
@@ -76,7 +77,8 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
         var mark = new LeaseMark(entry.FaultZone);
         if (entry.SiloAddress.Equals(_self))
         {
-            // The others ask a silo that is stopping for none of its grains any more.
+            // Other silos no longer ask a stopping silo for its grains when they recover a range, so the lease must end
+            // first.
             if (entry.Status is SiloStatus.Stopping or SiloStatus.Dead)
             {
                 _lease.End($"This silo is {entry.Status}.");
@@ -84,7 +86,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
         }
         else if (_hasJoined && !mark.IsDeclaredDead && !_lease.MaySuspect)
         {
-            // Orleans votes again after each further probe that fails.
+            // Drops the vote. Orleans votes again after each further failed probe.
             return Task.FromResult(false);
         }
         else if (mark.HasLease && entry.Status is SiloStatus.Dead)
@@ -97,7 +99,8 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
         }
         else if (mark.IsDeclaredDead)
         {
-            // Another vote adds nothing, and Orleans stops a silo that finds enough votes and no death.
+            // Drops the vote: it adds nothing, and Orleans stops any silo that finds a row with enough votes whose
+            // status is not Dead.
             return Task.FromResult(false);
         }
 
@@ -177,15 +180,17 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
     public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, CancellationToken.None);
 
     /// <summary>
-    /// Marks the row that Orleans has decided on, if it is still as it was; other rows may have changed. Orleans is
-    /// answered that the silo is not dead; <see cref="LeaseKeeper"/> asks it for that when the time has come.
+    /// Marks the silo's row as declared dead, unless the row has changed since Orleans read it; other rows may have
+    /// changed. Always returns false, since the status is not <c>Dead</c> yet. <see cref="LeaseKeeper"/> asks Orleans
+    /// to write that status when the lease is over.
     /// </summary>
     private async Task<bool> DeclareAsync(SiloAddress silo, string etag, CancellationToken cancellationToken)
     {
         bool isSettled;
         do
         {
-            // Orleans takes a silo that was declared dead for active, and would let it evict those that evicted it.
+            // Also checks this silo's own row: Orleans treats a silo that was declared dead as active, and would let it
+            // evict the silos that evicted it.
             var found = await _table.ReadAllAsync(cancellationToken).ConfigureAwait(false);
             isSettled =
                 found.TryGet(silo) is not { } row
@@ -200,8 +205,9 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
     }
 
     /// <summary>
-    /// Before this silo joins: waits for the end of the silos that were declared dead, as the earlier ones of all voters
-    /// that have just started are. Orleans would take them for active, and try to reach them for minutes.
+    /// Before this silo joins, waits out and evicts the silos that were declared dead, such as the previous
+    /// incarnations of voters that have just restarted. Orleans would treat them as active, and try to reach them for
+    /// minutes.
     /// </summary>
     private async Task<MembershipTableData> EvictDeclaredAsync(
         MembershipTableData found,
@@ -214,7 +220,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
             .ToList();
         foreach (var row in declared)
         {
-            // All before the first wait, so that their times run together.
+            // Notes all declarations before the first wait, so that the waits overlap.
             _declarations.Note(row.SiloAddress, new LeaseMark(row.FaultZone));
             LogDeclared(row.SiloName, row.SiloAddress, _declarations.Remaining(row.SiloAddress));
         }
@@ -228,8 +234,8 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
     }
 
     /// <summary>
-    /// Ends a silo before this one joins, mostly its own earlier incarnation. That a silo has started anew proves nothing
-    /// of the earlier one, so the start waits until its lease is over.
+    /// Evicts a silo before this silo joins, usually its own previous incarnation. A restart does not prove that the
+    /// previous incarnation has stopped, so the start waits until that incarnation's lease is over.
     /// </summary>
     private async Task<bool> EvictAsync(SiloAddress silo, CancellationToken cancellationToken)
     {
@@ -251,7 +257,7 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
             var remaining = _declarations.Remaining(silo);
             if (remaining == Timeout.InfiniteTimeSpan)
             {
-                // The keeper has forgotten it this moment, by an earlier read: the wait begins anew.
+                // LeaseKeeper has just dropped the declaration, based on an older read. The wait starts again.
                 continue;
             }
 
@@ -283,7 +289,8 @@ internal sealed partial class LeasedMembershipTable : IMembershipTable
         var (entry, etag) = row;
         var mark = new LeaseMark(entry.FaultZone).DeclaredDead;
 
-        // Without the votes: see UpdateRowAsync.
+        // Clears the votes: Orleans stops a silo that finds enough votes in a row that is not Dead (see
+        // UpdateRowAsync).
         (entry.FaultZone, entry.SuspectTimes) = (mark.Value, []);
         if (!await _table.UpdateRowAsync(entry, etag, found.Version.Next(), cancellationToken).ConfigureAwait(false))
         {

@@ -4,9 +4,9 @@ using Orleans.Timers;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Grain timers that tick only while the silo has a lease. A tick that comes without one is passed over and asked for
-/// again a second later, so that the timer goes on when the silo serves again. The timers of a grain that is being
-/// deactivated tick no more.
+/// Grain timers that tick only while the silo has a lease. A tick without a lease is skipped and retried a second
+/// later, so the timer resumes when the silo serves again. A grain's timers stop ticking once its deactivation has
+/// begun.
 /// </summary>
 internal sealed class LeasedTimerRegistry(ITimerRegistry timers, SiloLease lease, Deactivations deactivations)
     : ITimerRegistry
@@ -58,7 +58,7 @@ internal sealed class LeasedTimerRegistry(ITimerRegistry timers, SiloLease lease
         private long _changedAt = lease.Now();
         private TimeSpan _dueTime;
 
-        // Set in the turn in which the timer is made; its first tick is a later one.
+        // Set in the turn that creates the timer; the first tick runs in a later turn.
         public IGrainTimer? Inner { get; set; }
 
         public void Change(TimeSpan dueTime, TimeSpan newPeriod)
@@ -79,7 +79,8 @@ internal sealed class LeasedTimerRegistry(ITimerRegistry timers, SiloLease lease
                 return callback(state, cancellationToken);
             }
 
-            // Orleans runs a tick that was queued before a change, too. The due time of that change stays in force.
+            // Orleans also runs a tick that was queued before a call of Change. The retry must not come before the due
+            // time that this call set.
             lock (_gate)
             {
                 var left = _dueTime - lease.Since(_changedAt);

@@ -16,11 +16,11 @@ namespace Orleans.Hosting;
 public static class RaftSingleActivationHostingExtensions
 {
     /// <summary>
-    /// Makes sure that no call of a grain begins on one silo after the grain may have been activated on another, also
-    /// while silos are cut off or frozen. It costs availability: without a majority of the clustering voters no silo
+    /// Makes sure that no call of a grain begins on one silo after the grain may have been activated on another, even
+    /// while silos are cut off or frozen. This costs availability: without a majority of the clustering voters no silo
     /// serves grain calls longer than <see cref="RaftSingleActivationOptions.Lease"/>, and the grains of a killed silo
-    /// come back as much later. Stateless workers keep their several activations. Call it after
-    /// <c>UseRaftClustering</c> and after adding call filters, on all silos; the promise holds when the last one has it.
+    /// come back about one lease later. Stateless workers still have several activations. Call it on all silos, after
+    /// <c>UseRaftClustering</c> and after adding call filters; the guarantee holds once every silo runs with it.
     /// </summary>
     /// <param name="builder">The silo.</param>
     /// <param name="configure">Sets the options; may be null.</param>
@@ -39,7 +39,8 @@ public static class RaftSingleActivationHostingExtensions
 
         if (services.Any(static service => service.ServiceType == typeof(SiloLease)))
         {
-            // Turned on by configuration, before all code: the filter goes behind those that were added since.
+            // Already registered, as by configuration, which runs before all code. Moves the lease filter behind the
+            // filters that were added since.
             services.Remove(services.Single(static service => service.ImplementationType == typeof(LeaseFilter)));
             return builder.AddIncomingGrainCallFilter<LeaseFilter>();
         }
@@ -55,7 +56,7 @@ public static class RaftSingleActivationHostingExtensions
         services.ConfigureFormatter<RaftSingleActivationOptions>();
         services.AddTransient<IConfigurationValidator, RaftSingleActivationOptionsValidator>();
 
-        // The lease of a dead silo is over when its status says so: the directory has nothing more to wait for.
+        // A silo's status becomes Dead only after its lease is over, so the directory need not wait any longer.
         services.Configure<GrainDirectoryOptions>(static directory => directory.RangeLeaseDuration = TimeSpan.Zero);
 #pragma warning disable ORLEANSEXP003 // The only directory of Orleans that keeps a grain's entry through changes of silos.
         builder.AddDistributedGrainDirectory();
@@ -125,7 +126,7 @@ public static class RaftSingleActivationHostingExtensions
         return builder.AddIncomingGrainCallFilter<LeaseFilter>();
     }
 
-    /// <summary>Puts a service around the one that is registered.</summary>
+    /// <summary>Wraps the registered service in a decorator.</summary>
     private static void Replace<T>(this IServiceCollection services, Func<IServiceProvider, T, T> around)
         where T : class
     {

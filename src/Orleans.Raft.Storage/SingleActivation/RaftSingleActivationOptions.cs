@@ -7,10 +7,10 @@ public sealed class RaftSingleActivationOptions
     public static readonly TimeSpan DefaultLease = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long a silo serves grain calls after a majority of the clustering voters has last confirmed that it was not
-    /// declared dead. The grains of a killed silo come back as much later, and without a majority no silo serves longer
-    /// than this. At least twice <see cref="RaftClusteringOptions.ElectionTimeout"/> and half a second, at most 1 min.
-    /// Silos may have different values.
+    /// How long a silo serves grain calls after a majority of the clustering voters last confirmed that it was not
+    /// declared dead. The grains of a killed silo come back about this much later, and without a majority no silo
+    /// serves longer than this. At least 2 × <see cref="RaftClusteringOptions.ElectionTimeout"/> + 0.5 s, at most 1
+    /// min. Silos may have different values.
     /// </summary>
     /// <value>Default: 5 s.</value>
     public TimeSpan Lease { get; set; } = DefaultLease;

@@ -6,7 +6,7 @@ using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.SingleActivation;
 
-/// <summary>Refuses settings with which the lease would promise nothing, before anything starts.</summary>
+/// <summary>Refuses, before the silo starts, settings under which the lease would guarantee nothing.</summary>
 internal sealed class RaftSingleActivationOptionsValidator(
     IOptions<RaftSingleActivationOptions> options,
     IOptions<RaftClusteringOptions> clustering,

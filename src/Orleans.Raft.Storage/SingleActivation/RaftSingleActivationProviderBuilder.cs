@@ -17,8 +17,9 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Single activation from configuration: <c>Orleans:GrainDirectory:Default:ProviderType = RaftSingleActivation</c>, beside
-/// <c>Orleans:Clustering:ProviderType = Raft</c>; further keys as the options are named.
+/// Turns single activation on from configuration: <c>Orleans:GrainDirectory:Default:ProviderType =
+/// RaftSingleActivation</c>, together with <c>Orleans:Clustering:ProviderType = Raft</c>. Further keys have the names
+/// of the options.
 /// </summary>
 internal sealed class RaftSingleActivationProviderBuilder : IProviderBuilder<ISiloBuilder>
 {

@@ -3,10 +3,11 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Lets no silo take over a part of this silo's range of the grain directory unnoticed. Orleans compares only the views
-/// that a silo has seen: one that misses another's whole active time keeps the range that the other had meanwhile, without
-/// the entries made there. A silo that recovers a range first asks all others for their grains, so the answer waits until
-/// this one has seen it active, or the asker knows that it is active no more (docs/safety.md#single-activation).
+/// Keeps other silos from taking over part of this silo's range of the grain directory unnoticed. Orleans compares only
+/// the membership views that a silo has seen. If this silo misses every view in which another silo was active, it keeps
+/// the range that the other silo owned meanwhile, without the entries made there. A silo that recovers a range first
+/// asks all silos for their grains. So this silo answers only once it has seen the asking silo as active, or the asking
+/// silo knows that it is no longer active (docs/safety.md#single-activation).
 /// </summary>
 internal sealed class RangeRecoveries(
     IClusterMembershipService membership,
@@ -14,19 +15,22 @@ internal sealed class RangeRecoveries(
     Deactivations deactivations
 )
 {
-    // Of Orleans' internal IGrainDirectoryClient: (version, range, asking silo, its partition, cancellation token).
+    // Method of Orleans' internal IGrainDirectoryClient: (version, range, asking silo, its partition, cancellation
+    // token).
     private const string Question = "RecoverRegisteredActivations";
 
-    // Of Orleans' internal IGrainDirectoryPartition; a silo that gets null recovers the range instead.
+    // Method of Orleans' internal IGrainDirectoryPartition. A caller that gets null recovers the range instead.
     private const string HandOver = "GetSnapshotAsync";
 
-    // Likewise: (version, address, cancellation token).
+    // Method of IGrainDirectoryPartition: (version, address, cancellation token).
     private const string Removal = "DeregisterAsync";
 
     private readonly HashSet<(SiloAddress Silo, int Partition, MembershipVersion Version)> _refused = [];
     private readonly Lock _lock = new();
 
-    /// <summary>Lets Orleans answer a call of a system target; those of the directory when it may.</summary>
+    /// <summary>
+    /// Passes a system target's call on to Orleans, with extra checks for three calls of the grain directory.
+    /// </summary>
     public Task AnswerAsync(IIncomingGrainCallContext context) =>
         context.MethodName switch
         {
@@ -36,8 +40,11 @@ internal sealed class RangeRecoveries(
             _ => context.Invoke(),
         };
 
-    /// <summary>Completes when a partition of a silo that is active in that version may have its answer.</summary>
-    /// <exception cref="SiloUnavailableException">The asker is to read the table, as it does after any failure.</exception>
+    /// <summary>
+    /// Completes when this silo may answer a recovery that the asking silo began in that membership version.
+    /// </summary>
+    /// <exception cref="SiloUnavailableException">The asking silo is no longer active. As after any failure, it then
+    /// reads the membership table.</exception>
     public async Task AdmitAsync(
         SiloAddress asker,
         int partition,
@@ -53,7 +60,8 @@ internal sealed class RangeRecoveries(
         await membership.Refresh(version, cancellationToken).ConfigureAwait(false);
         var status = membership.CurrentSnapshot.GetSiloStatus(asker);
 
-        // One that stops in order needs its answer in the end: its successor waits for the range.
+        // A silo that is shutting down is refused only once. It needs the answer eventually, because its successor
+        // waits for the range.
         if (status is SiloStatus.Active || (status is SiloStatus.ShuttingDown && WasRefused(asker, partition, version)))
         {
             return;
@@ -65,8 +73,8 @@ internal sealed class RangeRecoveries(
     }
 
     /// <summary>
-    /// Whether a partition's silo is dead. It may not know that, and would serve a range that it is handed, although
-    /// the range's present owner may never have seen it active.
+    /// Whether a partition's silo is dead. A dead silo may not know that, and would serve a range that is handed to it,
+    /// although the range's current owner may never have seen that silo as active.
     /// </summary>
     public bool IsDead(GrainId partition) =>
         SystemTargetGrainId.TryParse(partition, out var id)
@@ -79,7 +87,7 @@ internal sealed class RangeRecoveries(
     {
         var request = context.Request;
 
-        // Goes on in a turn of the directory.
+        // ConfigureAwait(true): the call must continue on the directory's scheduler.
         await AdmitAsync(
                 (SiloAddress)request.GetArgument(2)!,
                 (int)request.GetArgument(3)!,
@@ -99,8 +107,9 @@ internal sealed class RangeRecoveries(
         }
     }
 
-    // A silo that gets a call before it is active removes the grain's entry without naming an activation, which matches
-    // any. That may arrive after the grain was activated there.
+    // A silo that gets a call before it is active deregisters the grain without an activation id, which matches any
+    // activation. That request may arrive after the grain was activated on that silo, so it gets a new id that matches
+    // no activation.
     private static Task RemoveAsync(IIncomingGrainCallContext context)
     {
         if (context.Request.GetArgument(1) is GrainAddress { ActivationId.IsDefault: true } entry)

@@ -5,16 +5,16 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// The time in which this silo may begin grain calls. Each confirmation that the silo was not declared dead extends it,
-/// reckoned from the moment before the question: a later declaration is made known to the others only after the lease is
-/// over.
+/// The time during which this silo may begin grain calls. Each read that shows that the silo was not declared dead
+/// extends the lease, counted from before the read began. So if the silo is declared dead later, other silos see it as
+/// <c>Dead</c> only after the lease is over.
 /// </summary>
 internal sealed partial class SiloLease
 {
     // Longer than an election with the default timeout.
     private static readonly TimeSpan LongSilence = TimeSpan.FromSeconds(3);
 
-    // Orleans queues a suspicion for each failed probe, 100 at most, and works each off with a read of the table.
+    // Orleans queues a suspicion for each failed probe, 100 at most, and processes each with a read of the table.
     private static readonly TimeSpan MaxBacklog = TimeSpan.FromSeconds(10);
 
     private readonly TimeProvider _clock;
@@ -50,8 +50,9 @@ internal sealed partial class SiloLease
     public bool IsOver => Volatile.Read(ref _over).Length > 0;
 
     /// <summary>
-    /// Whether this silo may vote against others. What it has noticed while no majority answered is out of date when
-    /// one does, and would evict the very voters that have come back. So it abstains for half as long again.
+    /// Whether this silo may vote to evict others. Suspicions from a time without a majority are outdated when the
+    /// majority returns, and would evict the voters that have just come back. So after 3 s or more without an answer,
+    /// the silo abstains for another half of that time, 10 s at most.
     /// </summary>
     public bool MaySuspect
     {
@@ -101,7 +102,9 @@ internal sealed partial class SiloLease
     /// <summary>The time that has passed since a timestamp of <see cref="Now"/>.</summary>
     public TimeSpan Since(long timestamp) => _clock.GetElapsedTime(timestamp);
 
-    /// <summary>Extends the lease: a read that was begun at that moment says that the silo was not declared dead.</summary>
+    /// <summary>
+    /// Extends the lease: a read that began at <paramref name="asked"/> shows that the silo was not declared dead.
+    /// </summary>
     public void Confirm(long asked)
     {
         long refused;
@@ -152,7 +155,7 @@ internal sealed partial class SiloLease
         }
     }
 
-    /// <summary>The answer to a call that may not begin; the first one since the silo last served is logged.</summary>
+    /// <summary>Creates the exception for a refused call. Logs the first refusal since the silo last served.</summary>
     public SiloUnavailableException Refuse()
     {
         var reason = Reason;
