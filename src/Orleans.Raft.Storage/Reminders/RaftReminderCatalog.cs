@@ -8,13 +8,13 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
-/// Reminders in backups are records like grain states: the reminder's name is the state's, and its row the payload. The
-/// provider's name in the backup tells them apart.
+/// Backups store reminders in the same records as grain states: the reminder's name is the state name, and its row is
+/// the payload. The provider name in the backup tells the two kinds apart.
 /// </summary>
 internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider time, IServiceProvider services)
     : IRaftReminderCatalog
 {
-    /// <summary>A copy reads its source in so many parts, each of which is held in memory.</summary>
+    /// <summary>An import reads another table in this many parts, holding one part in memory at a time.</summary>
     private const uint SourceParts = 256;
 
     /// <inheritdoc/>
@@ -109,13 +109,13 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
             );
         }
 
-        // The silo starts the table that it uses, and no other.
+        // Orleans starts only the table that the silo uses, so any other source is started here.
         if (!ReferenceEquals(source, services.GetRequiredService<IReminderTable>()))
         {
             await source.StartAsync(cancellationToken);
         }
 
-        // One that exists here may have been changed since an earlier copy.
+        // Keeps reminders that exist here: they may have been changed since an earlier import.
         return await ImportAsync(
             ReadAsync(source, cancellationToken),
             RaftImportMode.RestoreCleared,
@@ -124,7 +124,7 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
         );
     }
 
-    // The same command each time, so that an attempt without an answer is known by its ETag.
+    // Every attempt sends the same command, so a retry recognizes an earlier attempt's write by its ETag.
     private async Task<ImportOutcome> WriteAsync(
         GrainId grain,
         string name,
@@ -173,7 +173,7 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
         }
     }
 
-    // Group after group, from one on; each as of one index.
+    // Reads the groups in order, skipping those that are done. Each group is read as of one log index.
     private async IAsyncEnumerable<RecordsPage> ReadPagesAsync(
         RaftExportProgress before,
         [EnumeratorCancellation] CancellationToken cancellationToken

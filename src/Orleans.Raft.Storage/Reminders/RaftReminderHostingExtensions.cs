@@ -46,7 +46,7 @@ public static class RaftReminderHostingExtensions
         services.AddRaft();
         services.AddRaftEngine();
 
-        // Before that of the groups, which would name options that the user has not set.
+        // Runs before the groups' validator, whose errors would name options that the user has not set.
         services.Insert(0, ServiceDescriptor.Transient<IConfigurationValidator, RaftReminderOptionsValidator>());
         services.AddSingleton(provider => new RaftReminderTable(
             provider.GetRequiredService<IOptions<RaftReminderOptions>>().Value,
@@ -56,7 +56,7 @@ public static class RaftReminderHostingExtensions
         services.AddSingleton<IReminderTable>(provider => provider.GetRequiredService<RaftReminderTable>());
         services.AddSingleton<IRaftReminderCatalog, RaftReminderCatalog>();
 
-        // How many groups there are is an option that is known only when the silo starts.
+        // Created by a factory, because the number of groups is an option that is known only when the silo starts.
         return services.AddSingleton(provider =>
         {
             RefuseStorageOfSameName(provider);
@@ -74,7 +74,7 @@ public static class RaftReminderHostingExtensions
         });
     }
 
-    // Groups are made before options are validated, and two families of one name can't be.
+    // Checked here because groups are created before options are validated, and two families can't share a name.
     private static void RefuseStorageOfSameName(IServiceProvider services)
     {
         var keyed = services.GetRequiredService<IServiceProviderIsKeyedService>();

@@ -12,30 +12,29 @@ public sealed class RaftReminderOptions
     public const int DefaultReplicationFactor = 3;
 
     /// <summary>
-    /// Number of Raft groups over which the reminders are spread, 1 to 4,096. Counts when the groups are created, once;
-    /// a silo that is configured differently later says so in a warning, and nothing moves.
+    /// Number of Raft groups over which the reminders are spread, 1 to 4,096. Used only once, when the groups are
+    /// created; a silo that later has a different value logs a warning, and no reminders move.
     /// </summary>
-    /// <value>4 by default: reminders change seldom, and those that change together share few log writes then.</value>
+    /// <value>4 by default: reminders seldom change, and with few groups simultaneous changes share log writes.</value>
     public int Groups { get; set; } = DefaultGroups;
 
     /// <summary>
-    /// Replicas of each group, 1 to 9; as many as there are initial silos if there are fewer. Counts once, like
-    /// <see cref="Groups"/>. A reminder survives the loss of all but a majority of them.
+    /// Replicas of each group, 1 to 9; limited to the number of initial silos. Used only once, like
+    /// <see cref="Groups"/>. A reminder survives as long as a majority of its replicas does.
     /// </summary>
     /// <value>3 by default.</value>
     public int ReplicationFactor { get; set; } = DefaultReplicationFactor;
 
     /// <summary>
-    /// How long one request to a group may take, elections included, before its caller is told that it did not end. Keep
-    /// it below the response timeout of grain calls, in which reminders are registered.
+    /// How long one request to a group may take, including elections, before it fails. Keep it below the response
+    /// timeout of grain calls, since reminders are registered within such calls.
     /// </summary>
     /// <value>Null by default, which means <see cref="RaftOptions.RequestTimeout"/>; 1 s to 5 min.</value>
     public TimeSpan? RequestTimeout { get; set; }
 
     /// <summary>
-    /// How long a silo that reads its share of the reminders tries again while a group has no leader, 0 to 5 min. The
-    /// last try may take <see cref="RequestTimeout"/> more. After a read that failed, Orleans waits for about half a
-    /// minute.
+    /// How long a silo retries reading its share of the reminders while a group has no leader, 0 to 5 min. The last
+    /// attempt may add <see cref="RequestTimeout"/>. After a failed read, Orleans waits for about half a minute.
     /// </summary>
     /// <value>30 s by default.</value>
     public TimeSpan RefreshTimeout { get; set; } = TimeSpan.FromSeconds(30);

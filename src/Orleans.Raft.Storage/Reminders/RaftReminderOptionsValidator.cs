@@ -14,7 +14,8 @@ internal sealed partial class RaftReminderOptionsValidator(
 ) : IConfigurationValidator
 {
     /// <summary>
-    /// A page of reminders, or the longest names of grain and reminder, with what the layers put around them.
+    /// Upper bound for a page of reminders, or for the longest grain id and reminder name, plus the headers of all
+    /// layers.
     /// </summary>
     private const int LargestMessage = 2 * RangeReading.PageBytes;
 

@@ -10,8 +10,8 @@ using Orleans.Raft.Storage.Reminders;
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
-/// Reminders from configuration: <c>Orleans:Reminders:ProviderType = Raft</c>, further keys as the options are named.
-/// Then <see cref="RaftOptions"/> are read from <c>Orleans:Raft</c>.
+/// Turns reminders on from configuration: <c>Orleans:Reminders:ProviderType = Raft</c>. Further keys have the names of
+/// the options, and <see cref="RaftOptions"/> are read from <c>Orleans:Raft</c>.
 /// </summary>
 internal sealed class RaftReminderProviderBuilder : IProviderBuilder<ISiloBuilder>
 {

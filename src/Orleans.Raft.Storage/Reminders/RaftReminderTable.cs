@@ -6,13 +6,13 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
-/// Orleans' reminder table in the Raft groups of the silos themselves. A reminder is on the disks of a majority when its
-/// upsert returns; a read sees every change acknowledged before it.
+/// Orleans' reminder table in the Raft groups of the silos themselves. A reminder is on the disks of a majority when
+/// its upsert returns; a read sees every change acknowledged before it.
 /// </summary>
 internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupFactory factory, TimeProvider time)
     : IReminderTable
 {
-    /// <summary>Name of the family of groups; for ever, since the data is found by it.</summary>
+    /// <summary>Name of the family of groups. Must never change, since stored data is found by it.</summary>
     public const string Family = BackupFormat.Reminders;
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(200);
@@ -20,8 +20,8 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
     private volatile ReminderRing? _ring;
 
     /// <summary>
-    /// Does nothing: all silos start their tables in the same stage, so one that waited here for a majority would wait
-    /// for silos that wait for it.
+    /// Does nothing. All silos start their tables in the same stage, so waiting here for a majority would make the
+    /// silos wait for each other.
     /// </summary>
     public Task StartAsync(CancellationToken cancellationToken = default) =>
         cancellationToken.IsCancellationRequested ? Task.FromCanceled(cancellationToken) : Task.CompletedTask;
@@ -46,7 +46,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
         var parts = await RetryAsync(began, token => FollowAsync(ReadAsync, token), cancellationToken);
         return new ReminderTableData(parts.SelectMany(part => part));
 
-        // Each group has its own tries: what the others have answered is not read again.
+        // Each group's read is retried separately, so groups that have answered are not read again.
         Task<List<ReminderEntry>[]> ReadAsync(ReminderRing ring, CancellationToken stopping) =>
             Task.WhenAll(
                 ring.PartsOf(begin, end)
@@ -171,7 +171,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
             );
     }
 
-    // A group that does not own a slot any more refuses; then all are asked which slots they own.
+    // If a group refuses a slot that it no longer owns, asks all groups for their slots and retries.
     private async Task<T> FollowAsync<T>(
         Func<ReminderRing, CancellationToken, Task<T>> call,
         CancellationToken cancellationToken
@@ -198,8 +198,8 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
     private async ValueTask<ReminderRing> RingAsync(CancellationToken cancellationToken) =>
         _ring ??= new ReminderRing(await GroupFamily.FindAsync(factory, Family, cancellationToken));
 
-    // Orleans reads a silo's reminders again only after half a minute, and gives up after some such reads. A leader that
-    // comes meanwhile must not have to wait for that.
+    // After a failed read Orleans waits half a minute before it reads a silo's reminders again, and gives up after a
+    // few failures. Retrying here loads the reminders as soon as the group has a leader.
     private async Task<T> RetryAsync<T>(
         long began,
         Func<CancellationToken, Task<T>> read,

@@ -10,8 +10,8 @@ namespace Orleans.Raft.Storage.Reminders;
 internal static class RangeReading
 {
     /// <summary>
-    /// Bytes of a page, which crosses between silos as one message. A silo's share of the ring comes in many small
-    /// ranges, of which each fits as long as there are less than some hundred thousand reminders.
+    /// Size limit of a page, which travels between silos as one message. A silo's share of the ring consists of many
+    /// small ranges; each fits into one page unless there are several hundred thousand reminders.
     /// </summary>
     internal const int PageBytes = 256 * 1024;
 
@@ -41,7 +41,7 @@ internal static class RangeReading
     /// <summary>The rows of the ranges, page by page.</summary>
     /// <param name="group">The group.</param>
     /// <param name="ranges">In ascending order.</param>
-    /// <param name="isExport">Whether the pages say as of which index they are.</param>
+    /// <param name="isExport">Whether each page reports the log index as of which it was read.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="RaftException">As for <see cref="ReadAsync"/>.</exception>
     public static async IAsyncEnumerable<ReminderAnswer> ReadPagesAsync(
@@ -73,15 +73,15 @@ internal static class RangeReading
         {
             if (query.View != Guid.Empty)
             {
-                // A query of no ranges closes the view. Not awaited, since the replica may be gone: a view that can't
-                // be closed now closes itself.
+                // A query without ranges closes the view. Not awaited, since the replica may be gone; a view that is
+                // not closed expires.
                 var last = new ReminderQuery([], PageBytes, View: query.View);
                 AskAsync(group, last, replica, CancellationToken.None).Ignore();
             }
         }
     }
 
-    /// <summary>What a group knows of itself, its slots among it.</summary>
+    /// <summary>Reads a group's facts, which include the slots that it owns.</summary>
     /// <exception cref="RaftException">It did not answer.</exception>
     public static async Task<GroupFacts> ReadFactsAsync(IRaftGroup group, CancellationToken cancellationToken)
     {

@@ -11,7 +11,7 @@ internal enum ReminderVerdict : byte
     /// <summary>There is no reminder with that name and ETag; nothing was changed.</summary>
     NoMatch = 2,
 
-    /// <summary>It can't be read; nothing was changed.</summary>
+    /// <summary>The command or query can't be decoded; nothing was changed.</summary>
     Malformed = 3,
 
     /// <summary>The group does not own the slot; nothing was changed.</summary>
@@ -24,8 +24,8 @@ internal enum ReminderVerdict : byte
 /// </summary>
 /// <param name="Verdict">What became of it.</param>
 /// <param name="Rows">The page's rows in the order of their keys; none for a command.</param>
-/// <param name="View">The view from which the next page is read; none where this is the last one.</param>
-/// <param name="Index">As of which entry the view is; 0 where the page comes from none.</param>
+/// <param name="View">The view from which the next page is read; empty on the last page.</param>
+/// <param name="Index">The log index as of which the view was taken; 0 if the page was read without a view.</param>
 internal readonly record struct ReminderAnswer(
     ReminderVerdict Verdict,
     IReadOnlyList<KeyValuePair<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>> Rows,
@@ -65,7 +65,9 @@ internal readonly record struct ReminderAnswer(
         return bytes;
     }
 
-    /// <summary>Decodes an answer; its rows are slices of <paramref name="bytes"/>. False if it is none.</summary>
+    /// <summary>
+    /// Decodes an answer, whose rows are slices of <paramref name="bytes"/>. False if the bytes are malformed.
+    /// </summary>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out ReminderAnswer answer)
     {
         var reader = new ByteReader(bytes);

@@ -5,25 +5,25 @@ namespace Orleans.Raft.Storage.Reminders;
 /// <summary>What a command does.</summary>
 internal enum ReminderCommandKind : byte
 {
-    /// <summary>Stores a reminder, whatever was there.</summary>
+    /// <summary>Stores a reminder, replacing any with the same key.</summary>
     Upsert = 1,
 
     /// <summary>Removes a reminder that has the command's ETag.</summary>
     Remove = 2,
 
-    /// <summary>Stores a reminder where there is none of that name. Repeated, it finds its own and is done.</summary>
+    /// <summary>Stores a reminder unless its key exists. A repeated Add finds its own ETag and succeeds.</summary>
     Add = 3,
 }
 
 /// <summary>
-/// A change, as proposed. Format 1, little-endian: format byte, kind byte, key (4 + n), content (4 + n). What follows
-/// are parts of later releases, each a byte that says what it is and its content (4 + n). They change what the command
-/// means, so a replica that does not know them must stop instead of deciding otherwise than the others.
+/// A proposed change. Format 1, little-endian: format byte, kind byte, key (4 + n), content (4 + n). Later releases may
+/// append parts, each a type byte and content (4 + n). Parts change the command's meaning, so a replica that does not
+/// know them must stop, or it would decide differently from the other replicas.
 /// </summary>
 /// <param name="Kind">What it does.</param>
 /// <param name="Key">See <see cref="ReminderKey"/>.</param>
 /// <param name="Content">The row to store, see <see cref="ReminderRow"/>; or the ETag (16).</param>
-/// <param name="Parts">What this release does not know.</param>
+/// <param name="Parts">Appended parts, which this release does not know.</param>
 internal readonly record struct ReminderCommand(
     ReminderCommandKind Kind,
     ReadOnlyMemory<byte> Key,
@@ -47,7 +47,9 @@ internal readonly record struct ReminderCommand(
         return bytes;
     }
 
-    /// <summary>Decodes a command; its parts are slices of <paramref name="bytes"/>. False if it is none.</summary>
+    /// <summary>
+    /// Decodes a command, whose fields are slices of <paramref name="bytes"/>. False if the bytes are malformed.
+    /// </summary>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out ReminderCommand command)
     {
         var reader = new ByteReader(bytes);

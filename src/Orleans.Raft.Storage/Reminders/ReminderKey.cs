@@ -6,9 +6,9 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
-/// The key under which a reminder is kept: a byte that says what the row is, the grain's uniform hash (4, big-endian),
-/// grain type and grain key, both with a two-byte length before them, then the reminder's name. So the rows are in the
-/// order of Orleans' ring, and those of one grain lie together. Fixed for ever: it is on disk.
+/// The key under which a reminder is stored: a prefix byte for the kind of row, the grain's uniform hash (4,
+/// big-endian), grain type and grain key, each after a two-byte length, then the reminder's name. So rows sort in the
+/// order of Orleans' ring, and a grain's rows are adjacent. The format is on disk and must never change.
 /// </summary>
 internal static class ReminderKey
 {
@@ -17,11 +17,13 @@ internal static class ReminderKey
     /// <summary>Length of a key up to the end of its hash.</summary>
     public const int HashEnd = 1 + sizeof(uint);
 
-    // Halves of surrogate pairs have no UTF-8; replaced by one and the same character they would make two names one.
+    // Throws on unpaired surrogates, which have no UTF-8 form: a replacement character would give two names the same
+    // key.
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     /// <summary>Builds the key of a reminder.</summary>
-    /// <exception cref="ArgumentException">Grain or name can't be kept.</exception>
+    /// <exception cref="ArgumentException">The name is empty, too long or not valid text, or the grain id is
+    /// invalid.</exception>
     public static byte[] Create(GrainId grain, string name)
     {
         if (string.IsNullOrEmpty(name))
@@ -60,7 +62,7 @@ internal static class ReminderKey
     }
 
     /// <summary>What the keys of all reminders of a grain begin with.</summary>
-    /// <exception cref="ArgumentException">The grain can't be kept.</exception>
+    /// <exception cref="ArgumentException">The grain's type is empty, or its type or key is too long.</exception>
     public static byte[] OfGrain(GrainId grain)
     {
         var type = grain.Type.AsSpan();
@@ -93,7 +95,7 @@ internal static class ReminderKey
         return bytes;
     }
 
-    /// <summary>How many hashes lie wholly before a key, or before what it is the beginning of.</summary>
+    /// <summary>Number of hashes whose keys all sort before the given key or key prefix.</summary>
     public static ulong HashesBefore(ReadOnlySpan<byte> key)
     {
         if (key.IsEmpty || key[0] != Prefix)
@@ -107,7 +109,7 @@ internal static class ReminderKey
         return BinaryPrimitives.ReadUInt32BigEndian(hash);
     }
 
-    /// <summary>The slot of a reminder's key; false where the key is none.</summary>
+    /// <summary>The slot of a reminder's key; false if the bytes are not such a key.</summary>
     public static bool TryGetSlot(ReadOnlySpan<byte> key, out ushort slot)
     {
         var isKey = key.Length > HashEnd && key[0] == Prefix;
@@ -119,7 +121,7 @@ internal static class ReminderKey
     public static byte[] First => [Prefix];
 
     /// <summary>Takes a key apart.</summary>
-    /// <exception cref="InvalidDataException">It is none.</exception>
+    /// <exception cref="InvalidDataException">The bytes are not a reminder's key.</exception>
     public static (GrainId Grain, string Name) Parse(ReadOnlyMemory<byte> key)
     {
         var rest = key.Span;

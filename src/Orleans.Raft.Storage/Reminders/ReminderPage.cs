@@ -8,7 +8,7 @@ internal readonly record struct ReminderPage(
     bool IsLast
 )
 {
-    /// <summary>Calls a function with each row from a key on until it wants no more.</summary>
+    /// <summary>Calls <paramref name="wantsMore"/> with each row from a key on, until it returns false.</summary>
     public delegate void RowScan(ReadOnlyMemory<byte> from, Func<StateRow, bool> wantsMore);
 
     /// <summary>Looks one row up.</summary>
@@ -17,7 +17,7 @@ internal readonly record struct ReminderPage(
     /// <summary>Reads a page.</summary>
     /// <param name="query">What is asked for.</param>
     /// <param name="scan">Gives the rows.</param>
-    /// <param name="get">Gives one row quicker than a scan, if anything does.</param>
+    /// <param name="get">Looks up one row faster than a scan; null if there is no such look-up.</param>
     public static ReminderPage Read(ReminderQuery query, RowScan scan, RowGet? get)
     {
         var rows = new List<KeyValuePair<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>>();

@@ -7,9 +7,9 @@ namespace Orleans.Raft.Storage.Reminders;
 /// facts), view (16), bytes of a page (4), the key after which the page begins (4 + n), then of each range its two keys
 /// (4 + n each).
 /// </summary>
-/// <param name="Ranges">In ascending order. None closes the view.</param>
+/// <param name="Ranges">In ascending order. A query without ranges closes the view.</param>
 /// <param name="PageBytes">Bytes after which a page ends; it has one row at least.</param>
-/// <param name="IsExport">Whether all pages come from a view, so that the answers say as of which index they are.</param>
+/// <param name="IsExport">Whether all pages are read from a view, so that each answer reports its log index.</param>
 /// <param name="AreFactsWanted">Whether the answer has the group's facts as its only row, and no reminders.</param>
 /// <param name="After">The last key of the page before; empty for the first page.</param>
 /// <param name="View">The view from which the page before was read; none for the first page.</param>
@@ -48,7 +48,7 @@ internal readonly record struct ReminderQuery(
         return bytes;
     }
 
-    /// <summary>Decodes a query; false if it is none of this format.</summary>
+    /// <summary>Decodes a query; false if the bytes are not a query of this format.</summary>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out ReminderQuery query)
     {
         var reader = new ByteReader(bytes);

@@ -2,15 +2,15 @@ using Orleans.Raft.Storage.Provider;
 
 namespace Orleans.Raft.Storage.Reminders;
 
-/// <summary>What one group has of a range of the ring.</summary>
+/// <summary>One group's part of a range of the ring.</summary>
 /// <param name="Group">The group.</param>
 /// <param name="Ranges">Keys to ask it for, in ascending order.</param>
 internal readonly record struct RingPart(IRaftGroup Group, KeyRange[] Ranges);
 
 /// <summary>
-/// Which group has which hashes: each an equal part of the ring when the family is created, in order, so that a silo's
-/// share of the ring is in few groups. In families that place reminders by slots the parts begin where slots do, and each
-/// group's own state says which slots it owns by now.
+/// Maps hashes to groups. When the family is created each group gets an equal, contiguous part of the ring, so a silo's
+/// share of the ring lies in few groups. In families that place reminders by slots, the parts begin at slot boundaries,
+/// and each group's own state says which slots it currently owns.
 /// </summary>
 internal sealed class ReminderRing(GroupFamily family)
 {
@@ -21,7 +21,7 @@ internal sealed class ReminderRing(GroupFamily family)
 
     private readonly IRaftGroup[] _groups = family.Groups;
 
-    // The owner of each slot, as last heard; null in families that have none.
+    // The last known owner of each slot; null in families without slots.
     private readonly IRaftGroup[]? _owners = family.HasSlotsOfRing ? family.FirstOwners() : null;
 
     /// <summary>All groups.</summary>
@@ -90,7 +90,7 @@ internal sealed class ReminderRing(GroupFamily family)
         );
     }
 
-    // The range's hashes, both ends included, cut where the ring begins.
+    // Splits a range of the ring at hash 0 into ranges that don't wrap, with both ends included.
     private static IEnumerable<(uint First, uint Last)> Straight(uint begin, uint end)
     {
         if (begin == end)

@@ -3,11 +3,11 @@ using Orleans.Raft.Storage.Provider;
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
-/// What is kept of a reminder beside its key. Format 1, little-endian: format byte, ETag (16), start in ticks (8), kind
-/// of the start's time (1), period in ticks (8). What follows are parts that a later release has added, each a byte that
-/// says what it is and its content (4 + n); this one stores them with the row and does not read them.
+/// The stored value of a reminder. Format 1, little-endian: format byte, ETag (16), start in ticks (8), the start's
+/// DateTimeKind (1), period in ticks (8). Later releases may append parts, each a type byte and content (4 + n); this
+/// release stores them with the row and does not read them.
 /// </summary>
-/// <param name="ETag">Drawn by the silo that wrote the row, so that a repeated command leads to the same one.</param>
+/// <param name="ETag">Chosen by the writing silo, so that a repeated command stores the same ETag.</param>
 /// <param name="StartAt">When the first tick was due; Orleans reckons all later ones from it.</param>
 /// <param name="Period">Time between two ticks.</param>
 internal readonly record struct ReminderRow(Guid ETag, DateTime StartAt, TimeSpan Period)
@@ -30,7 +30,7 @@ internal readonly record struct ReminderRow(Guid ETag, DateTime StartAt, TimeSpa
         return bytes;
     }
 
-    /// <summary>Decodes a row; false where it is none of this format.</summary>
+    /// <summary>Decodes a row; false if the bytes are not a row of this format.</summary>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out ReminderRow row)
     {
         var reader = new ByteReader(bytes);
@@ -47,8 +47,8 @@ internal readonly record struct ReminderRow(Guid ETag, DateTime StartAt, TimeSpa
         return isRow;
     }
 
-    /// <summary>A row with another ETag and all else that it has, parts of later releases included.</summary>
-    /// <exception cref="InvalidDataException">It is no row.</exception>
+    /// <summary>Copies a row with a new ETag. Keeps everything else, including parts of later releases.</summary>
+    /// <exception cref="InvalidDataException">The bytes are not a valid row.</exception>
     public static byte[] WithETag(ReadOnlyMemory<byte> row, Guid tag)
     {
         if (!TryDecode(row, out _))
@@ -67,7 +67,7 @@ internal readonly record struct ReminderRow(Guid ETag, DateTime StartAt, TimeSpa
     /// <summary>An ETag as Orleans gets it.</summary>
     public static string TextOf(Guid tag) => tag.ToString("N");
 
-    /// <summary>Reads an ETag; false where none of this table's looks like it.</summary>
+    /// <summary>Parses an ETag; false if the text is not in the format that this table writes.</summary>
     public static bool TryParse(string? text, out Guid tag) =>
         Guid.TryParseExact(text, "N", out tag) && string.Equals(TextOf(tag), text, StringComparison.Ordinal);
 }

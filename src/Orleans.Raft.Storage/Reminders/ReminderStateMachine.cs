@@ -4,8 +4,8 @@ using Orleans.Raft.Storage.Provider;
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
-/// The reminders of one group, as rows. Whether a removal finds its reminder is decided here, when it is applied, so
-/// that every replica comes to the same verdict. In families that place reminders by slots the group refuses those of
+/// The reminders of one group, as rows. Whether a removal finds its reminder is decided when the command is applied, so
+/// every replica comes to the same verdict. In families that place reminders by slots, the group refuses reminders in
 /// slots that it does not own (docs/safety.md#finding-groups).
 /// </summary>
 internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMachine
@@ -46,7 +46,8 @@ internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMac
                 : new ReminderAnswer(ReminderVerdict.Done, [new(RecordRow.FactsKey, _facts.Of(rows).Encode())]);
         }
 
-        // An export takes what the group has, and a view shows the slots that it had when the first page was read.
+        // Two queries skip the ownership check: an export reads whatever the group has, and a view shows the group as
+        // it was when the first page was read.
         return query.IsExport || query.View != Guid.Empty || _facts is null || OwnsAll(_facts.Of(rows), query.Ranges)
             ? Read(rows, query)
             : ReminderAnswer.Of(ReminderVerdict.NotOwned);
@@ -120,7 +121,7 @@ internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMac
         }
     }
 
-    // Where one page does not hold everything, all pages come from a view, which stays open from one to the next.
+    // If the result needs more than one page, all pages are read from one view, which stays open between them.
     private ReminderAnswer Read(IStateReader rows, in ReminderQuery query)
     {
         if (query.View == Guid.Empty && !query.IsExport)
@@ -144,7 +145,8 @@ internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMac
         var next = scope.Complete(ReminderPage.Read(query, view.Scan, null));
         if (next.IsLast && query.View == Guid.Empty)
         {
-            // No reader learns of this view. Any other is closed by its reader, who may ask for the last page again.
+            // The reader never gets this view's id, so the view is closed here. Any other view is closed by its reader,
+            // which may ask for the last page again.
             held.Views.Close(view.Id);
         }
 
