@@ -57,6 +57,17 @@ internal sealed partial class MetaMachine
             silos = SetRetired(silos, command.Admit, isRetired: false, isGone: false);
         }
 
+        // Requests that were planned by the same catalog each count on the other's silo. A family that is created
+        // without a silo in service would have no replicas, for good.
+        if (
+            _catalog.FeatureLevel >= FeatureLevels.LastSiloStays
+            && _catalog.BindingOf(command.Retire) is { IsRetired: false }
+            && silos.All(static silo => silo.IsRetired)
+        )
+        {
+            return $"{command.Retire} is the last silo in service; add another one first";
+        }
+
         if (placements != _catalog.Placements || silos != _catalog.Silos)
         {
             Change(Raised(_catalog with { Version = position.Index, Placements = placements, Silos = silos }));
