@@ -48,6 +48,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
             settings.IsSilo ? Name : "",
             Handshake,
             settings.Voters,
+            () => KnownTable,
             settings.ClientTls,
             time,
             loggers.CreateLogger<VoterDirectory>()
@@ -77,6 +78,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
     public bool HasTable => _last is not null;
 
     public bool IsStopping => _stopping.IsCancellationRequested;
+
+    private TableView? KnownTable => _voter?.Table ?? _last;
 
     /// <summary>Opens the voter, listens, and begins to dial. Does not wait for other voters.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
@@ -191,10 +194,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
                     + "(a voter's name is its SiloOptions.SiloName). "
             : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
             : "";
-        var voters = (_voter?.Table ?? _last)?.Voters.Values.ToLookup(
-            static voter => voter.Name,
-            StringComparer.OrdinalIgnoreCase
-        );
+        var voters = KnownTable?.Voters.Values.ToLookup(static voter => voter.Name, StringComparer.OrdinalIgnoreCase);
 
         // Links outlive the votes of their voters.
         var links = Links.All.Where(link => voters?.Contains(link.Name) ?? true).ToList();

@@ -37,6 +37,9 @@ internal sealed partial class Link(
     /// <inheritdoc/>
     public string Name { get; } = name;
 
+    /// <summary>Whether a failed attempt is repeated now; asked after each pause.</summary>
+    public Func<bool> IsNeeded { get; init; } = static () => true;
+
     /// <summary>Identity of the voter while a connection stands; null without one.</summary>
     public PeerIdentity? Peer => Current?.Peer;
 
@@ -121,20 +124,21 @@ internal sealed partial class Link(
         while (!_stopping.IsCancellationRequested)
         {
             _dialNow = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            if (await ConnectAnyAsync().ConfigureAwait(false))
+            var stood = await ConnectAnyAsync().ConfigureAwait(false);
+            backOff = stood ? TransportLimits.FirstBackOff : backOff;
+            do
             {
-                backOff = TransportLimits.FirstBackOff;
-            }
+                // A random part keeps voters that restart together from dialing in step.
+                var pause = Task.Delay(backOff * (0.5 + Random.Shared.NextDouble()), time, _stopping.Token);
+                await Task.WhenAny(pause, _dialNow.Task).ConfigureAwait(false);
+                backOff = backOff * 2 < TransportLimits.MaxBackOff ? backOff * 2 : TransportLimits.MaxBackOff;
+            } while (!_stopping.IsCancellationRequested && !stood && !_dialNow.Task.IsCompleted && !IsNeeded());
 
-            // A random part keeps voters that restart together from dialing in step.
-            var pause = Task.Delay(backOff * (0.5 + Random.Shared.NextDouble()), time, _stopping.Token);
-            await Task.WhenAny(pause, _dialNow.Task).ConfigureAwait(false);
             if (_stopping.IsCancellationRequested)
             {
                 return;
             }
 
-            backOff = backOff * 2 < TransportLimits.MaxBackOff ? backOff * 2 : TransportLimits.MaxBackOff;
             lock (_lock)
             {
                 _connecting = NewAttempt();

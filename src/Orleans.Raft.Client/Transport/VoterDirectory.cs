@@ -7,12 +7,13 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The voters as this process reaches them: a link to each, which dials for as long as the process runs. Addresses come
-/// from the configuration, from the voters themselves, and from the table. Names have no letter case.
+/// The voters as this process reaches them: a link to each. Addresses come from the configuration, from the voters
+/// themselves, and from the table. Names have no letter case.
 /// </summary>
 /// <param name="self">Name of this process's voter, which gets no link; empty in a client.</param>
 /// <param name="handshake">Opens each connection.</param>
 /// <param name="configured">Addresses from the configuration, by name.</param>
+/// <param name="table">The table as this process knows it; null while it knows none.</param>
 /// <param name="tls">TLS of the connections; null for none.</param>
 /// <param name="time">For pauses and limits.</param>
 /// <param name="logger">For connections that come and fail.</param>
@@ -20,6 +21,7 @@ internal sealed class VoterDirectory(
     string self,
     Handshake handshake,
     ImmutableSortedDictionary<string, string> configured,
+    Func<TableView?> table,
     SslClientAuthenticationOptions? tls,
     TimeProvider time,
     ILogger logger
@@ -73,6 +75,13 @@ internal sealed class VoterDirectory(
         }
     }
 
+    /// <summary>Takes the address of a silo that is to become a voter, and dials it at once.</summary>
+    public void DialNewcomer(VoterBinding newcomer)
+    {
+        Learn([newcomer]);
+        LinkTo(newcomer.Name)?.DialNow();
+    }
+
     /// <summary>Takes the address of a voter that has connected, and dials it at once.</summary>
     public void OnConnected(PeerIdentity voter)
     {
@@ -96,17 +105,25 @@ internal sealed class VoterDirectory(
 
     private void Ensure(string name)
     {
-        if (string.Equals(name, self, StringComparison.OrdinalIgnoreCase) || _links.ContainsKey(name))
+        if (IsSelf(name) || _links.ContainsKey(name))
         {
             return;
         }
 
-        var link = new Link(name, handshake, Addresses, tls, time, logger);
+        var link = new Link(name, handshake, Addresses, tls, time, logger) { IsNeeded = IsAnyVoterMissing };
         if (_links.TryAdd(name, link))
         {
             link.Start();
         }
     }
+
+    // While all voters of the table are connected, any other link leads to one that was replaced, and does not dial.
+    // Otherwise the table may be old, or all voters were created anew, and any known name may be the way to them.
+    private bool IsAnyVoterMissing() =>
+        table() is not { } known
+        || known.Voters.Values.Any(voter => !IsSelf(voter.Name) && LinkTo(voter.Name)?.Peer is null);
+
+    private bool IsSelf(string name) => string.Equals(name, self, StringComparison.OrdinalIgnoreCase);
 
     // In the order of the attempts: the configuration comes first.
     private List<string> Addresses(string name)
