@@ -10,6 +10,9 @@ namespace Orleans.Raft.Storage.Clustering;
 /// </summary>
 internal sealed class ClusteringNode : IAsyncDisposable
 {
+    private const string ListHint =
+        "A list of addresses in a settings file names the voters by their places: write name=host:port in each item. ";
+
     private static readonly TimeSpan BetweenReads = TimeSpan.FromSeconds(1);
 
     private readonly ClusteringNodeSettings _settings;
@@ -192,6 +195,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
             _voter is null && _settings.IsSilo
                 ? $"{Name} is none of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote "
                     + "(a voter's name is its SiloOptions.SiloName). "
+                    + (_settings.Voters.ContainsKey("0") ? ListHint : "")
             : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
             : "";
         var voters = KnownTable?.Voters.Values.ToLookup(static voter => voter.Name, StringComparer.OrdinalIgnoreCase);

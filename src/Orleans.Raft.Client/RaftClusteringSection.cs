@@ -16,7 +16,7 @@ internal static class RaftClusteringSection
     /// Sets the options that the section names. .NET's own binder is no choice: TLS options cannot come from text, and
     /// the error about a misspelled time must name its key.
     /// </summary>
-    /// <exception cref="OrleansConfigurationException">A time is no time.</exception>
+    /// <exception cref="OrleansConfigurationException">A time is no time, or a voter is no text.</exception>
     public static void Bind(IConfigurationSection section, RaftClusteringOptions options)
     {
         options.SiloName = section[nameof(options.SiloName)] ?? options.SiloName;
@@ -29,11 +29,32 @@ internal static class RaftClusteringSection
         var voters = section.GetSection(nameof(options.Voters));
         foreach (var voter in voters.GetChildren())
         {
-            options.Voters[voter.Key] = voter.Value ?? "";
+            if (voter.GetChildren().Any())
+            {
+                throw new OrleansConfigurationException(
+                    $"{voter.Path} is an object; expected a text: name=host:port in a list, such as "
+                        + "[\"s1=10.0.0.1:11311\"], or host:port under the voter's name."
+                );
+            }
+
+            // The keys of a list are its items' places. An item without a name has its place as its name.
+            if (voter.Key.All(char.IsAsciiDigit) && voter.Value is { } item && item.Contains('='))
+            {
+                AddVoters(item, options);
+            }
+            else
+            {
+                options.Voters[voter.Key] = voter.Value ?? "";
+            }
         }
 
         // One environment variable holds all of them as n1=host:port,n2=host:port.
-        foreach (var voter in (voters.Value ?? "").Split([.. ",; \t\r\n\"'"], StringSplitOptions.RemoveEmptyEntries))
+        AddVoters(voters.Value ?? "", options);
+    }
+
+    private static void AddVoters(string text, RaftClusteringOptions options)
+    {
+        foreach (var voter in text.Split([.. ",; \t\r\n\"'"], StringSplitOptions.RemoveEmptyEntries))
         {
             var sign = voter.IndexOf('=');
             options.Voters[voter[..Math.Max(sign, 0)]] = voter[(sign + 1)..];

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
@@ -228,6 +229,46 @@ public sealed class RaftClusteringOptionsTests
         );
         using var provider = services.BuildServiceProvider();
         Assert.Equal([initial], provider.GetRequiredService<ClusteringVoters>().SeenBy("silo"));
+    }
+
+    [Theory]
+    [InlineData("""["s1=a:1", "s2=b:2", "s3=c:3"]""", "s1=a:1 s2=b:2 s3=c:3")]
+    [InlineData("""["a:1", "b:2", "c:3"]""", "0=a:1 1=b:2 2=c:3")]
+    [InlineData("""{ "s1": "a:1" }""", "s1=a:1")]
+    [InlineData("\"s1=a:1, s2=b:2, s3=c:3\"", "s1=a:1 s2=b:2 s3=c:3")]
+    public void Voters_in_a_settings_file_are_an_object_a_list_or_a_text(string json, string expected)
+    {
+        var options = Read(json);
+        new RaftClusteringOptionsValidator(options, "s1", isSilo: true).ValidateConfiguration();
+        Assert.Equal(expected, string.Join(' ', options.Voters.Select(voter => $"{voter.Key}={voter.Value}")));
+    }
+
+    [Theory]
+    [InlineData("""[{ "s1": "a:1" }]""")]
+    [InlineData("""[{ "Name": "s1", "Address": "a:1" }]""")]
+    public void A_list_of_objects_is_refused_with_the_form_that_its_items_need(string json)
+    {
+        var refused = Assert.Throws<OrleansConfigurationException>(() => Read(json));
+        Assert.StartsWith("C:Voters:0 is an object; expected", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("s1=10.0.0.1:11311", refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_silo_that_waits_for_voters_named_by_their_places_in_a_list_says_how_to_name_them()
+    {
+        var settings = ClusteringNodeSettings.From(Read("""["a:1"]"""), new ClusterOptions(), "s1", isSilo: true, "");
+        await using var node = new ClusteringNode(settings, opener: null, TimeProvider.System, new LogLines());
+        Assert.Contains("name=host:port", node.DescribeWaiting(), StringComparison.Ordinal);
+    }
+
+    private static RaftClusteringOptions Read(string voters)
+    {
+        using var json = new MemoryStream(
+            System.Text.Encoding.UTF8.GetBytes($$"""{ "C": { "Voters": {{voters}} } }""")
+        );
+        var options = new RaftClusteringOptions();
+        RaftClusteringSection.Bind(new ConfigurationBuilder().AddJsonStream(json).Build().GetSection("C"), options);
+        return options;
     }
 
     private static VoterSettings? VoterOf(
