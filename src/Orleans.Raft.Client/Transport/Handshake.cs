@@ -79,11 +79,9 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         if (protocol != Protocol)
         {
             throw new TransportException(
-                $"The other end speaks protocol {protocol}, this one {Protocol}. {TransportLimits.ProtocolHint}"
-            )
-            {
-                IsOtherProtocol = true,
-            };
+                $"The other end speaks protocol {protocol}, this one {Protocol}. {TransportLimits.ProtocolHint}",
+                TransportFailure.OtherProtocol
+            );
         }
 
         var mine = RandomNumberGenerator.GetBytes(NonceBytes);
@@ -96,17 +94,17 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             )
             .ConfigureAwait(false);
         var answer = Hello.Decode(Open(welcome, FromServer, theirs, mine, out _));
-        if (Differ(answer, self()))
+        if (FindDifference(answer, self()) is { } difference)
         {
-            throw new OtherVotersException(answer.Peer.Silo, answer.Voters, voters);
+            throw new TransportException(difference, TransportFailure.OtherVoters);
         }
 
         if (answer.Refusal.Length > 0)
         {
-            throw new TransportException($"{answer.Peer.Silo} refuses the connection: {answer.Refusal}")
-            {
-                IsRefusal = true,
-            };
+            throw new TransportException(
+                $"{answer.Peer.Silo} refuses the connection: {answer.Refusal}",
+                TransportFailure.Refusal
+            );
         }
 
         return IsSame(answer.Peer.Silo, expected)
@@ -172,7 +170,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         }
         catch (Exception failure) when (failure is WireFormatException or TransportException)
         {
-            throw new TransportException($"What answers there is no clustering voter. {PortHint}", failure);
+            throw new TransportException($"What answers there is no clustering voter. {PortHint}", inner: failure);
         }
 
         throw new TransportException(
@@ -193,7 +191,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             throw new TransportException(
                 $"What connects is neither a silo nor a client that has UseRaftClustering, and this port is for those "
                     + $"alone: {failure.Message}",
-                failure
+                inner: failure
             );
         }
     }
@@ -215,17 +213,20 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             return $"it looks for voter '{hello.Expected}', this is '{me.Silo}'.";
         }
 
-        return Differ(hello, me) ? OtherVotersException.Describe(hello.Peer.Silo, hello.Voters, voters) : null;
+        return FindDifference(hello, me);
     }
 
     // The bootstrap takes the group's voters from these lists, so they must be equal until it is done. Later they are
     // only hints.
-    private bool Differ(Hello other, PeerIdentity me) =>
+    private string? FindDifference(Hello other, PeerIdentity me) =>
         voters.Length > 0
         && other.Voters.Length > 0
         && !IsSame(other.Voters, voters)
         && other.Peer.Incarnation == Guid.Empty
-        && me.Incarnation == Guid.Empty;
+        && me.Incarnation == Guid.Empty
+            ? $"the voters of {other.Peer.Silo} are {other.Voters}, here they are {voters}; "
+                + "make Voters equal everywhere"
+            : null;
 
     // Names of voters are keys of configurations, which have no letter case.
     private static bool IsSame(string name, string other) =>

@@ -25,14 +25,15 @@ internal sealed partial class Link(
 ) : ITableServer, IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
-    private readonly Lock _lock = new();
-    private TaskCompletionSource<ClientConnection> _connecting = NewAttempt();
-    private Task _running = Task.CompletedTask;
-    private volatile TaskCompletionSource _dialNow = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly StartLogPolicy _startLogs = new();
     private readonly long _createdAt = time.GetTimestamp();
-    private volatile string? _otherProtocol;
+    private Task _running = Task.CompletedTask;
     private string? _nextAddress;
+
+    // Written by the task that dials, and after its end by the disposal; read from any thread.
+    private volatile TaskCompletionSource<ClientConnection> _connecting = NewAttempt();
+    private volatile TaskCompletionSource _dialNow = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile TransportException[] _failures = [];
 
     /// <inheritdoc/>
     public string Name { get; } = name;
@@ -50,34 +51,24 @@ internal sealed partial class Link(
     public string Trouble { get; private set; } = "not dialed yet";
 
     /// <summary>How the lists of voters of both ends differ before the bootstrap; null where they don't.</summary>
-    public string? Difference { get; private set; }
+    public string? Difference => Describe(TransportFailure.OtherVoters);
 
     /// <summary>Why the voter refuses this process; null while it does not, or does not answer.</summary>
-    public string? Refusal { get; private set; }
+    public string? Refusal => Describe(TransportFailure.Refusal);
 
-    private ClientConnection? Current => Connecting is { IsCompletedSuccessfully: true } done ? done.Result : null;
-
-    private Task<ClientConnection> Connecting
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _connecting.Task;
-            }
-        }
-    }
+    private ClientConnection? Current =>
+        _connecting.Task is { IsCompletedSuccessfully: true } done ? done.Result : null;
 
     /// <summary>Starts to dial.</summary>
     public void Start() => _running = Task.Run(RunAsync);
 
-    /// <summary>Starts to dial; returns after the first attempt how the voter's protocol differs, if it does.</summary>
+    /// <summary>Dials once, on a link that is not started. Returns how the voter's protocol differs, or null.</summary>
     public async Task<string?> ProbeProtocolAsync()
     {
         Task attempt = _connecting.Task;
-        Start();
+        _running = Task.Run(ConnectAnyAsync);
         await attempt.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return _otherProtocol;
+        return Describe(TransportFailure.OtherProtocol);
     }
 
     /// <summary>Dials at once if no connection stands.</summary>
@@ -96,7 +87,7 @@ internal sealed partial class Link(
     /// <inheritdoc/>
     public async Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken)
     {
-        var connection = await Connecting.WaitAsync(cancellationToken).ConfigureAwait(false);
+        var connection = await _connecting.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         return await connection.AskAsync(kind, body, cancellationToken).ConfigureAwait(false);
     }
 
@@ -118,6 +109,8 @@ internal sealed partial class Link(
         return attempt;
     }
 
+    private string? Describe(TransportFailure kind) => Array.Find(_failures, failure => failure.Kind == kind)?.Message;
+
     private async Task RunAsync()
     {
         var backOff = TransportLimits.FirstBackOff;
@@ -134,15 +127,7 @@ internal sealed partial class Link(
                 backOff = backOff * 2 < TransportLimits.MaxBackOff ? backOff * 2 : TransportLimits.MaxBackOff;
             } while (!_stopping.IsCancellationRequested && !stood && !_dialNow.Task.IsCompleted && !IsNeeded());
 
-            if (_stopping.IsCancellationRequested)
-            {
-                return;
-            }
-
-            lock (_lock)
-            {
-                _connecting = NewAttempt();
-            }
+            _connecting = NewAttempt();
         }
     }
 
@@ -150,16 +135,14 @@ internal sealed partial class Link(
     private async Task<bool> ConnectAnyAsync()
     {
         var troubles = new List<string>();
-        string? difference = null;
-        string? refusal = null;
-        var stood = false;
+        var failures = new List<Exception>();
         var isTrouble = false;
         string[] first = Interlocked.Exchange(ref _nextAddress, null) is { } next ? [next] : [];
         foreach (var address in first.Union(addresses(Name)))
         {
             try
             {
-                await ConnectAsync(address, () => stood = true).ConfigureAwait(false);
+                await ConnectAsync(address).ConfigureAwait(false);
                 troubles.Add($"{address}: the connection was closed.");
             }
             catch (Exception) when (_stopping.IsCancellationRequested)
@@ -172,19 +155,18 @@ internal sealed partial class Link(
                 // Of any kind: the user's own code checks certificates, and an exception that ended the loop would end
                 // the link for good without a sign.
                 troubles.Add($"{address}: {failure.Message}");
-                difference ??= (failure as OtherVotersException)?.Message;
-                refusal ??= failure is TransportException { IsRefusal: true } ? failure.Message : null;
-                _otherProtocol ??= failure is TransportException { IsOtherProtocol: true } ? failure.Message : null;
-                isTrouble |= failure is not SocketException && !stood;
+                failures.Add(failure);
+                isTrouble |= failure is not SocketException && Current is null;
             }
 
-            if (stood)
+            if (Current is not null)
             {
                 break;
             }
         }
 
-        (Difference, Refusal) = (difference, refusal);
+        var stood = Current is not null;
+        _failures = [.. failures.OfType<TransportException>()];
         Fail(
             troubles.Count == 0 ? $"No address of voter {Name} is known." : string.Join("; ", troubles),
             isTrouble || troubles.Count == 0
@@ -195,16 +177,12 @@ internal sealed partial class Link(
     private void Fail(string trouble, bool isTrouble = false)
     {
         Trouble = trouble;
-        var failed = NewAttempt();
-        failed.SetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
-        TaskCompletionSource<ClientConnection> attempt;
-        lock (_lock)
+        if (_connecting.Task.IsCompleted)
         {
-            attempt = _connecting;
-            _connecting = failed;
+            _connecting = NewAttempt();
         }
 
-        attempt.TrySetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
+        _connecting.SetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
 
         // A voter that was away, and now answers but can't be talked to, is news.
         var what = isTrouble ? "trouble" : "away";
@@ -217,7 +195,7 @@ internal sealed partial class Link(
         }
     }
 
-    private async Task ConnectAsync(string address, Action stands)
+    private async Task ConnectAsync(string address)
     {
         if (!VoterAddress.TryParse(address, out var host, out var port))
         {
@@ -243,13 +221,8 @@ internal sealed partial class Link(
             .RunAsync(token => handshake.ConnectAsync(frames, Name, token))
             .ConfigureAwait(false);
         var connection = new ClientConnection(frames, peer, time);
-        (Trouble, Difference, Refusal) = ("", null, null);
-        lock (_lock)
-        {
-            _connecting.TrySetResult(connection);
-        }
-
-        stands();
+        (Trouble, _failures) = ("", []);
+        _connecting.SetResult(connection);
         _startLogs.End();
         LogConnected(peer.ToString(), address);
         await connection.RunAsync(_stopping.Token).ConfigureAwait(false);
