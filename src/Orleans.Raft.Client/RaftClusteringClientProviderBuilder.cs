@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Configuration;
+using Orleans.Configuration;
 using Orleans.Providers;
 using Orleans.Raft.Storage.Clustering;
 
@@ -15,7 +16,7 @@ internal sealed class RaftClusteringClientProviderBuilder : IProviderBuilder<ICl
     /// <inheritdoc/>
     public void Configure(IClientBuilder builder, string? name, IConfigurationSection configurationSection)
     {
-        RaftClusteringSection.Check(builder.Services, configurationSection);
+        RaftSectionValidator.AddFor<RaftClusteringOptions>(builder.Services, configurationSection);
         builder.UseRaftClustering(options => RaftClusteringSection.Bind(configurationSection, options));
     }
 }

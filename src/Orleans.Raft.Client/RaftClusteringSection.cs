@@ -1,6 +1,5 @@
 using System.Globalization;
 using Microsoft.Extensions.Configuration;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 
 namespace Orleans.Raft.Storage.Clustering;
@@ -8,10 +7,6 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>Reads <see cref="RaftClusteringOptions"/> from the configuration of a silo or client.</summary>
 internal static class RaftClusteringSection
 {
-    /// <summary>Adds the check for keys that have no effect.</summary>
-    public static void Check(IServiceCollection services, IConfigurationSection section) =>
-        RaftSectionValidator.AddFor<RaftClusteringOptions>(services, section);
-
     /// <summary>
     /// Sets the options that the section names. .NET's own binder is no choice: TLS options cannot come from text, and
     /// the error about a misspelled time must name its key.

@@ -120,20 +120,13 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
             // A voter is busy for a moment during an election, and for good while it is cut off from the others.
             _preferred = answer.Status is AnswerStatus.Busy && attempt <= StrictAttempts ? _preferred : "";
             Trouble = $"{server?.Name}: {answer}";
-            await PauseAsync(pause, kind, cancellationToken).ConfigureAwait(false);
-            pause = pause * 1.5 < MaxPause ? pause * 1.5 : MaxPause;
-        }
-    }
+            await Task.Delay(pause, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (cancellationToken.IsCancellationRequested)
+            {
+                throw Late(kind);
+            }
 
-    private async Task PauseAsync(TimeSpan pause, FrameKind kind, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await Task.Delay(pause, time, cancellationToken).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException)
-        {
-            throw Late(kind);
+            pause = pause * 1.5 < MaxPause ? pause * 1.5 : MaxPause;
         }
     }
 

@@ -62,7 +62,7 @@ internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
         var limit = new StepLimit(TransportLimits.WriteTime, late, time, ending);
         await foreach (var bytes in _queue.Reader.ReadAllAsync(ending).ConfigureAwait(false))
         {
-            await limit.RunAsync(token => stream.WriteAsync(bytes, token).AsTask()).ConfigureAwait(false);
+            await limit.RunAsync(token => stream.WriteAsync(bytes, token)).ConfigureAwait(false);
             Interlocked.Decrement(ref _frames);
             Interlocked.Add(ref _bytes, -bytes.Length);
         }
@@ -77,7 +77,6 @@ internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
             onFrame(Frame.Decode(bytes), ending);
         }
 
-        Task<byte[]?> ReadAsync(CancellationToken token) =>
-            stream.ReadAsync(TransportLimits.MaxFrameBytes, token).AsTask();
+        Task<byte[]?> ReadAsync(CancellationToken token) => stream.ReadAsync(TransportLimits.MaxFrameBytes, token);
     }
 }

@@ -15,7 +15,7 @@ internal sealed class FrameStream(Stream stream)
     /// announced.
     /// </summary>
     /// <exception cref="TransportException">The length is not allowed, or the stream ends within a message.</exception>
-    public async ValueTask<byte[]?> ReadAsync(int maxBytes, CancellationToken cancellationToken)
+    public async Task<byte[]?> ReadAsync(int maxBytes, CancellationToken cancellationToken)
     {
         var got = await stream
             .ReadAtLeastAsync(_header, HeaderBytes, throwOnEndOfStream: false, cancellationToken)
@@ -67,7 +67,7 @@ internal sealed class FrameStream(Stream stream)
     }
 
     /// <summary>Writes one message with its length in one piece.</summary>
-    public async ValueTask WriteAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
+    public async Task WriteAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
     {
         var framed = new byte[HeaderBytes + message.Length];
         BinaryPrimitives.WriteInt32LittleEndian(framed, message.Length);

@@ -17,7 +17,7 @@ internal sealed class RaftClusteringProviderBuilder : IProviderBuilder<ISiloBuil
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {
         builder.Services.BindRaftOptions();
-        RaftClusteringSection.Check(builder.Services, configurationSection);
+        RaftSectionValidator.AddFor<RaftClusteringOptions>(builder.Services, configurationSection);
         builder.UseRaftClustering(options => RaftClusteringSection.Bind(configurationSection, options));
     }
 }

@@ -407,7 +407,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     {
         var catalog = await _silo.Control.ReadAsync(cancellationToken).ConfigureAwait(false);
         var placement = catalog.PlacementOf(CatalogGroups.MetaId)!;
-        var newcomer = request.Name.ToLowerInvariant();
+        var newcomer = request.Key;
         var old = placement.Replicas.FirstOrDefault(placed => placed.Replica == request.Replica);
         if (old is { IsLeaving: true } && !placement.IsOn(newcomer))
         {

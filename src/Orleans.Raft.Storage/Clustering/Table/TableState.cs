@@ -97,8 +97,7 @@ internal sealed class TableState
     private TableOutcome Decide(long index, TableCommand command) =>
         command.Kind switch
         {
-            TableCommandKind.Insert => Insert(index, command),
-            TableCommandKind.Update => Update(index, command),
+            TableCommandKind.Insert or TableCommandKind.Update => Write(index, command),
             TableCommandKind.Alive => RaiseAlive(command),
             TableCommandKind.Cleanup => Cleanup(command),
             TableCommandKind.DeleteAll => DeleteAll(index, command.Nonce),
@@ -117,53 +116,32 @@ internal sealed class TableState
         return new TableOutcome(TableResult.Done, index);
     }
 
-    private TableOutcome Insert(long index, TableCommand command)
+    private TableOutcome Write(long index, TableCommand command)
     {
         var row = command.Row!;
-        if (command.VersionETag != View.VersionETag || View.Rows.ContainsKey(row.Silo))
+        var present = View.Rows.GetValueOrDefault(row.Silo);
+        var isExpected = command.Kind is TableCommandKind.Insert ? present is null : present?.ETag == command.RowETag;
+        if (!isExpected || command.VersionETag != View.VersionETag)
         {
-            return Judge(command);
-        }
-
-        return Set(index, command, row);
-    }
-
-    private TableOutcome Update(long index, TableCommand command)
-    {
-        var row = command.Row!;
-        if (
-            command.VersionETag != View.VersionETag
-            || !View.Rows.TryGetValue(row.Silo, out var present)
-            || command.RowETag != present.ETag
-        )
-        {
-            return Judge(command);
+            // A silo that got no answer sends its change again, perhaps through another voter. It is done if the row
+            // is still as this very change has written it.
+            var isRepeat = command.Nonce != Guid.Empty && present?.Change == command.Nonce;
+            return new TableOutcome(isRepeat ? TableResult.Done : TableResult.Conflict);
         }
 
         // Another silo's vote carries the time it read with; a later one may have been logged meanwhile
         // (docs/safety.md#alive-times).
-        return Set(index, command, row with { AliveTime = Math.Max(row.AliveTime, present.AliveTime) });
-    }
-
-    // A silo that got no answer sends its change again, perhaps through another voter. It is done if the row is still
-    // as this very change has written it.
-    private TableOutcome Judge(TableCommand command) =>
-        new(
-            command.Nonce != Guid.Empty
-            && View.Rows.TryGetValue(command.Row!.Silo, out var present)
-            && present.Change == command.Nonce
-                ? TableResult.Done
-                : TableResult.Conflict
+        var aliveTime = Math.Max(row.AliveTime, present?.AliveTime ?? 0);
+        var rows = View.Rows.SetItem(
+            row.Silo,
+            row with
+            {
+                AliveTime = aliveTime,
+                ETag = index,
+                Change = command.Nonce,
+            }
         );
-
-    private TableOutcome Set(long index, TableCommand command, SiloRow row)
-    {
-        View = View with
-        {
-            Version = command.Version,
-            VersionETag = index,
-            Rows = View.Rows.SetItem(row.Silo, row with { ETag = index, Change = command.Nonce }),
-        };
+        View = View with { Version = command.Version, VersionETag = index, Rows = rows };
         return new TableOutcome(TableResult.Done);
     }
 

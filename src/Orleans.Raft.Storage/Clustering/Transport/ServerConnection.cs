@@ -31,10 +31,7 @@ internal sealed class ServerConnection(
             case FrameKind.Message:
                 handler.OnBatch(peer, frame.Body);
                 break;
-            case FrameKind.Submit:
-            case FrameKind.Read:
-            case FrameKind.Replace:
-            case FrameKind.Peer:
+            case FrameKind.Submit or FrameKind.Read or FrameKind.Replace or FrameKind.Peer:
                 OnRequest(frame, cancellationToken);
                 break;
             default:
