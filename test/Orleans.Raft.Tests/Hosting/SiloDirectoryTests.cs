@@ -58,9 +58,9 @@ public sealed class SiloDirectoryTests
     public void What_ran_at_the_own_endpoint_is_no_double()
     {
         _members.Show("s1", At(1, 400), SiloStatus.Active);
-        Assert.Null(_silos.FindDuplicate());
+        Assert.Null(_silos.Duplicate);
         _members.Show("s1", At(4, 400), SiloStatus.Dead);
-        Assert.Null(_silos.FindDuplicate());
+        Assert.Null(_silos.Duplicate);
     }
 
     [Theory]
@@ -74,9 +74,9 @@ public sealed class SiloDirectoryTests
     )
     {
         _members.Show("s1", At(4, generation), status);
-        Assert.Equal(At(4, generation), _silos.FindEarlierDuplicate());
+        Assert.Equal(At(4, generation).ToParsableString(), _silos.EarlierDuplicate);
         _members.Show("s1", At(1, 500), SiloStatus.Joining);
-        Assert.Equal(isEarlier, _silos.FindEarlierDuplicate() is not null);
+        Assert.Equal(isEarlier, _silos.EarlierDuplicate is not null);
     }
 
     private static SiloAddress At(int host, int generation) =>

@@ -112,7 +112,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     {
         if (EarlierVoters.FollowsConfiguration(_catalog.Catalog))
         {
-            _catalog.Set(EarlierVoters.Change(_catalog.Catalog, position.Index, change, members));
+            _catalog.Change(EarlierVoters.Change(_catalog.Catalog, position.Index, change, members));
             VoterBinding[] added = change.Context.IsEmpty ? [] : [VoterBinding.Decode(change.Context)];
             ReplicaId[] present = [.. members.Voters, .. members.VotersOutgoing, .. members.Learners];
             KeepStarts(_starts.Values.Concat(added).Where(voter => present.Contains(voter.Replica)));

@@ -15,10 +15,6 @@ internal static class CatalogGroups
     public static Catalog Begin(Genesis genesis) =>
         new(genesis.Incarnation, 0, genesis.Silos, [], ImmutableDictionary<RaftGroupId, GroupPlacement>.Empty);
 
-    /// <summary>The control group with which a cluster begins.</summary>
-    public static GroupDescriptor Meta(Genesis genesis) =>
-        new(MetaId, 0, [.. genesis.Silos.Select(silo => new GroupMember(silo.Replica, silo.Silo))]);
-
     /// <summary>One group of a family as it is created: its first replicas are on the family's silos in turn.</summary>
     public static GroupDescriptor Group(CatalogFamily family, int index)
     {

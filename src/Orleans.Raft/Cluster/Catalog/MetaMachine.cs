@@ -69,8 +69,12 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
         Change(MetaCodec.ReadCatalog(snapshot.ToArray()) with { Cluster = _catalog.Cluster });
     }
 
-    /// <summary>Replaces the catalog, for a machine around this one that reads it off older formats.</summary>
-    public void Set(Catalog catalog) => Change(catalog);
+    /// <summary>Replaces the catalog; also for a machine around this one that reads it off older formats.</summary>
+    public void Change(Catalog catalog)
+    {
+        _catalog = catalog;
+        Changed?.Invoke(catalog);
+    }
 
     private static byte[] Refusal(string reason) => Encoding.UTF8.GetBytes('\0' + reason);
 
@@ -147,14 +151,5 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
             .DefaultIfEmpty()
             .Min();
         return known > catalog.FeatureLevel ? catalog with { FeatureLevel = known } : catalog;
-    }
-
-    private void Change(Catalog catalog)
-    {
-        if (!ReferenceEquals(catalog, _catalog))
-        {
-            _catalog = catalog;
-            Changed?.Invoke(catalog);
-        }
     }
 }

@@ -208,27 +208,19 @@ internal sealed class Bootstrapper
 
     private static BootstrapOutcome? FindGenesis(SiloAnswer[] answers)
     {
-        Genesis? found = null;
-        foreach (var (silo, answer, _, _) in answers)
+        var clusters = answers
+            .Where(found => found.Answer is { Genesis.IsEmpty: false })
+            .Select(found => (found.Silo, Genesis: GenesisOf(found.Answer!)))
+            .DistinctBy(found => found.Genesis.Incarnation);
+        return clusters.ToArray() switch
         {
-            if (answer is null || answer.Genesis.IsEmpty)
-            {
-                continue;
-            }
-
-            var genesis = GenesisOf(answer);
-            if (found is not null && found.Incarnation != genesis.Incarnation)
-            {
-                return BootstrapOutcome.Wait(
-                    $"silos of two clusters answer, {found.Incarnation} and {genesis.Incarnation} (on {silo}). Check "
-                        + $"RaftOptions.InitialSilos and the cluster id of all silos"
-                );
-            }
-
-            found = genesis;
-        }
-
-        return found is null ? null : new BootstrapOutcome(found, IsNew: false, null);
+            [] => null,
+            [var only] => new BootstrapOutcome(only.Genesis, IsNew: false, null),
+            [var one, var other, ..] => BootstrapOutcome.Wait(
+                $"silos of two clusters answer, {one.Genesis.Incarnation} and {other.Genesis.Incarnation} (on "
+                    + $"{other.Silo}). Check RaftOptions.InitialSilos and the cluster id of all silos"
+            ),
+        };
     }
 
     private BootstrapOutcome DecideForSingleSilo(IReadOnlyCollection<string> others) =>

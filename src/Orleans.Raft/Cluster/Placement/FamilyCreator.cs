@@ -19,7 +19,7 @@ internal sealed partial class FamilyCreator(
 )
 {
     // Silos that hold nothing and are gone, and when each was first missed; kept only while a new family waits.
-    private readonly Dictionary<string, long> _missed = new(StringComparer.Ordinal);
+    private Dictionary<string, long> _missed = new(StringComparer.Ordinal);
 
     /// <summary>Proposes the families that the catalog lacks.</summary>
     public async Task RunAsync(Catalog known, CancellationToken stopping)
@@ -97,7 +97,11 @@ internal sealed partial class FamilyCreator(
             .ToHashSet(StringComparer.Ordinal);
         var serving = catalog.Silos.Where(silo => !silo.IsRetired).Select(silo => silo.Silo).ToArray();
         var gone = serving.Where(silo => !holders.Contains(silo) && members.IsGone(silo)).ToArray();
-        NoteMissed(gone);
+
+        // This silo's uptime shows nothing about the others: it may have waited for a majority all the time, and they
+        // may have stopped a moment ago.
+        var now = settings.Time.GetTimestamp();
+        _missed = gone.ToDictionary(silo => silo, silo => _missed.GetValueOrDefault(silo, now), StringComparer.Ordinal);
 
         // The newest are likeliest to come back.
         gone = gone[..^Math.Min(gone.Length, CountAbsentHolders(serving.Length - gone.Length, factor))];
@@ -124,21 +128,6 @@ internal sealed partial class FamilyCreator(
         // The next look is by the catalog without them.
         LogGoneRetired(settings.Logger, settings.Silo, string.Join(", ", gone));
         return null;
-    }
-
-    // This silo's uptime shows nothing about the others: it may have waited for a majority all the time, and they
-    // may have stopped a moment ago.
-    private void NoteMissed(string[] gone)
-    {
-        foreach (var silo in _missed.Keys.Except(gone, StringComparer.Ordinal).ToArray())
-        {
-            _missed.Remove(silo);
-        }
-
-        foreach (var silo in gone)
-        {
-            _missed.TryAdd(silo, settings.Time.GetTimestamp());
-        }
     }
 
     [LoggerMessage(

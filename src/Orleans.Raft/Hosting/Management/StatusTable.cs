@@ -42,34 +42,30 @@ internal static class StatusTable
             silo.Waits,
         ];
 
-    private static IEnumerable<string[]> RowsOf(RaftGroupStatus group)
-    {
-        var isFirst = true;
-        foreach (var replica in group.Replicas)
-        {
-            string[] head = isFirst
-                ?
-                [
-                    $"{group.Name}/{Text(group.Index)}",
-                    group.Leader ?? "none",
-                    Text(group.Term),
-                    Text(group.Committed),
-                    Text(group.Applied),
-                ]
-                : ["", "", "", "", ""];
-            isFirst = false;
-            yield return
-            [
-                .. head,
-                $"{Text(replica.Replica)}@{replica.Silo}",
-                replica.Role.ToString(),
-                replica.State,
-                Text(replica.Match),
-                Text(replica.Applied),
-                Text(replica.Lag),
-            ];
-        }
-    }
+    // The group's own columns are filled in its first row only.
+    private static IEnumerable<string[]> RowsOf(RaftGroupStatus group) =>
+        group.Replicas.Select(
+            string[] (replica, row) => [.. CellsOf(group).Select(cell => row == 0 ? cell : ""), .. CellsOf(replica)]
+        );
+
+    private static string[] CellsOf(RaftGroupStatus group) =>
+        [
+            $"{group.Name}/{Text(group.Index)}",
+            group.Leader ?? "none",
+            Text(group.Term),
+            Text(group.Committed),
+            Text(group.Applied),
+        ];
+
+    private static string[] CellsOf(RaftReplicaStatus replica) =>
+        [
+            $"{Text(replica.Replica)}@{replica.Silo}",
+            replica.Role.ToString(),
+            replica.State,
+            Text(replica.Match),
+            Text(replica.Applied),
+            Text(replica.Lag),
+        ];
 
     private static void Write(StringBuilder text, string[] heads, IEnumerable<string[]> rows)
     {

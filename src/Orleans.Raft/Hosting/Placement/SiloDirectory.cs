@@ -48,10 +48,17 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
     public IEnumerable<string> ActiveOthers => Members.Keys.Where(name => name != local.Name && IsActive(name));
 
     /// <inheritdoc/>
-    string? IClusterMembers.Duplicate => FindDuplicate()?.ToParsableString();
+    public string? Duplicate => Duplicates.FirstOrDefault()?.SiloAddress.ToParsableString();
 
     /// <inheritdoc/>
-    string? IClusterMembers.EarlierDuplicate => FindEarlierDuplicate()?.ToParsableString();
+    public string? EarlierDuplicate =>
+        Duplicates
+            .FirstOrDefault(member =>
+                member.Status != SiloStatus.Joining
+                || !Membership.CurrentSnapshot.Members.ContainsKey(local.SiloAddress)
+                || member.SiloAddress.CompareTo(local.SiloAddress) < 0
+            )
+            ?.SiloAddress.ToParsableString();
 
     /// <inheritdoc/>
     string? IClusterMembers.Find(string silo) => Find(silo)?.ToParsableString();
@@ -118,24 +125,7 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
                 StringComparer.Ordinal
             );
 
-    /// <summary>
-    /// Another silo of this silo's name that is not dead in membership; null if there is none. What membership
-    /// shows at this silo's own endpoint is a former process of it, and is gone.
-    /// </summary>
-    public SiloAddress? FindDuplicate() => Duplicates.FirstOrDefault()?.SiloAddress;
-
-    /// <summary>
-    /// A duplicate that was there first, so that of two that start at the same time one goes and one stays.
-    /// </summary>
-    public SiloAddress? FindEarlierDuplicate() =>
-        Duplicates
-            .FirstOrDefault(member =>
-                member.Status != SiloStatus.Joining
-                || !Membership.CurrentSnapshot.Members.ContainsKey(local.SiloAddress)
-                || member.SiloAddress.CompareTo(local.SiloAddress) < 0
-            )
-            ?.SiloAddress;
-
+    // What membership shows at this silo's own endpoint is a former process of it, and is gone.
     private IEnumerable<ClusterMember> Duplicates =>
         Membership.CurrentSnapshot.Members.Values.Where(member =>
             member.Name == local.Name

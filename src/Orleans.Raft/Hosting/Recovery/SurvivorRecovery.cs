@@ -149,11 +149,11 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         }
 
         var first = group.Record is { } record
-            ? CatalogGroups.Group(record.Family, group.Id.Index)
-            : CatalogGroups.Meta(_meta!.Genesis);
+            ? CatalogGroups.Group(record.Family, group.Id.Index).Members.Select(member => member.Replica)
+            : _meta!.Genesis.Silos.Select(founder => founder.Replica);
         var others = former
             .SelectMany(change => change.Changes.Select(single => single.Replica))
-            .Concat(isReplayed ? first.Members.Select(member => member.Replica) : [])
+            .Concat(isReplayed ? first : [])
             .Where(replica => replica != group.Replica && !replica.IsNone)
             .Distinct();
         var term = group.Log.Reader.InitialState.HardState.Term + 1;

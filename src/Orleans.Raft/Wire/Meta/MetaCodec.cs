@@ -14,10 +14,38 @@ internal static class MetaCodec
     public static byte[] Encode(Genesis value) => ToSchema(value).ToByteArray();
 
     /// <summary>Encodes a catalog.</summary>
-    public static byte[] Encode(Catalog value) => ToSchema(value).ToByteArray();
+    public static byte[] Encode(Catalog value) =>
+        new Schema.Catalog
+        {
+            Cluster = value.Cluster.ToBytes(),
+            Version = (ulong)value.Version,
+            Silos = { value.Silos.Select(ToSchema) },
+            Families = { value.Families.Select(ToSchema) },
+            Placements =
+            {
+                value.Placements.Values.OrderBy(placement => placement.Group, RaftGroupId.Order).Select(ToSchema),
+            },
+            FeatureLevel = (uint)value.FeatureLevel,
+            Skipped = { value.Skipped.Select(ToSchema) },
+        }.ToByteArray();
 
     /// <summary>Encodes a command.</summary>
-    public static byte[] Encode(MetaCommand value) => ToSchema(value).ToByteArray();
+    public static byte[] Encode(MetaCommand value) =>
+        new Schema.MetaCommand
+        {
+            Create = value.Create is null ? null : ToSchema(value.Create),
+            Announce = value.Announce is null ? null : ToSchema(value.Announce),
+            Former = value.Former.ToBytes(),
+            Changes = { value.Changes.Select(ToSchema) },
+            Retire = value.Retire,
+            Admit = value.Admit,
+            Left = value.Left.IsDefault ? "" : value.Left.ToString(),
+            LeftReplica = ToSchema(value.LeftReplica),
+            Skip = value.Skip is null ? null : ToSchema(value.Skip),
+            SkipAgreed = ToSchema(value.SkipAgreed),
+            SkipRefused = ToSchema(value.SkipRefused),
+            IsGone = value.IsGone,
+        }.ToByteArray();
 
     /// <summary>Encodes a silo's own record.</summary>
     public static byte[] Encode(MetaRecord value) =>
@@ -96,21 +124,6 @@ internal static class MetaCodec
         return read.Origin.IsEmpty ? genesis : genesis with { Origin = read.Origin.ToIdentity() };
     }
 
-    private static Schema.Catalog ToSchema(Catalog value) =>
-        new()
-        {
-            Cluster = value.Cluster.ToBytes(),
-            Version = (ulong)value.Version,
-            Silos = { value.Silos.Select(ToSchema) },
-            Families = { value.Families.Select(ToSchema) },
-            Placements =
-            {
-                value.Placements.Values.OrderBy(placement => placement.Group, RaftGroupId.Order).Select(ToSchema),
-            },
-            FeatureLevel = (uint)value.FeatureLevel,
-            Skipped = { value.Skipped.Select(ToSchema) },
-        };
-
     private static Catalog ToValue(Schema.Catalog read) =>
         new(
             read.Cluster.ToIdentity(),
@@ -125,33 +138,6 @@ internal static class MetaCodec
             FeatureLevel = read.FeatureLevel.ToCount(),
             Skipped = [.. read.Skipped.Select(ToValue)],
         };
-
-    private static Schema.MetaCommand ToSchema(MetaCommand value)
-    {
-        var command = new Schema.MetaCommand
-        {
-            Create = value.Create is null ? null : ToSchema(value.Create),
-            Announce = value.Announce is null ? null : ToSchema(value.Announce),
-            Former = value.Former.ToBytes(),
-            Changes = { value.Changes.Select(ToSchema) },
-            Retire = value.Retire,
-            Admit = value.Admit,
-            IsGone = value.IsGone,
-        };
-        if (!value.Left.IsDefault)
-        {
-            (command.Left, command.LeftReplica) = (value.Left.ToString(), ToSchema(value.LeftReplica));
-        }
-
-        if (value.Skip is not null)
-        {
-            command.Skip = ToSchema(value.Skip);
-            command.SkipAgreed = ToSchema(value.SkipAgreed);
-            command.SkipRefused = ToSchema(value.SkipRefused);
-        }
-
-        return command;
-    }
 
     private static MetaCommand ToValue(Schema.MetaCommand read) =>
         new()
