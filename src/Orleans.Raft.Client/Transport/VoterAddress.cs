@@ -33,13 +33,14 @@ internal static class VoterAddress
             return false;
         }
 
-        if (IPAddress.TryParse(bind, out var ip))
-        {
-            address = new IPEndPoint(ip, port);
-        }
-        else if (IPEndPoint.TryParse(bind, out var parsed) && parsed.Port > 0)
+        // With its port first: IPAddress reads [::1]:11311, too, and drops the port.
+        if (IPEndPoint.TryParse(bind, out var parsed) && parsed.Port > 0)
         {
             address = parsed;
+        }
+        else if (IPAddress.TryParse(bind, out var ip))
+        {
+            address = new IPEndPoint(ip, port);
         }
 
         return address is not null;

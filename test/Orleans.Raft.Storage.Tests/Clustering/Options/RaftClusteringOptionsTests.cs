@@ -195,6 +195,9 @@ public sealed class RaftClusteringOptionsTests
     [InlineData("some.host:1", null, "0.0.0.0:1")]
     [InlineData("[fd00::1]:1", null, "[::]:1")]
     [InlineData("10.0.0.1:1", "10.0.0.5:2", "10.0.0.5:2")]
+    [InlineData("10.0.0.1:1", "10.0.0.5", "10.0.0.5:1")]
+    [InlineData("[fd00::1]:1", "fd00::5", "[fd00::5]:1")]
+    [InlineData("[fd00::1]:1", "[fd00::5]:2", "[fd00::5]:2")]
     public void A_voter_listens_in_the_family_of_its_own_address(string own, string? bind, string expected)
     {
         var options = Valid();
