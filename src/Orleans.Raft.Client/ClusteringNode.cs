@@ -10,6 +10,9 @@ namespace Orleans.Raft.Storage.Clustering;
 /// </summary>
 internal sealed class ClusteringNode : IAsyncDisposable
 {
+    private const string ListHint =
+        "A list of addresses in a settings file names the voters by their places: write name=host:port in each item. ";
+
     private static readonly TimeSpan BetweenReads = TimeSpan.FromSeconds(1);
 
     private readonly ClusteringNodeSettings _settings;
@@ -48,6 +51,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
             settings.IsSilo ? Name : "",
             Handshake,
             settings.Voters,
+            () => KnownTable,
             settings.ClientTls,
             time,
             loggers.CreateLogger<VoterDirectory>()
@@ -77,6 +81,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
     public bool HasTable => _last is not null;
 
     public bool IsStopping => _stopping.IsCancellationRequested;
+
+    private TableView? KnownTable => _voter?.Table ?? _last;
 
     /// <summary>Opens the voter, listens, and begins to dial. Does not wait for other voters.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
@@ -189,12 +195,10 @@ internal sealed class ClusteringNode : IAsyncDisposable
             _voter is null && _settings.IsSilo
                 ? $"{Name} is none of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote "
                     + "(a voter's name is its SiloOptions.SiloName). "
+                    + (_settings.Voters.ContainsKey("0") ? ListHint : "")
             : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
             : "";
-        var voters = (_voter?.Table ?? _last)?.Voters.Values.ToLookup(
-            static voter => voter.Name,
-            StringComparer.OrdinalIgnoreCase
-        );
+        var voters = KnownTable?.Voters.Values.ToLookup(static voter => voter.Name, StringComparer.OrdinalIgnoreCase);
 
         // Links outlive the votes of their voters.
         var links = Links.All.Where(link => voters?.Contains(link.Name) ?? true).ToList();
