@@ -127,7 +127,7 @@ internal sealed partial class BackedStateMachine
         }
 
         var key = BackingRows.KeyOf(place, _group, recordKey.Span);
-        if ((Kept(place, record) ?? FetchedPayloads.Fill(place, RecordRow.KeyOf(recordKey.Span), record)) is { } early)
+        if (Kept(place, record) is { } early)
         {
             return early;
         }

@@ -88,9 +88,9 @@ internal sealed partial class BackedStateMachine
                 return decided;
             }
 
-            if (FindHere(place, rowKey, record) is { } here)
+            if (IsKeptHere(record))
             {
-                return here;
+                return record;
             }
 
             var stored = record.IsComplete

@@ -146,9 +146,7 @@ internal sealed partial class BackedStateMachine
         var some = RecordRow
             .Scan(place.Rows, RecordRow.KeyOf(default))
             .Take(GrainPage.MaxRows)
-            .Where(row =>
-                RecordRow.Decode(row.Value) is { Exists: true } record && FindHere(place, row.Key, record) is null
-            )
+            .Where(row => RecordRow.Decode(row.Value) is { Exists: true } record && !IsKeptHere(record))
             .Take(Parallelism)
             .Select(row => row.Key)
             .ToArray();
@@ -188,15 +186,16 @@ internal sealed partial class BackedStateMachine
         // Read after the storage: what was overtaken meanwhile is there by its own entry.
         return
             RecordRow.Find(place.Rows, rowKey) is not { Exists: true } record
-            || FindHere(place, rowKey, record) is not null
+            || IsKeptHere(record)
             || (stored is not null && (stored.Matches(record) || stored.IsNewerThan(record.Version)))
             ? null
             : record;
     }
 
-    // The record once the batch under way is applied.
-    private GrainRecord? Latest(ReplicaPlace place, byte[] rowKey) =>
-        _decided.TryGet(place, rowKey, out var decided) ? decided : RecordRow.Find(place.Rows, rowKey);
+    // Once the batch under way is applied.
+    private bool IsThere(ReplicaPlace place, byte[] rowKey) =>
+        (_decided.TryGet(place, rowKey, out var decided) ? decided : RecordRow.Find(place.Rows, rowKey))
+            is { Exists: true };
 
     private static byte[][] RowsAfter(ReplicaPlace place, byte[] after) =>
         [
@@ -294,7 +293,9 @@ internal sealed partial class BackedStateMachine
             }
             else if (await FetchAsync(rowKey, written).ConfigureAwait(false) is { } whole)
             {
-                await StoreFetchedAsync(place, rowKey, whole).ConfigureAwait(false);
+                await backing
+                    .WriteAsync(key, written, PayloadOf(rowKey, whole), null, _stopping.Token)
+                    .ConfigureAwait(false);
             }
             else
             {
@@ -302,7 +303,7 @@ internal sealed partial class BackedStateMachine
                 return RecordRow.Find(place.Rows, rowKey)?.Version == written.Version ? Found.Nowhere : Found.There;
             }
 
-            if (Latest(place, rowKey) is not { Exists: true })
+            if (!IsThere(place, rowKey))
             {
                 // Removed meanwhile, by a batch that found nothing to remove in the storage.
                 await backing
@@ -324,26 +325,6 @@ internal sealed partial class BackedStateMachine
 
             _unread = exception.Message;
             return Found.Unread;
-        }
-    }
-
-    private async Task StoreFetchedAsync(ReplicaPlace place, byte[] rowKey, GrainRecord whole)
-    {
-        if (whole.Payload.Length <= _largest)
-        {
-            await backing
-                .WriteAsync(KeyOf(place, rowKey), whole, PayloadOf(rowKey, whole), null, _stopping.Token)
-                .ConfigureAwait(false);
-            return;
-        }
-
-        await FetchedPayloads.PutAsync(place, rowKey, whole).ConfigureAwait(false);
-
-        // A batch that is decided from now on sees the note; one from before is seen here.
-        Interlocked.MemoryBarrier();
-        if (Latest(place, rowKey)?.Version != whole.Version)
-        {
-            await DropFetchedAsync(place, rowKey).ConfigureAwait(false);
         }
     }
 

@@ -195,22 +195,7 @@ internal sealed partial class BackedStateMachine(
         {
             _decided.NotStored[written.Version] = true;
         }
-
-        await DropFetchedAsync(place, rowKey).ConfigureAwait(false);
     }
-
-    private async Task DropFetchedAsync(ReplicaPlace place, byte[] rowKey)
-    {
-        if (FetchedPayloads.Find(place, rowKey) is { } fetched)
-        {
-            await KeepAsync(place, PayloadOf(rowKey, fetched)).ConfigureAwait(false);
-            await FetchedPayloads.DeleteAsync(place, rowKey).ConfigureAwait(false);
-        }
-    }
-
-    // The record with its payload, where the engine has that in the storage's stead.
-    private GrainRecord? FindHere(ReplicaPlace place, byte[] rowKey, in GrainRecord record) =>
-        IsKeptHere(record) ? record : FetchedPayloads.Fill(place, rowKey, record);
 
     // Whatever the limit is now: the engine's row has a flag for a payload in the storage.
     private bool IsKeptHere(in GrainRecord record) =>
