@@ -39,21 +39,21 @@ public sealed class RaftEngineOptions
     public int MaxBatchBytes { get; set; } = DefaultMaxBatchBytes;
 
     /// <summary>
-    /// From how many waiting bytes on the log reports itself full, so that no more proposals are admitted.
+    /// The number of queued bytes at which the log reports itself full, so that no more proposals are admitted.
     /// </summary>
     /// <value>Defaults to 64 MiB.</value>
     public long MaxQueuedBytes { get; set; } = DefaultMaxQueuedBytes;
 
     /// <summary>
-    /// Memory for recent entries, so that sending and applying them doesn't read the disk. An entry that another silo
-    /// sent keeps the message that it came in, which is counted whole.
+    /// Memory for recent entries, so that sending and applying them doesn't read the disk. An entry from another silo
+    /// keeps the message that delivered it in memory, and the whole message is counted.
     /// </summary>
     /// <value>Defaults to 64 MiB.</value>
     public long CacheBytes { get; set; } = DefaultCacheBytes;
 
     /// <summary>
-    /// After how much idleness the log notes that all before is durable. Within this time after the last write a
-    /// damaged last batch can't be distinguished from one that a crash interrupted.
+    /// Idle time after which the log writes a mark that all earlier batches are durable. Until then, a damaged last
+    /// batch can't be distinguished from one that a crash interrupted.
     /// </summary>
     /// <value>Defaults to 50 ms.</value>
     public TimeSpan IdleMark { get; set; } = DefaultIdleMark;
@@ -66,15 +66,15 @@ public sealed class RaftEngineOptions
     public long StateMemoryBytes { get; set; } = DefaultStateMemoryBytes;
 
     /// <summary>
-    /// After how many bytes of writes the state store flushes by itself. What is not flushed is applied again from the
-    /// log after a crash, so this is also how much of the log is needed.
+    /// Bytes of writes after which the state store flushes by itself. Unflushed writes are replayed from the log after
+    /// a crash, so this also determines how much of the log must be kept.
     /// </summary>
     /// <value>Defaults to 16 MiB.</value>
     public long StateWriteBufferBytes { get; set; } = DefaultStateWriteBufferBytes;
 
     /// <summary>
-    /// Room that is kept free on the volume of the data directory: with less of it the silo refuses commands as busy, and
-    /// goes on by itself when there is more again. Its leaders hand over to silos that have room.
+    /// Space kept free on the data directory's volume. With less free space the silo refuses commands as busy, and its
+    /// leaders hand over to silos that have room. It resumes by itself when space is free again.
     /// </summary>
     /// <value>Defaults to 128 MiB, and is never more than a tenth of the volume. 0 keeps nothing free.</value>
     public long ReserveBytes { get; set; } = DefaultReserveBytes;

@@ -25,7 +25,7 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
 
         RefuseNewTildeFolder(settings.Directory);
 
-        // Recovery reads files and may take a second; the caller's thread may be one that many wait for.
+        // Recovery reads files and may take a second, so it must not block the caller's thread.
         return new(Task.Run(Open, cancellationToken));
 
         ILogStore Open() => WalLogStore.Open(PhysicalFileSystem.Instance, settings, _options, _time);
@@ -50,7 +50,7 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
             RocksStateStore.Open(new WalPaths(settings.Directory).StateDirectory, log.Identity.StoreId, _options);
     }
 
-    // A folder of that name that exists may hold data, so the path is not expanded: the silo would start empty.
+    // '~' is not expanded: an existing folder of that name may hold data, and the silo would then start empty.
     private static void RefuseNewTildeFolder(string directory)
     {
         if (

@@ -1,3 +1,3 @@
-// The options live where Orleans' own do, but the engine knows nothing of Orleans: this one name is all it takes from
-// there.
+// The options are in Orleans' configuration namespace, but the engine must not depend on Orleans, so it imports only
+// this name.
 global using RaftEngineOptions = Orleans.Configuration.RaftEngineOptions;

@@ -2,13 +2,13 @@ using System.Runtime.InteropServices;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>Why a system call on a file was refused, as far as there is something to do about it.</summary>
+/// <summary>Why a system call on a file failed, for the causes that have a remedy.</summary>
 internal enum DiskErrorKind
 {
     /// <summary>Anything else: an error of the device, a wrong path.</summary>
     Other,
 
-    /// <summary>Another process or opening has the lock.</summary>
+    /// <summary>Another process, or another handle in this process, holds the lock.</summary>
     Locked,
 
     /// <summary>The file system has no locks.</summary>
@@ -20,7 +20,7 @@ internal enum DiskErrorKind
     /// <summary>The volume is mounted read-only.</summary>
     ReadOnly,
 
-    /// <summary>The process has no right to it.</summary>
+    /// <summary>The process lacks permission.</summary>
     Denied,
 }
 

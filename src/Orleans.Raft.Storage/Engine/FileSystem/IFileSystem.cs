@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// All that the log needs of a disk. The physical one passes it on; the simulated one loses, tears, fills up, hangs and
-/// lies on purpose. Every failure is an <see cref="IOException"/>.
+/// The file operations that the log needs. The physical implementation calls the operating system; the simulated one
+/// injects lost and torn writes, full disks, hangs and false results. Every failure is an <see cref="IOException"/>.
 /// </summary>
 internal interface IFileSystem
 {
@@ -16,7 +16,7 @@ internal interface IFileSystem
     /// </summary>
     IReadOnlyList<string> ListFiles(string directory);
 
-    /// <summary>Creates a file, empty even where there was one.</summary>
+    /// <summary>Creates an empty file, truncating an existing one.</summary>
     /// <exception cref="NoRoomException">There is no room for another file.</exception>
     IFile Create(string path);
 
@@ -37,7 +37,7 @@ internal interface IFileSystem
     (long Free, long Total) GetRoom(string directory);
 
     /// <summary>
-    /// Takes a lock that lives as long as the result and the process; throws if another process or object has it.
+    /// Takes a lock that lasts until the result is disposed or the process ends; throws if the lock is already held.
     /// </summary>
     /// <param name="path">The lock file.</param>
     /// <param name="isOptional">True to go on without a lock where the file system has none.</param>
@@ -58,8 +58,7 @@ internal interface IFile : IDisposable
     int Read(long offset, Span<byte> into);
 
     /// <summary>
-    /// Makes the file longer and has the room for it, as if zeros were written; durable with the next
-    /// <see cref="SyncData"/>.
+    /// Extends the file with zeros and allocates the space; durable after the next <see cref="SyncData"/>.
     /// </summary>
     /// <exception cref="NoRoomException">There is no room for it; nothing was written.</exception>
     void Extend(long length);

@@ -35,8 +35,7 @@ internal static partial class NativeFile
             throw new NoRoomException(Text($"posix_fallocate of {length} bytes", path, error));
         }
 
-        // Also where the file system can't take room in advance, or the call was interrupted: the length is what
-        // counts.
+        // Also runs if the file system can't preallocate or the call was interrupted: only the length is essential.
         try
         {
             RandomAccess.SetLength(handle, length);
@@ -88,8 +87,8 @@ internal static partial class NativeFile
         }
     }
 
-    // Returns 0, or the error. A call that was interrupted before it did anything is repeated; any other error is final,
-    // because after a failed sync the kernel may have dropped the dirty pages.
+    // Returns 0, or the error. A call that was interrupted before it did anything is repeated; any other error is
+    // final, because after a failed sync the kernel may have dropped the dirty pages.
     private static int Call(Func<SafeFileHandle, int> call, SafeFileHandle handle)
     {
         while (call(handle) != 0)

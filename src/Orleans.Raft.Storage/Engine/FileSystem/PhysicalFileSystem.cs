@@ -17,7 +17,7 @@ internal sealed class PhysicalFileSystem : IFileSystem
             return;
         }
 
-        // From the top, each one's name durable before anything is put into it.
+        // Parents first: each directory's name is durable before anything is created in it.
         var parent = Path.GetDirectoryName(Path.GetFullPath(path));
         if (parent is not null)
         {
@@ -67,7 +67,7 @@ internal sealed class PhysicalFileSystem : IFileSystem
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            // Not every volume reports it, a network share on Windows for one. The next write then finds out.
+            // Some volumes don't report free space, such as Windows network shares. A full disk then fails a write.
             return (long.MaxValue, long.MaxValue);
         }
     }
@@ -86,8 +86,8 @@ internal sealed class PhysicalFileSystem : IFileSystem
 
         try
         {
-            // .NET takes the same lock, but not where a switch of the runtime forbids it, and it does not report when
-            // the file system refused.
+            // .NET takes the same lock, but a runtime switch can disable that, and .NET does not report a file system
+            // that refuses locks.
             CheckLock(path, NativeFile.TryLock(handle), isOptional);
             return handle;
         }
@@ -98,13 +98,13 @@ internal sealed class PhysicalFileSystem : IFileSystem
         }
     }
 
-    /// <summary>Refuses a data directory whose lock was not given.</summary>
+    /// <summary>Throws if the data directory's lock could not be taken.</summary>
     /// <param name="path">The lock file.</param>
     /// <param name="error">Error of the system call; 0 where the lock was given.</param>
     /// <param name="isOptional">True to go on where the file system has no locks.</param>
     internal static void CheckLock(string path, int error, bool isOptional)
     {
-        // The file is open for writing and the call is right, so any other error is the file system's own.
+        // The handle and the arguments are valid, so any error but "locked" means that the file system has no locks.
         var kind = DiskError.KindOf(error) is DiskErrorKind.Locked ? DiskErrorKind.Locked : DiskErrorKind.NoLocks;
         if (error != 0 && !(isOptional && kind == DiskErrorKind.NoLocks))
         {

@@ -3,24 +3,24 @@ using System.Globalization;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Watches how much room the volume of a data directory has left. Writes are refused while a reserve is still there:
-/// votes, files that are being merged, and the next start need some of it.
+/// Watches the free space on a data directory's volume. Writes are refused before the volume is full, because votes,
+/// RocksDB's compactions and the next start need the reserve.
 /// </summary>
 /// <param name="files">The disk.</param>
 /// <param name="directory">A directory on the volume.</param>
 /// <param name="reserve">Bytes that are to stay free.</param>
 internal sealed class RoomWatch(IFileSystem files, string directory, long reserve)
 {
-    // Of a small volume no more than this part is kept free.
+    // The reserve is at most the volume's size divided by this.
     private const int LeastPart = 10;
 
     private volatile string? _shortage;
     private volatile string? _refusal;
 
-    /// <summary>True while no more may be written than has to be. Cheap.</summary>
+    /// <summary>True while space is short and only essential writes are allowed. Cheap.</summary>
     public bool IsShort => _shortage is not null;
 
-    /// <summary>What is missing, for people; null while there is room.</summary>
+    /// <summary>Describes the shortage; null while there is room.</summary>
     public string? Shortage => _shortage;
 
     /// <summary>The system had no room for a file.</summary>
@@ -39,7 +39,7 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
         var (free, total) = files.GetRoom(directory);
         var kept = Math.Min(reserve, total / LeastPart);
 
-        // A little more than the reserve must be free again, or it would change with every file.
+        // Hysteresis: a shortage ends only a little above the reserve, or it would flip with every file.
         var least = IsShort ? kept + (kept / 8) : kept;
         _shortage =
             _refusal is { } refusal ? $"the volume of {directory} has no room for a file that the log needs ({refusal})"

@@ -19,10 +19,9 @@ internal enum BatchFlags : uint
 }
 
 /// <summary>
-/// Head of a sync batch, the unit of durability (docs/safety.md#sync-batches): what one write and one fsync made
-/// durable. Batch n+1 is not written before the fsync of batch n returned, so any valid batch above n proves that n
-/// once was whole. The first <see cref="CarryCount"/> records are the state of all groups, if it is the first batch of
-/// its segment.
+/// Header of a sync batch, the unit of durability (docs/safety.md#sync-batches): one write and one fsync. Batch n+1 is
+/// written only after the fsync of batch n has returned, so any valid batch after n proves that n was once complete. In
+/// a segment's first batch, the first <see cref="CarryCount"/> records hold the state of all groups.
 /// </summary>
 internal readonly record struct BatchHeader(
     long Segment,
@@ -67,7 +66,7 @@ internal readonly record struct BatchHeader(
         BinaryPrimitives.WriteUInt32LittleEndian(bytes[4..], Crc32C.Of(bytes[8..Size]));
     }
 
-    /// <summary>Reads a head if there is an undamaged one; whose it is, is the caller's question.</summary>
+    /// <summary>Reads an undamaged header; the caller checks that it belongs to the right segment and store.</summary>
     public static bool TryRead(ReadOnlySpan<byte> bytes, out BatchHeader header)
     {
         header = default;
@@ -103,8 +102,9 @@ internal readonly record struct BatchHeader(
         && BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]) == segment;
 
     /// <summary>
-    /// Checksum over the heads of all records. Each head holds its record's checksum, so every payload byte is covered
-    /// while it is read once; and a stale record left by an earlier use of the segment, valid in itself, does not fit.
+    /// Verifies each record, and the batch's checksum over all record headers. Each header holds its record's checksum,
+    /// so one pass covers every payload byte. A stale record from an earlier use of the segment is valid by itself, but
+    /// fails the batch's checksum.
     /// </summary>
     /// <returns>False if the records are not what was written.</returns>
     public static bool TryCheckBody(in BatchHeader header, ReadOnlySpan<byte> body, out string? problem)

@@ -4,18 +4,19 @@ using System.Runtime.InteropServices;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>CRC-32C (Castagnoli), the processor's own where there is one.</summary>
+/// <summary>CRC-32C (Castagnoli), using the processor's instruction if there is one.</summary>
 /// <remarks>
-/// The processor takes a word a cycle but knows the result three cycles later, so three stretches are summed at the same
-/// time. A checksum is linear: with as many zeros behind each stretch as bytes follow it, the three add up.
+/// The instruction accepts one word per cycle but has a latency of three cycles, so three stretches are processed in
+/// parallel. CRC is linear: each stretch's checksum is extended by as many zeros as bytes follow it, and the three
+/// results are XORed.
 /// </remarks>
 internal static class Crc32C
 {
-    // Three of them are a little less than 1 KiB.
+    // Three stretches are a little less than 1 KiB.
     private const int StretchWords = 42;
     private const int BlockWords = 3 * StretchWords;
 
-    // By place and value of each byte of a checksum: what becomes of it when a stretch of zeros follows.
+    // Indexed by position and value of a checksum's byte: that byte's contribution after one stretch of zeros.
     private static readonly uint[] AfterZeros = [.. Enumerable.Range(0, 4 * 256).Select(AppendZeros)];
 
     /// <summary>Checksum of bytes.</summary>
@@ -26,7 +27,7 @@ internal static class Crc32C
         ~Append(Append(uint.MaxValue, first), second);
 
     /// <summary>Continues a running (inverted) checksum.</summary>
-    /// <remarks>Optimized from the first call on: a log is read when the process has just begun.</remarks>
+    /// <remarks>Fully optimized from the first call, because the log is read at process start.</remarks>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static uint Append(uint running, ReadOnlySpan<byte> bytes)
     {

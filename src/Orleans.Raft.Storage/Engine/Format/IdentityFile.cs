@@ -1,7 +1,8 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Whose directory this is. Written last when a directory is made, and again, with a higher counter, at every opening.
+/// Names the directory's owner. Written last when a directory is created, and again, with a higher counter, at every
+/// opening.
 /// </summary>
 internal sealed record IdentityFile(Guid StoreId, long OpenCounter, string ServiceId, string SiloName)
 {

@@ -4,9 +4,9 @@ using System.Runtime.InteropServices;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Index of a sealed segment, in a file beside it: head of 32 bytes (magic, checksum of the rest, version, count,
-/// segment, store tag), then items. Opening reads it instead of the segment. It is a help, not a truth: one that is
-/// missing or damaged is made again from the segment.
+/// Index of a sealed segment, in a file beside it: a 32-byte header (magic, checksum of the rest, version, count,
+/// segment, store tag), then items. Recovery reads it instead of the segment. It is only a cache: a missing or damaged
+/// index is rebuilt from the segment.
 /// </summary>
 internal static class IndexFile
 {

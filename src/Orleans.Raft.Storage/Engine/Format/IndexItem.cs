@@ -4,8 +4,8 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// A segment's metadata of an entry: 32 bytes as they stand in its index file. Hard states,
-/// configurations and the like are not in it, because the next segment begins with all of them.
+/// One 32-byte item of a segment's index file: an entry's location, or a reset, compaction or removal. Hard states,
+/// configurations and the like are not indexed, because the next segment begins with all of them.
 /// </summary>
 [StructLayout(LayoutKind.Sequential, Pack = 1)]
 internal readonly record struct IndexItem(

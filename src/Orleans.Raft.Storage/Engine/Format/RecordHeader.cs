@@ -21,7 +21,7 @@ internal enum RecordKind : byte
     /// <summary>Entries up to term/index dropped.</summary>
     Compact = 5,
 
-    /// <summary>The group is gone; index is the replica whose number is kept.</summary>
+    /// <summary>The group is removed; index is the removed replica's number, kept as a tombstone.</summary>
     RemoveGroup = 6,
 
     Metadata = 7,
@@ -56,13 +56,13 @@ internal readonly record struct RecordHeader(
 {
     public const int Size = 32;
 
-    /// <summary>No payload is longer, so that a length that was damaged is recognized before it is used.</summary>
+    /// <summary>Maximum payload length; lets a damaged length be detected before it is used.</summary>
     public const int MaxPayload = 1 << 29;
 
     /// <summary>Size of the whole record.</summary>
     public int RecordSize => Size + PayloadLength;
 
-    /// <summary>Writes the head; the payload already stands behind it.</summary>
+    /// <summary>Writes the header in front of the payload, which must already be in place.</summary>
     public void Seal(Span<byte> record)
     {
         BinaryPrimitives.WriteInt32LittleEndian(record[4..], PayloadLength);

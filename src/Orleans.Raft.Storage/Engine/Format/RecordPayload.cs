@@ -17,7 +17,7 @@ internal static class RecordPayload
     /// <summary>Size of a reset's payload: the generation before the configuration.</summary>
     public static int SizeOfReset(ConfState state) => 8 + SizeOf(state);
 
-    /// <summary>Size of a name's payload: number, then the UTF-8 name.</summary>
+    /// <summary>Size of the payload that names a group: its number in the family, then the UTF-8 name.</summary>
     public static int SizeOf(RaftGroupId group) => 4 + Encoding.UTF8.GetByteCount(group.Name);
 
     public static void Write(Span<byte> into, ConfState state)

@@ -2,7 +2,7 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>Where an entry stands: 24 bytes each, for every live entry of every group.</summary>
+/// <summary>The location of an entry; 24 bytes in memory for every live entry of every group.</summary>
 internal readonly struct LogSlot(long term, EntryType type, Segment segment, int offset, int payloadLength)
 {
     // Two bits hold the type: payloads are shorter than 2^29.

@@ -4,31 +4,31 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>Bounds the payloads that all groups keep at hand: first in, first out. Writer thread only.</summary>
+/// <summary>Limits the memory of the payloads that all groups cache: first in, first out. Writer thread only.</summary>
 /// <remarks>
-/// A payload is a slice of the message that brought it, and keeps all of it in memory. Copying each would cost more than
-/// all else here, and most messages are full of entries, which come together and go together. So a message is counted,
-/// whole and once: with the latest of its entries, as it stays until that one goes.
+/// A payload is a slice of the message that delivered it, and keeps the whole message alive. Copying each payload would
+/// cost more than everything else here, and most messages are full of entries that are cached and evicted together. So
+/// each message is counted once, at full size, with its latest entry: it stays in memory until that entry is evicted.
 /// </remarks>
 internal sealed class RecentBytes(long limit)
 {
     // What an entry costs beside its payload, so that empty ones are bounded too.
     private const int Overhead = 64;
 
-    // Far more than arrive at the same time. Of a message that is dropped too early the rest counts as another one.
+    // Far more messages than arrive at the same time. A message that is forgotten too early is counted twice.
     private const int MaxMessages = 1024;
 
     private readonly RingDeque<(WalGroup Group, long UpTo, long Bytes)> _queue = new();
 
-    // Which item of the queue each of the latest messages is counted with. By their identity hashes: references would
-    // keep them, and should two ever be equal, one message is not counted.
+    // For each recent message, the queue item that is charged for it. Keyed by identity hash, because references would
+    // keep the messages alive; if two hashes collide, one message goes uncounted.
     private readonly Dictionary<int, long> _messages = new(MaxMessages);
 
     // Number of the queue's first item.
     private long _first;
     private long _bytes;
 
-    /// <summary>Counts entries in and lets go of the oldest ones beyond the limit.</summary>
+    /// <summary>Counts new entries, and evicts the oldest ones while the limit is exceeded.</summary>
     public void Add(WalGroup group, IReadOnlyList<Entry> entries)
     {
         var bytes = (long)entries.Count * Overhead;
@@ -49,7 +49,7 @@ internal sealed class RecentBytes(long limit)
         }
     }
 
-    /// <summary>What a payload of the next item adds to it.</summary>
+    /// <summary>The bytes that a payload adds to the queue item being built.</summary>
     private int Count(ReadOnlyMemory<byte> payload)
     {
         if (!MemoryMarshal.TryGetArray(payload, out var slice) || slice.Count == slice.Array!.Length)

@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>A growing ring: cheap at both ends, addressable, without allocation once it has its size.</summary>
+/// <summary>A growable ring buffer: cheap at both ends, indexable, and allocation-free at a steady size.</summary>
 internal sealed class RingDeque<T>
 {
-    // Two rings a group, and of most of a silo's groups there is hardly an entry.
+    // Small, because each group has two rings and most groups have hardly any entries.
     private const int SmallestCapacity = 2;
 
     private T[] _items = [];
@@ -56,7 +56,7 @@ internal sealed class RingDeque<T>
 
     private void Shrink()
     {
-        // An eighth leaves room to grow and shrink around a size without copying each time.
+        // Shrinks only below an eighth, so a count that fluctuates does not cause a copy each time.
         if (_items.Length > 1024 && Count < _items.Length / 8)
         {
             Resize(_items.Length / 4);

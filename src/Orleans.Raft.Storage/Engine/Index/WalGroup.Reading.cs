@@ -34,7 +34,7 @@ internal sealed partial class WalGroup
                     continue;
                 }
 
-                // A place of a live entry can't be in a retired segment, and the lock keeps it live.
+                // A live entry is never in a retired segment, and the lock keeps the entry live.
                 Invariant.Holds(slot.Segment!.TryPin(), $"{Id} {slot.Term}/{index} stands in retired {slot.Segment}");
                 (onDisk ??= []).Add(slot);
                 into.Add(default);

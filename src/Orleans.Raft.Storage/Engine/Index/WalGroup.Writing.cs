@@ -3,19 +3,21 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Changes of a group, in the order of the log. The writer makes them within <see cref="Change"/>; recovery, which has no
-/// readers yet, does without.
+/// Changes to a group, in log order. The writer makes them inside <see cref="Change"/>; recovery needs no lock, because
+/// there are no readers yet.
 /// </summary>
 internal sealed partial class WalGroup
 {
     /// <summary>Keeps readers out until it is disposed of: they see all changes of a write, or none.</summary>
     public Lock.Scope Change() => _lock.EnterScope();
 
-    /// <summary>Adds entries whose records are durable; what stood at or above the first one's index is gone.</summary>
+    /// <summary>
+    /// Adds entries whose records are durable, dropping existing entries from the first one's index on.
+    /// </summary>
     /// <param name="segment">Where the records stand.</param>
     /// <param name="offset">Offset of the first record; the others follow without a gap.</param>
     /// <param name="entries">The entries; their payloads are kept at hand until <see cref="Forget"/>.</param>
-    /// <returns>Whether something is gone.</returns>
+    /// <returns>Whether existing entries were dropped.</returns>
     public bool Append(Segment segment, int offset, IReadOnlyList<Entry> entries)
     {
         var isOverwriting = entries[0].Index <= Last;
@@ -41,9 +43,7 @@ internal sealed partial class WalGroup
         Count(in slot);
     }
 
-    /// <summary>
-    /// Notes that an entry stands somewhere else now. An index that is not live any more is left as it is.
-    /// </summary>
+    /// <summary>Records an entry's new location. Does nothing if the index is no longer live.</summary>
     public void Move(in LogSlot slot, long index)
     {
         if (index < First || index > Last)
@@ -74,8 +74,8 @@ internal sealed partial class WalGroup
         }
 
         Invariant.Holds(count <= _slots.Count, $"{Id} compacts to {position} a log that ends at {Last}");
-        // The log's own term counts, not the caller's. Recovery may not know the entry's place yet;
-        // then the record must do.
+        // The term comes from the log, not from the caller. Only if recovery has not located the entry yet is the term
+        // of the compaction record used.
         ref readonly var last = ref _slots[(int)count - 1];
         var compacted = last.Segment is null ? position : new EntryId(last.Term, position.Index);
         for (var i = 0; i < count; i++)
@@ -95,7 +95,7 @@ internal sealed partial class WalGroup
     public void SetMetadata(ReadOnlyMemory<byte> metadata) => Metadata = metadata;
 
     /// <summary>
-    /// Recovery: the range by a segment's carried state. Places that are in no older segment stay open.
+    /// Recovery: sets the range from a segment's carried state. Entries not found in older segments get empty slots.
     /// </summary>
     public void SetRange(EntryId compacted, long last)
     {
@@ -125,7 +125,7 @@ internal sealed partial class WalGroup
         }
     }
 
-    /// <summary>Recovery: the first index whose place is in no segment, or 0.</summary>
+    /// <summary>Recovery: the first index that was found in no segment, or 0.</summary>
     public long FindHole()
     {
         for (var i = 0; i < _slots.Count; i++)

@@ -3,8 +3,8 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// A group's part of the log: where each live entry stands, the latest entries themselves, and the group's state.
-/// Changed by the writer thread (by recovery before there is one), read from anywhere.
+/// A group's part of the log: the location of each live entry, the latest payloads, and the group's state. Changed by
+/// recovery and then by the writer thread; read from any thread.
 /// </summary>
 internal sealed partial class WalGroup(object home, uint number, RaftGroupId id, long generation)
     : ILogReader,
@@ -21,18 +21,18 @@ internal sealed partial class WalGroup(object home, uint number, RaftGroupId id,
     private HardState _hardState;
     private ConfState _confState = ConfState.Empty;
 
-    // Of the records of all entries whose places are known.
+    // Total record size of all entries whose location is known.
     private long _bytes;
 
     /// <summary>The log that this is a part of.</summary>
     public object Home { get; } = home;
 
     /// <summary>
-    /// Name of the group in the log's records; unlike <see cref="Id"/> never used again after a removal.
+    /// Identifies the group in the log's records; unlike <see cref="Id"/>, it is not reused after a removal.
     /// </summary>
     public uint Number { get; } = number;
 
-    /// <summary>Default for a group of which recovery has not met the name yet.</summary>
+    /// <summary>Has the default value until recovery has read the group's name.</summary>
     public RaftGroupId Id { get; set; } = id;
 
     public long Generation { get; set; } = generation;
@@ -126,7 +126,7 @@ internal sealed partial class WalGroup(object home, uint number, RaftGroupId id,
 
     public bool TryGetSnapshot(out Snapshot snapshot)
     {
-        // Snapshots are the state machine's; hosting puts a reader in front that makes them.
+        // Snapshots come from the state machine; the replica wraps this reader in one that provides them.
         snapshot = null!;
         return false;
     }

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// What an inspection makes of a data directory; the number is the exit code of <c>orleans-raft inspect</c>.
+/// The result of inspecting a data directory; the number is the exit code of <c>orleans-raft inspect</c>.
 /// </summary>
 public enum EngineCondition
 {
@@ -15,13 +15,13 @@ public enum EngineCondition
     TornTail = 1,
 
     /// <summary>
-    /// Something else is there than was written. The silo refuses to open the directory, or faults the replica that
-    /// reads it.
+    /// The data differs from what was written. The silo refuses to open the directory, or faults the replica that reads
+    /// the data.
     /// </summary>
     Corrupt = 2,
 
     /// <summary>
-    /// It is unknown: no such directory, in use, written by a newer version, or the disk gives errors.
+    /// The condition is unknown: the directory is missing, in use or from a newer version, or the disk reports errors.
     /// </summary>
     Unreadable = 3,
 }

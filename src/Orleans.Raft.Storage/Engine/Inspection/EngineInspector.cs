@@ -26,7 +26,7 @@ public static class EngineInspector
     /// <summary>Lists the entries of one group.</summary>
     /// <param name="directory">A silo's data directory.</param>
     /// <param name="group">The group.</param>
-    /// <exception cref="IOException">The directory can't be read, or holds something else than was written.</exception>
+    /// <exception cref="IOException">The directory can't be read, or is corrupt.</exception>
     /// <exception cref="ArgumentException">It holds no such group.</exception>
     public static IReadOnlyList<EntryReport> ReadEntries(string directory, RaftGroupId group)
     {
@@ -68,7 +68,7 @@ public static class EngineInspector
         return report;
     }
 
-    /// <summary>Keeps silos out meanwhile, without creating or changing a file.</summary>
+    /// <summary>Locks the directory against silos during the inspection, without creating or changing a file.</summary>
     private static IDisposable? Hold(WalPaths paths)
     {
         if (!Directory.Exists(paths.Directory))

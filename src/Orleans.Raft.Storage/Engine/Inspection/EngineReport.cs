@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// What <see cref="EngineInspector"/> found in a data directory. Where something is damaged, what could still be read
-/// is in it.
+/// What <see cref="EngineInspector"/> found in a data directory. If the directory is damaged, the report has what could
+/// still be read.
 /// </summary>
 public sealed record EngineReport
 {
@@ -18,7 +18,7 @@ public sealed record EngineReport
     /// <summary>What is worth knowing and not wrong.</summary>
     public IReadOnlyList<string> Notes { get; init; } = [];
 
-    /// <summary>Made once, when the directory was made.</summary>
+    /// <summary>The store's id, generated when the directory was created.</summary>
     public Guid StoreId { get; init; }
 
     /// <summary>How often the directory was opened.</summary>

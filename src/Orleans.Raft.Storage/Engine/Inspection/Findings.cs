@@ -23,7 +23,7 @@ internal sealed class Findings
         }
     }
 
-    /// <summary>Does a step; what it meets is noted.</summary>
+    /// <summary>Runs a step, and records damage or an I/O error as a problem.</summary>
     public void Try(Action step)
     {
         try
@@ -32,7 +32,7 @@ internal sealed class Findings
         }
         catch (Exception e) when (e is CorruptionException or InvariantViolationException)
         {
-            // With a broken invariant every batch is whole and what they say together makes no sense.
+            // A broken invariant means that every batch is intact but the batches contradict each other.
             Add(EngineCondition.Corrupt, e.Message);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

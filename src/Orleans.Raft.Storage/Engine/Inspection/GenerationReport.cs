@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// <param name="Bytes">Bytes of their keys and values.</param>
 public sealed record GenerationReport(long Generation, long Rows, long Bytes)
 {
-    /// <summary>Group whose log names it, or null: then the next start deletes it.</summary>
+    /// <summary>The group whose log names this generation; if null, the next start deletes the generation.</summary>
     public RaftGroupId? Group { get; init; }
 
     /// <summary>Term of the last entry whose effect is in the rows.</summary>

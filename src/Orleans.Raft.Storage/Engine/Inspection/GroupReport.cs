@@ -2,8 +2,8 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>A group's log.</summary>
 /// <param name="Group">Its name.</param>
-/// <param name="Number">Its name in the log's records.</param>
-/// <param name="Generation">Under which its rows are kept in the state store.</param>
+/// <param name="Number">The number that identifies it in the log's records.</param>
+/// <param name="Generation">The generation of its rows in the state store.</param>
 public sealed record GroupReport(RaftGroupId Group, long Number, long Generation)
 {
     /// <summary>Term of the position that the log continues after.</summary>

@@ -104,7 +104,7 @@ internal sealed class LogInspection : IDisposable
         };
     }
 
-    /// <summary>Reads a segment for itself, so that the table is whole where the log is not.</summary>
+    /// <summary>Reads one segment on its own, so that the report lists every segment even if recovery fails.</summary>
     private SegmentReport Describe(ManifestEntry listed, Findings findings)
     {
         var path = _paths.Segment(listed.Segment);

@@ -15,7 +15,7 @@ public sealed record SegmentReport(long Segment, string File, long FileBytes)
     /// <summary>Offset behind the last batch.</summary>
     public long DataEnd { get; init; }
 
-    /// <summary>Bytes of entries in it that can still be read; 0 where the log as a whole can't be.</summary>
+    /// <summary>Bytes of its live entries; 0 if the log as a whole can't be recovered.</summary>
     public long LiveBytes { get; init; }
 
     /// <summary>

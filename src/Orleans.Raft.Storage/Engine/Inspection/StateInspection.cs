@@ -15,7 +15,7 @@ internal static class StateInspection
         var tables = RocksStateStore.CheckFiles(path);
         if (tables == 0 && !File.Exists(Path.Combine(path, "CURRENT")))
         {
-            // A crash in the middle of its making: the next start makes it anew.
+            // A crash interrupted the database's creation; the next start creates it again.
             return [];
         }
 
@@ -44,7 +44,7 @@ internal static class StateInspection
     )
     {
         SortedDictionary<long, GenerationReport> generations = [];
-        // Every block is read anyway; what is in the cache already need not be kept.
+        // Every block is read only once, so caching would not help.
         using var iterator = database.NewIterator(null, new ReadOptions().SetVerifyChecksums(true).SetFillCache(false));
         for (iterator.SeekToFirst(); iterator.Valid(); iterator.Next())
         {

@@ -33,7 +33,8 @@ internal sealed class Segment(IFile file, long id, long size) : IDisposable
     public long IndexBytes { get; set; }
 
     /// <summary>
-    /// An entry in it can't be read, so it can't be emptied; its replica gets the error when it reads.
+    /// True if an unreadable entry keeps the segment from being emptied. The entry's replica gets the error when it
+    /// reads the entry.
     /// </summary>
     public bool IsStuck { get; set; }
 
@@ -41,8 +42,8 @@ internal sealed class Segment(IFile file, long id, long size) : IDisposable
     public long LiveBytes => Volatile.Read(ref _liveBytes);
 
     /// <summary>
-    /// Bytes that moves wrote since the store was opened, less what was removed since: they can't stand closer, so
-    /// moving them once more gains nothing.
+    /// Bytes that moves wrote here since the store was opened, less the bytes freed since. They are already packed
+    /// tightly, so moving them again gains nothing.
     /// </summary>
     public long PackedBytes { get; set; }
 
@@ -50,7 +51,7 @@ internal sealed class Segment(IFile file, long id, long size) : IDisposable
 
     public static string IndexNameOf(long id) => $"{id:d16}.index";
 
-    /// <summary>Counts an entry's record in or out.</summary>
+    /// <summary>Adds a record's size to the live bytes; negative when the entry is dropped or moved.</summary>
     public void AddLive(long bytes)
     {
         Volatile.Write(ref _liveBytes, _liveBytes + bytes);
@@ -58,8 +59,8 @@ internal sealed class Segment(IFile file, long id, long size) : IDisposable
     }
 
     /// <summary>
-    /// Keeps the file as it is until <see cref="Unpin"/>; false if it is already given up, and the place looked up must
-    /// be looked up again.
+    /// Keeps the file from being recycled until <see cref="Unpin"/>. False if the segment is already retired: the entry
+    /// has been moved or dropped.
     /// </summary>
     public bool TryPin()
     {
@@ -74,7 +75,7 @@ internal sealed class Segment(IFile file, long id, long size) : IDisposable
 
     public void Unpin() => Interlocked.Decrement(ref _pins);
 
-    /// <summary>Gives the segment up: true once it has no readers and can get none.</summary>
+    /// <summary>Retires the segment, so that it can't be pinned again; false while it has readers.</summary>
     public bool TryRetire() => Interlocked.CompareExchange(ref _pins, Retired, 0) == 0;
 
     public void Dispose() => File.Dispose();

@@ -6,8 +6,8 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     private const string SparePrefix = "spare-";
     private const int ZeroChunk = 1 << 20;
 
-    // Linux caches a file in pages as large as the writes that made them, and each small write and fsync later goes
-    // through all blocks of its page.
+    // Small, because Linux caches a file in pages as large as the writes that created them, and each later small write
+    // and fsync walks all blocks of its page.
     private const int ZeroWrite = 16 << 10;
 
     private readonly List<(string Path, long Size)> _spares = [];
@@ -18,9 +18,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     /// <summary>Size of the files that wait to be used again.</summary>
     public long SpareBytes => Volatile.Read(ref _spareBytes);
 
-    /// <summary>
-    /// True while the writer waits for the next segment: what is left of its zeros is left to the file system then.
-    /// </summary>
+    /// <summary>True while the writer waits for the next segment; zero-filling then stops early.</summary>
     public bool IsAwaited
     {
         get => _isAwaited;
@@ -31,7 +29,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     /// <param name="storeId">The store that it belongs to.</param>
     /// <param name="id">Its number.</param>
     /// <param name="size">Size of the file.</param>
-    /// <param name="areZerosWritten">False leaves its zeros to the file system.</param>
+    /// <param name="areZerosWritten">False to allocate the file without writing zeros.</param>
     public Segment Make(Guid storeId, long id, long size, bool areZerosWritten)
     {
         var spare = _spares.FindIndex(spare => spare.Size == size);
@@ -55,7 +53,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
             }
         }
 
-        // What a spare still holds carries another segment's number, so it is never taken for a batch of this one.
+        // Old batches in a spare carry another segment's number, so they are never mistaken for this segment's.
         using (var file = files.Open(path))
         {
             file.Write(0, new SegmentHeader(storeId, id, size).ToBytes());
@@ -93,7 +91,7 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
         }
     }
 
-    /// <summary>Takes a segment away that the manifest does not list any more.</summary>
+    /// <summary>Deletes a segment that the manifest no longer lists, or keeps its file as a spare.</summary>
     public void Recycle(Segment segment, bool keep)
     {
         segment.Dispose();
@@ -107,8 +105,8 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     }
 
     /// <summary>
-    /// At the opening: a segment beyond the manifest's last one that was written to means that the manifest is an old
-    /// copy.
+    /// At the opening: throws if a segment after the manifest's last one holds a batch, which means that the manifest
+    /// is an old copy.
     /// </summary>
     public void RefuseIfUsed(Manifest manifest)
     {
@@ -145,7 +143,8 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     }
 
     /// <summary>
-    /// At the opening, after <see cref="RefuseIfUsed"/>: takes in or deletes what the manifest does not list.
+    /// At the opening, after <see cref="RefuseIfUsed"/>: deletes the files that the manifest does not list, but keeps
+    /// one full-size segment as a spare.
     /// </summary>
     public void CleanUp(Manifest manifest, long segmentBytes)
     {
@@ -169,16 +168,16 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     }
 
     /// <summary>
-    /// Zeros that were written make every later fsync cheaper, because it has no new place to note. They cost as much
-    /// as what will be written over them, so a load that uses up segments faster than they are filled would wait for
-    /// them.
+    /// Writing zeros makes every later fsync cheaper, because it has no new blocks to record. But the zeros cost as
+    /// much as the data that replaces them, so a load that uses up segments faster than they are zeroed would have to
+    /// wait.
     /// </summary>
     private void Fill(string path, long size, bool areZerosWritten)
     {
         _zeros ??= new byte[ZeroWrite];
         using var file = files.Create(path);
 
-        // First of all: a disk without room for it fails before anything is written, so that the call can be repeated.
+        // Allocates first, so that a full disk fails before anything is written and the call can be repeated.
         file.Extend(size);
         for (var offset = 0L; offset < size && areZerosWritten && !_isAwaited; offset += ZeroWrite)
         {
@@ -194,8 +193,8 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     }
 
     /// <summary>
-    /// An unfinished file may have all that was left of a disk; without a little of it no later incarnation can open
-    /// the store.
+    /// Deletes an unfinished file: it may have taken the last free space, and the next start needs some to open the
+    /// store.
     /// </summary>
     private void LetGo(string path)
     {

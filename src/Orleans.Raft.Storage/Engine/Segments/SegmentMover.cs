@@ -45,7 +45,7 @@ internal sealed class SegmentMover(WalLog log, Func<MoveRequest, bool> commit)
             return false;
         }
 
-        // What can't be read stays until its group cuts it off; emptying the segment once more can't help.
+        // An unreadable entry stays until its group compacts it away; emptying the segment again would not help.
         segment.IsStuck = segment.LiveBytes > 0;
         return !segment.IsStuck;
     }

@@ -1,25 +1,25 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// How large the directory may become: twice what is live and four segments. Beyond that it does not grow: before a
-/// segment is added, the live entries of the oldest ones are moved, so that one of them can be used again. Where live
-/// bytes fall faster than that, the directory shrinks before it grows.
+/// The directory's size budget: twice the live bytes plus four segments. At the budget, the live entries of the oldest
+/// segments are moved so that a segment can be reused instead of added. If the live bytes fall so fast that the budget
+/// is exceeded, the directory must shrink before it takes a new segment.
 /// </summary>
 internal sealed partial class SegmentStore
 {
     private const int SegmentsBesideLive = 4;
 
-    // Heads and padding of the sync batches that move the oldest segment's entries, beside an eighth of them.
+    // Allowance for headers and padding when the oldest segment's entries are moved, on top of an eighth of their size.
     private const int MoveSlack = 4 << 10;
 
     /// <summary>Bytes that are moved in one sync batch: small, because all writes wait for it.</summary>
     public int ChunkBytes => (int)Math.Clamp(segmentBytes / 8, 4 << 10, 256 << 10);
 
     /// <summary>
-    /// Writer: when many groups are compacted at once the live bytes fall at a stroke, and the directory is far too
-    /// large without having grown. Then writes don't wait until a large part of the log has been moved: what fits the
-    /// active segment makes nothing larger, and the next segment may be taken once more than its size was freed since
-    /// the one before.
+    /// Writer: whether a write may proceed although the directory exceeds its budget. Compacting many groups at once
+    /// lowers the budget abruptly, and writes should not wait until much of the log has been moved. A write that fits
+    /// the active segment adds no space; the next segment may be taken once at least its size was freed since the last
+    /// was taken.
     /// </summary>
     public bool MayStayTooLarge(bool needsSegment)
     {
@@ -32,8 +32,8 @@ internal sealed partial class SegmentStore
                 return false;
             }
 
-            // What it was when the live bytes fell, then what it was when a segment was last taken: so it gets smaller
-            // from one to the next, whichever thread frees the space.
+            // _largest is the size when the budget was first exceeded, and later the size when a segment was last
+            // taken. So the directory shrinks from segment to segment, whichever thread frees the space.
             _largest = _largest == 0 ? used : _largest;
             if (needsSegment && used + segmentBytes > _largest)
             {
@@ -46,7 +46,7 @@ internal sealed partial class SegmentStore
     }
 
     /// <summary>
-    /// The oldest segment, if the next roll would need it for the directory to stay small, and emptying it helps.
+    /// The oldest segment, if emptying it is necessary and useful to keep the next roll within the budget; else null.
     /// </summary>
     public Segment? FindToEmpty()
     {
@@ -57,9 +57,9 @@ internal sealed partial class SegmentStore
     }
 
     /// <summary>
-    /// Writer: true if, with a batch of the given size, the oldest segment could not be emptied any more within the
-    /// budget. Where its live entries fit behind the batch, the next segment is needed for what follows only; else for
-    /// them, too.
+    /// Writer: true if, after a batch of the given size, the oldest segment could no longer be emptied within the
+    /// budget. One more segment is needed if its live entries fit into the active segment after the batch, otherwise
+    /// two.
     /// </summary>
     public bool IsShortOfRoom(long batchBytes)
     {
@@ -74,7 +74,7 @@ internal sealed partial class SegmentStore
         }
     }
 
-    /// <summary>Bytes that all files may have, but for a little that is left to manifest and identity.</summary>
+    /// <summary>The budget in bytes, less an eighth of a segment for the manifest and identity files.</summary>
     private long Budget_NeedsLock() =>
         (2 * Live_NeedsLock()) + (SegmentsBesideLive * segmentBytes) - (segmentBytes / 8);
 
@@ -120,7 +120,8 @@ internal sealed partial class SegmentStore
     {
         lock (_lock)
         {
-            // The next one saves filling a file with zeros; so does the next but one, where it may be there.
+            // A spare saves zero-filling a file. One is always kept for the next segment, and a second if the budget
+            // allows.
             var ahead = (_ready?.Size ?? 0) + files.SpareBytes;
             return ahead == 0
                 || (
@@ -142,8 +143,8 @@ internal sealed partial class SegmentStore
         i + 1 < _segments.Count && _segments[i].LiveBytes == 0 && _segments[i + 1].FirstSequence != 0;
 
     /// <summary>
-    /// True if the next roll could not be had within the budget, counting what others write until a whole segment is
-    /// gained: about as much as is moved.
+    /// True if the next roll would exceed the budget. This counts the writes that arrive until a whole segment is
+    /// freed, estimated as equal to the bytes moved.
     /// </summary>
     private bool ShouldEmptyOldest_NeedsLock()
     {
@@ -153,9 +154,9 @@ internal sealed partial class SegmentStore
     }
 
     /// <summary>
-    /// What it takes to gain a whole segment. The oldest ones may be full of live entries, and only those behind them
-    /// worth emptying: moving the former needs a little more room than it frees, because what is moved stands behind
-    /// the state of all groups again.
+    /// The cost of freeing one whole segment. The oldest segments may be full of live entries, with only later ones
+    /// worth emptying. Moving a full segment takes slightly more room than it frees, because each new segment begins
+    /// with the state of all groups.
     /// </summary>
     /// <returns>Bytes to move, or -1 if no moving gains a segment; and the bytes that the directory grows by before it
     /// gets smaller.</returns>
@@ -171,8 +172,8 @@ internal sealed partial class SegmentStore
             double live = segment.LiveBytes;
             moved += live;
             double size = segment.Size + segment.IndexBytes;
-            // An estimate, which leaves out what stays unused at the ends of segments: without the second bound the
-            // same entries would be moved for ever.
+            // The first bound is an estimate that ignores unused space at the ends of segments. Without the second
+            // bound, the same entries would be moved for ever.
             var packed = Math.Clamp(
                 (double)segment.PackedBytes / Math.Max(1, segment.WriteOffset - SegmentHeader.Size),
                 0,

@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Files made ready, indexed, listed and taken away, in an order in which a crash at any point leaves a directory that
-/// opens.
+/// Prepares, indexes, lists and removes files, in an order that leaves an openable directory after a crash at any
+/// point.
 /// </summary>
 internal sealed partial class SegmentStore
 {
@@ -11,11 +11,11 @@ internal sealed partial class SegmentStore
     private const int Growth = 8;
 
     /// <summary>
-    /// Has the next segment ready, writes the indexes of sealed ones, and lets go of the oldest ones that hold nothing
-    /// any more.
+    /// Prepares the next segment, writes the indexes of sealed segments, and releases the oldest segments that have no
+    /// live entries.
     /// </summary>
-    /// <param name="bytes">Least size of the next segment, if it is needed however large the directory is; 0 to make
-    /// one only where it may grow.</param>
+    /// <param name="bytes">Minimum size of a next segment that is needed regardless of the budget; 0 to prepare one
+    /// only if the budget allows.</param>
     public void Maintain(long bytes = 0)
     {
         lock (_maintenance)
@@ -23,14 +23,14 @@ internal sealed partial class SegmentStore
             MaintainOnce(bytes);
             if (IsReadyFromSpare())
             {
-                // What was taken away just now is the next one.
+                // A segment was just recycled; its file becomes the next segment.
                 MaintainOnce(bytes);
             }
         }
     }
 
     /// <summary>
-    /// Any of its files may find no room. Nothing of such a file counts then, and the next call makes it anew.
+    /// Any file written here may fail for lack of space. Such a file is ignored, and the next call writes it again.
     /// </summary>
     private void MaintainOnce(long bytes)
     {
@@ -44,7 +44,7 @@ internal sealed partial class SegmentStore
             _isManifestDue = false;
         }
 
-        // Only now: a segment that is written to is listed, and one that is listed exists.
+        // Only after the manifest is durable: every segment in use must be listed, and every listed segment must exist.
         lock (_lock)
         {
             _ready = made ?? _ready;
@@ -56,7 +56,9 @@ internal sealed partial class SegmentStore
         Recycle();
     }
 
-    /// <summary>Makes the next segment, or null if there is one, or if the directory must not grow now.</summary>
+    /// <summary>
+    /// Creates the next segment; null if one is ready already, or if the directory must not grow now.
+    /// </summary>
     private Segment? Prepare(long bytes)
     {
         long id,
@@ -74,7 +76,7 @@ internal sealed partial class SegmentStore
                 return null;
             }
 
-            // One that is too small for a batch to come is replaced under its own number.
+            // A ready segment that is too small for the coming batch is replaced under the same number.
             tooSmall = _ready;
             _ready = null;
             id = _segments.Count == 0 ? 1 : _segments[^1].Id + 1;
@@ -92,7 +94,7 @@ internal sealed partial class SegmentStore
         return _unlisted;
     }
 
-    /// <summary>Where the disk has no room for the usual size, what is left of it serves for a smaller one.</summary>
+    /// <summary>Creates a segment; falls back to the minimum size if the disk has no room for the usual size.</summary>
     private Segment Make(long id, long size, long least)
     {
         try
@@ -106,9 +108,9 @@ internal sealed partial class SegmentStore
     }
 
     /// <summary>
-    /// A log that is hardly used takes little room: its first segments are small, and each is several times as large as
-    /// the one before, so that a busy one has those of full size when it has filled two. What is too large for such a
-    /// segment is a sign of a busy log.
+    /// The first segments are small, so that a rarely used log takes little room. Each is several times as large as the
+    /// one before, so a busy log reaches the default size after filling two. A batch too large for the next small
+    /// segment indicates a busy log, and gets a full-size segment.
     /// </summary>
     private long NextSize_NeedsLock(long bytes)
     {
@@ -117,8 +119,8 @@ internal sealed partial class SegmentStore
     }
 
     /// <summary>
-    /// Written zeros save each later fsync some 60 µs on the disks measured (docs/benchmarks.md, the two floors), in
-    /// which such a disk writes 64 KiB: where sync batches are larger, the zeros cost more than they save.
+    /// Zero-filling saves each later fsync about 60 µs on the disks measured (docs/benchmarks.md, the two floors). Such
+    /// a disk writes 64 KiB in that time, so with larger sync batches the zeros cost more than they save.
     /// </summary>
     private bool AreBatchesSmall()
     {
@@ -153,8 +155,8 @@ internal sealed partial class SegmentStore
     }
 
     /// <summary>
-    /// Counts the oldest segments that hold nothing. In order only, because records of a later one may be what makes
-    /// those of an earlier one void; and only when the state that the next one begins with is durable.
+    /// Counts the oldest segments without live entries. Segments are released oldest first, because a later segment's
+    /// records may cancel an earlier segment's; and only once the next segment's carried state is durable.
     /// </summary>
     private int CountUnused()
     {
@@ -175,7 +177,7 @@ internal sealed partial class SegmentStore
         List<ManifestEntry> entries;
         lock (_lock)
         {
-            // The writer may have taken the ready one meanwhile; it is in one of the two places.
+            // The writer may have taken the ready segment meanwhile; it is either in _segments or in _ready.
             entries = [.. _segments.Skip(unused).Select(Entry)];
             if ((made ?? _ready) is { } ready)
             {

@@ -18,26 +18,25 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     private readonly Stack<List<IndexItem>> _itemLists = new();
     private Segment? _ready;
 
-    // Maintenance only: a segment that is made and not listed yet, and whether the list lacks anything.
+    // Maintenance only: a segment that exists but is not in the manifest yet, and whether the manifest is out of date.
     private Segment? _unlisted;
     private bool _isManifestDue;
 
     // Written by the writer only: the entries' metadata in the active segment, for its index file.
     private List<IndexItem> _items = [];
 
-    // Writer only: how large the directory may be with the next segment while it is too large anyway; 0 while it is
-    // not.
+    // Writer only: while the directory exceeds its budget, the limit on its size including the next segment; else 0.
     private long _largest;
 
-    // Bytes with which a segment begins: the state of all groups. They count as used up when entries are moved.
+    // Size of the state of all groups, with which each segment begins. Moved entries can't use this space.
     private long _carryBytes;
 
     /// <summary>Raised by the writer when there is something for maintenance to do.</summary>
     public event Action? MaintenanceNeeded;
 
     /// <summary>
-    /// Called when the writer needs a file for which there is no room: returns when it is worth trying again, or false
-    /// to give up. None gives up at once.
+    /// Called when the writer needs a file and the disk is full. Returns true when it is time to retry, or false to
+    /// give up. If null, the writer gives up at once.
     /// </summary>
     public Func<NoRoomException, bool>? WaitForRoom { get; set; }
 
@@ -97,7 +96,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
         MaintenanceNeeded?.Invoke();
     }
 
-    /// <summary>Writer: what can't wait for the keeper, or is waited for while the keeper does it.</summary>
+    /// <summary>Writer: runs maintenance now, after any round that the keeper thread has under way.</summary>
     /// <param name="bytes">As for <see cref="Maintain"/>.</param>
     public void MaintainNow(long bytes = 0)
     {
@@ -136,7 +135,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
             var retired = 0L;
             foreach (var segment in _retired)
             {
-                // While the manifest that lets go of it is written it is in both lists.
+                // A retired segment takes space until its file is recycled.
                 retired += segment.Id < _segments[0].Id ? segment.Size + segment.IndexBytes : 0;
             }
 
@@ -163,7 +162,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     }
 
     /// <summary>
-    /// Room for a segment full of records of a kilobyte; smaller ones make the list grow once, and it is used again.
+    /// Index capacity for a segment full of 1 KiB records. Smaller records make the list grow once; lists are reused.
     /// </summary>
     private static int ExpectedItems(Segment segment) => (int)Math.Clamp(segment.Size / 1024, 4 << 10, 64 << 10);
 
@@ -189,8 +188,9 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     }
 
     /// <summary>
-    /// Makes the active segment the next one again: what it was taken for was refused, and what comes now is too large
-    /// for it. Were an empty one left in the middle, none before it could be let go.
+    /// Turns the empty active segment back into the ready one: the write that it was taken for was refused, and the
+    /// next batch is too large for it. An empty segment in the middle of the log would keep older ones from being
+    /// released.
     /// </summary>
     private void GiveBack()
     {
@@ -198,7 +198,7 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
         {
             lock (_lock)
             {
-                // Its number is given again.
+                // The ready segment's number is reused later.
                 _ready?.Dispose();
                 _ready = Active;
                 _segments.Remove(Active);

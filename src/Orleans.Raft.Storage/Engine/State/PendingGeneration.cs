@@ -2,26 +2,28 @@ using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <summary>What of one generation is visible and not yet in the database.</summary>
+/// <summary>One generation's changes that are visible but not yet in the database.</summary>
 internal sealed class PendingGeneration
 {
     private readonly Lock _gate = new();
 
-    // Changes since the last were taken, and those that are being written. The latter don't change any more.
+    // _recent collects new changes; _taken has those being written, and no longer changes.
     private PendingRows? _recent;
     private PendingRows? _taken;
 
-    // What was written last. The database has it, too; what changes often is read from here.
+    // The changes written last. The database has them too; they serve as a read cache for rows that change often.
     private PendingRows? _written;
 
-    // Emptied, for the changes that come next.
+    // An emptied instance, reused as the next _recent.
     private PendingRows? _spare;
 
     // The copy that views share until the next change: while a replica waits for room, each of its reads opens one.
     private PendingRows? _captured;
     private bool _isRemoved;
 
-    /// <summary>Adds a batch; the bytes that it takes, or -1 if the generation has been removed meanwhile.</summary>
+    /// <summary>
+    /// Adds a batch. Returns its size in bytes, or -1 if the overlay has dropped this object meanwhile.
+    /// </summary>
     public long Add(StateBatch batch)
     {
         lock (_gate)
@@ -41,7 +43,7 @@ internal sealed class PendingGeneration
         }
     }
 
-    /// <summary>Drops and hides all rows, those in the database included; likewise.</summary>
+    /// <summary>Drops all pending rows and hides those in the database. Returns 0, or -1 as for Add.</summary>
     public long Delete()
     {
         lock (_gate)
@@ -51,7 +53,7 @@ internal sealed class PendingGeneration
                 return -1;
             }
 
-            // The bytes of what is replaced stay counted with what replaces it.
+            // The replacement inherits the byte count, which the overlay subtracts once it is written.
             _recent = new PendingRows { HidesStored = true, Bytes = _recent?.Bytes ?? 0 };
             _captured = null;
             return 0;
@@ -79,7 +81,9 @@ internal sealed class PendingGeneration
         }
     }
 
-    /// <summary>Whether the changes leave anything of the generation; null where the database has the answer.</summary>
+    /// <summary>
+    /// False if the pending changes delete the generation, true for other changes, null if there are none.
+    /// </summary>
     public bool? Remains
     {
         get
@@ -92,7 +96,7 @@ internal sealed class PendingGeneration
     }
 
     /// <summary>
-    /// Takes the changes to write them. Null if there are none: then the generation takes nothing more here.
+    /// Takes the changes for writing. Null if there are none; this object then accepts no more changes.
     /// </summary>
     public PendingRows? TryTake()
     {
@@ -104,7 +108,7 @@ internal sealed class PendingGeneration
         }
     }
 
-    /// <summary>What was taken is in the database.</summary>
+    /// <summary>Called when the taken changes are in the database.</summary>
     public void OnWritten()
     {
         lock (_gate)
@@ -121,7 +125,8 @@ internal sealed class PendingGeneration
     {
         lock (_gate)
         {
-            // Rows that are written meanwhile are in the snapshot or not; what is captured covers them.
+            // The snapshot may or may not include the rows being written; the captured changes override them either
+            // way.
             snapshot = database.CreateSnapshot();
             return _captured ??= PendingRows.Merge(_taken, _recent);
         }

@@ -35,7 +35,7 @@ internal sealed class PendingRows
     /// <summary>True if there is neither a row nor an applied record.</summary>
     public bool IsEmpty => _rows.Count == 0 && Applied is null;
 
-    /// <summary>Takes over a batch; the bytes that it takes.</summary>
+    /// <summary>Adds a batch's changes and returns their size in bytes.</summary>
     public long Add(StateBatch batch)
     {
         var bytes = 0L;
@@ -54,7 +54,7 @@ internal sealed class PendingRows
             _arena.Release(former.Value);
             if (former.IsNew)
             {
-                // It came and went between two writes: the database never gets it.
+                // The row was created and deleted between two database writes, so the database never sees it.
                 _byKey.Remove(key);
             }
         }
@@ -117,7 +117,7 @@ internal sealed class PendingRows
         StateRow Copy((byte[] Key, ArenaSlice Value) row) => new(row.Key, _arena.ToArray(row.Value, mayShare: false));
     }
 
-    /// <summary>Drops all changes. False where this object is not to take new ones.</summary>
+    /// <summary>Drops all changes. False if this object should not be reused.</summary>
     public bool TryClear()
     {
         _rows.Clear();
@@ -125,7 +125,7 @@ internal sealed class PendingRows
         return _arena.TryClear() && !HidesStored;
     }
 
-    /// <summary>A copy of earlier and later changes as one, which does not change any more.</summary>
+    /// <summary>Merges earlier and later changes into a copy that is never changed afterwards.</summary>
     public static PendingRows Merge(PendingRows? earlier, PendingRows? later)
     {
         var stored = later is { HidesStored: true } ? null : earlier;

@@ -14,7 +14,7 @@ internal sealed class RocksHandles : IDisposable
     private const int EventLogs = 2;
     private const ulong EventLogBytes = 2 << 20;
 
-    // An opening reads all of it, and has it in memory.
+    // Limited, because opening the database reads the whole manifest into memory.
     private const ulong ManifestBytes = 4 << 20;
 
     private readonly Cache _cache;
@@ -41,7 +41,8 @@ internal sealed class RocksHandles : IDisposable
             .SetMaxManifestFileSize(ManifestBytes)
             .SetBlockBasedTableFactory(table);
 
-        // A new grain looks for its row four times, on three replicas, and a miss is the longest search of unflushed rows.
+        // A Bloom filter for the memtable: a new grain's row is looked up four times across three replicas, and a miss
+        // is the slowest search of unflushed rows.
         Native.Instance.rocksdb_options_set_memtable_prefix_bloom_size_ratio(Options.Handle, MemoryBloomShare);
         Native.Instance.rocksdb_options_set_memtable_whole_key_filtering(Options.Handle, 1);
 
@@ -55,7 +56,7 @@ internal sealed class RocksHandles : IDisposable
         );
         Native.Instance.rocksdb_options_set_write_buffer_manager(Options.Handle, _bufferManager);
 
-        // Else a flush waits until files are merged, for ever on a disk that has no room for it.
+        // Otherwise a flush waits for compaction, which never finishes on a full disk.
         Native.Instance.rocksdb_flushoptions_set_allow_write_stall(FlushOptions.Handle, 1);
     }
 

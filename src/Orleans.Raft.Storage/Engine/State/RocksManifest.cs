@@ -3,10 +3,10 @@ using System.Buffers.Binary;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Looks at RocksDB's manifest before RocksDB does. A record that calls itself recycled, which in a manifest only a
-/// flipped bit can bring about, is read by RocksDB again and again, and the opening never ends. Everything else is left
-/// to RocksDB's own checks. The format is that of its write-ahead log: blocks of 32 KiB; checksum, length, type,
-/// payload (https://github.com/facebook/rocksdb/wiki/Write-Ahead-Log-File-Format).
+/// Checks RocksDB's manifest before RocksDB opens it. A flipped bit can give a record a "recycled" type; RocksDB then
+/// rereads that record endlessly and never opens. All other damage is left to RocksDB's own checks. The format is that
+/// of its write-ahead log: blocks of 32 KiB; checksum, length, type, payload
+/// (https://github.com/facebook/rocksdb/wiki/Write-Ahead-Log-File-Format).
 /// </summary>
 internal static class RocksManifest
 {
@@ -14,7 +14,7 @@ internal static class RocksManifest
     private const int HeaderSize = 7;
     private const int TypeAt = 6;
 
-    /// <summary>Refuses the manifest that a database names if reading it would not end.</summary>
+    /// <summary>Throws if RocksDB would never finish reading the database's current manifest.</summary>
     /// <exception cref="CorruptionException">A record is of a kind that no manifest has.</exception>
     public static void Check(string path)
     {

@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// </summary>
 internal sealed class RocksStateStore : IStateStore, ISharedRows
 {
-    // Reads what is in files only: without a log of its own, that is what a crash leaves.
+    // Reads only flushed data. RocksDB's own log is off, so that is what survives a crash.
     private const int PersistedTier = 2;
 
     // Longer keys are put together on the heap.
@@ -59,7 +59,7 @@ internal sealed class RocksStateStore : IStateStore, ISharedRows
     {
         get
         {
-            // First what is not in the database yet: what gets there meanwhile is met there.
+            // The overlay is read first: changes that leave it meanwhile are then found in the database.
             var pending = _overlay.Generations.ToDictionary(pair => pair.Key, pair => pair.Value.Remains);
             SortedSet<long> generations = [.. pending.Where(pair => pair.Value is true).Select(pair => pair.Key)];
             using var use = _gate.Enter();
@@ -73,7 +73,7 @@ internal sealed class RocksStateStore : IStateStore, ISharedRows
                 generations.Add(generation);
             }
 
-            // The next search clears this one's error.
+            // Checked now, because the next Seek clears the iterator's error.
             ThrowIfDamaged(iterator);
             for (
                 iterator.Seek(StateKeys.FirstRow(0));
@@ -170,7 +170,7 @@ internal sealed class RocksStateStore : IStateStore, ISharedRows
         {
             await _overlay.DrainAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
 
-            // A flush blocks for as long as the disk takes; the pool's threads are for others.
+            // A flush blocks for as long as the disk takes, so it gets its own thread instead of a pool thread.
             await Task
                 .Factory.StartNew(Flush, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default)
                 .ConfigureAwait(false);
@@ -232,7 +232,7 @@ internal sealed class RocksStateStore : IStateStore, ISharedRows
         }
     }
 
-    // Also where the disk gives nothing at all: the caller can read from another replica.
+    // I/O errors are reported as corruption too: the caller can then read from another replica.
     private static CorruptionException Unreadable(string path, string what, RocksDbException e) =>
         new(path, 0, $"{what} as it was written", e.Message);
 
@@ -300,8 +300,8 @@ internal sealed class RocksStateStore : IStateStore, ISharedRows
     }
 
     /// <summary>
-    /// Refuses a directory in which the database would begin anew over what is there, or would never open. Returns how
-    /// many files of rows it has.
+    /// Throws if RocksDB would create a new database over existing data, or would never finish opening. Returns the
+    /// number of SST files.
     /// </summary>
     internal static int CheckFiles(string path)
     {
@@ -326,7 +326,7 @@ internal sealed class RocksStateStore : IStateStore, ISharedRows
         return tables;
     }
 
-    /// <summary>Why a database is not a store's own; null where it is, or may become so.</summary>
+    /// <summary>The error if the database is not this store's; null if it is, or if it is still unused.</summary>
     internal static CorruptionException? CheckOwner(RocksDb database, string path, Guid storeId, int tables)
     {
         var found = database.Get(StateKeys.Owner) switch
@@ -472,8 +472,8 @@ internal sealed class RocksStateStore : IStateStore, ISharedRows
     }
 
     /// <summary>
-    /// A database that only wants slower writes counts a refused one as if it were written. Tried again before its time
-    /// is over, the same write is put off for ever.
+    /// When RocksDB throttles writes, it charges a refused write against the rate as if it had succeeded. A write that
+    /// is retried before its delay has passed would be refused for ever.
     /// </summary>
     private bool IsTooEarly(RocksDbSharp.WriteBatch batch, long refused)
     {
@@ -483,8 +483,8 @@ internal sealed class RocksStateStore : IStateStore, ISharedRows
     }
 
     /// <summary>
-    /// After a flush that found no room the database refuses writes. It looks every few seconds whether there is room
-    /// again, and then writes what it has in memory to new files. True while that is worth waiting for.
+    /// True if the error is a full disk and the store is still open. After a flush fails for lack of space, RocksDB
+    /// refuses writes, checks for space every few seconds, and then flushes its memory to new files.
     /// </summary>
     private bool MayGetRoom(RocksDbException refusal) =>
         refusal.Message.Contains("No space left on device", StringComparison.Ordinal) && !_overlay.IsClosed;
@@ -517,12 +517,12 @@ internal sealed class RocksStateStore : IStateStore, ISharedRows
     }
 
     /// <summary>
-    /// Writes that wait for files to be merged. A database that is only slow goes on, and so does one whose disk gets
-    /// room again; one that fails to merge its files again and again for another reason never will.
+    /// Tracks a write that waits for RocksDB's compaction. A slow database recovers, and so does one whose full disk
+    /// gets room again; one whose compactions keep failing for another reason never does.
     /// </summary>
     private sealed class Stall(RocksStateStore store)
     {
-        // What failed in the first may have done so before there was room again.
+        // Two, because errors in the first period may date from before the disk had room again.
         private const int MaxBadPeriods = 2;
 
         private readonly long _since = Stopwatch.GetTimestamp();

@@ -73,7 +73,7 @@ internal sealed partial class RocksStateStore
         {
             if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
             {
-                // Before the database, always: the other order kills the process.
+                // The snapshot must be released before the database closes; the other order crashes the process.
                 snapshot.Dispose();
                 held.Dispose();
             }

@@ -1,13 +1,13 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>Where a key or a value is in a <see cref="RowArena"/>.</summary>
-/// <param name="Start">Offset of its bytes; of a large value its number.</param>
+/// <param name="Start">Offset of its bytes; for a large value, its position in the list of large values.</param>
 /// <param name="Length">Its bytes.</param>
 internal readonly record struct ArenaSlice(int Start, int Length);
 
 /// <summary>
-/// The bytes of many keys and values in one array that is used again. As arrays of their own they would outlive garbage
-/// collections, whose pauses they make twice as long. Compares the keys that it holds.
+/// Stores many keys and values in one reusable array. As separate arrays they would survive garbage collections and
+/// double the pauses. Also serves as the comparer for the keys that it holds.
 /// </summary>
 internal sealed class RowArena(int capacity)
     : IEqualityComparer<ArenaSlice>,
@@ -16,7 +16,7 @@ internal sealed class RowArena(int capacity)
     /// <summary>Values from this size on stay in their own arrays: they are few, and copies would cost more.</summary>
     public const int LargeValue = 32 << 10;
 
-    // A burst's array is not kept for what follows it.
+    // Bounds on the array kept for reuse, so that an array enlarged by a burst is dropped.
     private const int AlwaysKept = 16 << 10;
     private const int MaxKept = 8 << 20;
 
@@ -39,7 +39,7 @@ internal sealed class RowArena(int capacity)
     public byte[] ToArray(ArenaSlice value, bool mayShare) =>
         mayShare && value.Length >= LargeValue ? _large[value.Start]! : Value(value).ToArray();
 
-    /// <summary>Stores a value, in the place of the one that it replaces where it fits there.</summary>
+    /// <summary>Stores a value, reusing the replaced value's space if it fits.</summary>
     public ArenaSlice Put(byte[] value, ArenaSlice? replaced)
     {
         Release(replaced);
@@ -71,7 +71,9 @@ internal sealed class RowArena(int capacity)
         }
     }
 
-    /// <summary>Empties the arena. False where its array is too large for what it held, and should go.</summary>
+    /// <summary>
+    /// Empties the arena. False if the array is much larger than its content was, and should be dropped.
+    /// </summary>
     public bool TryClear()
     {
         var isWorthKeeping = _bytes.Length <= Math.Clamp(4L * Length, AlwaysKept, MaxKept);

@@ -3,7 +3,7 @@ using System.Buffers.Binary;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Keys in the database: a kind, the generation in ascending order of its bytes, then the row's own key.
+/// Keys in the database: a kind byte, the generation (big-endian, so that it sorts), then the row's own key.
 /// </summary>
 internal static class StateKeys
 {
@@ -13,7 +13,7 @@ internal static class StateKeys
     private const byte AppliedKind = 1;
     private const byte RowKind = 2;
 
-    /// <summary>Under this key stands whose database it is.</summary>
+    /// <summary>The key of the id of the store that owns the database.</summary>
     public static ReadOnlySpan<byte> Owner => [0];
 
     /// <summary>First key of the applied records.</summary>

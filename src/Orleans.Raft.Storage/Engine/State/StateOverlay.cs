@@ -3,13 +3,13 @@ using System.Collections.Concurrent;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Rows that are written and not yet in the database. Reads see them at once, so a replica never waits for the database;
-/// the store's thread follows some milliseconds later, and of a row that changed several times meanwhile it writes the
-/// last value only. Nothing is lost by that: what a crash takes is applied again from the log.
+/// Rows that are written but not yet in the database. Reads see them at once, so a replica need not wait for the
+/// database. The store's thread gathers changes for up to 250 ms and writes only each row's last value. A crash loses
+/// nothing: the changes are applied again from the log.
 /// </summary>
 internal sealed class StateOverlay
 {
-    /// <summary>More than this is written at once.</summary>
+    /// <summary>Once this many bytes wait, they are written without further gathering.</summary>
     private const long GatheredBytes = 4 << 20;
 
     private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(1);
@@ -26,7 +26,7 @@ internal sealed class StateOverlay
     private bool _isIdle;
     private bool _isClosed;
 
-    // Nothing more gets into the database, and why if that is not because all has.
+    // _isEnded: the writer has stopped. _failure: the reason, unless it stopped after writing everything.
     private bool _isEnded;
     private Exception? _failure;
     private TaskCompletionSource? _room;
@@ -45,11 +45,11 @@ internal sealed class StateOverlay
     /// <summary>Hides all that a generation holds. False once the overlay is closed.</summary>
     public bool TryDelete(long generation, out ValueTask room) => TryChange(generation, batch: null, out room);
 
-    /// <summary>What waits of a generation; null if nothing does.</summary>
+    /// <summary>A generation's pending changes; null if it has none.</summary>
     public PendingGeneration? Find(long generation) =>
         _generations.TryGetValue(generation, out var pending) ? pending : null;
 
-    /// <summary>All generations of which something waits.</summary>
+    /// <summary>All generations with pending changes.</summary>
     public IEnumerable<KeyValuePair<long, PendingGeneration>> Generations => _generations;
 
     /// <summary>Completes when everything that was added before the call is in the database.</summary>
@@ -83,7 +83,7 @@ internal sealed class StateOverlay
     {
         lock (_signal)
         {
-            // Once nothing has changed for a while the rows that were written last are not kept in memory any longer.
+            // After QuietTime without changes the loop ends, so that the cached last-written rows are dropped below.
             for (var isQuiet = false; _added == _taken && !isQuiet; )
             {
                 if (_isClosed)
@@ -128,7 +128,7 @@ internal sealed class StateOverlay
         return true;
     }
 
-    /// <summary>What was taken is in the database.</summary>
+    /// <summary>Called when the taken changes are in the database.</summary>
     public void Written(List<TakenRows> taken)
     {
         var bytes = 0L;
@@ -197,7 +197,7 @@ internal sealed class StateOverlay
         long bytes;
         do
         {
-            // One that is being removed takes nothing more.
+            // Retries if the writer is just dropping this PendingGeneration, which then accepts no changes.
             var pending = _generations.GetOrAdd(generation, static _ => new PendingGeneration());
             bytes = batch is null ? pending.Delete() : pending.Add(batch);
         } while (bytes < 0);
@@ -206,7 +206,7 @@ internal sealed class StateOverlay
         {
             if (_isEnded)
             {
-                // It came too late to be taken, and a drain would wait for it for ever.
+                // The writer has stopped and will never take this change; a drain would wait for it for ever.
                 return false;
             }
 

@@ -6,8 +6,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// <param name="home">The queue that takes it back, or null for one that is used once.</param>
 internal sealed class PendingWrite(WriteQueue? home = null) : IValueTaskSource, IValueTaskSource<GroupLog>
 {
-    // Asynchronous continuations: what waits for a write does not run on the writer thread, unless its caller only
-    // hands it on.
+    // Continuations run asynchronously, off the writer thread, unless the batch has IsHandedOn set.
     private ManualResetValueTaskSourceCore<GroupLog?> _completion = new() { RunContinuationsAsynchronously = true };
     private WriteBatch? _batch;
 

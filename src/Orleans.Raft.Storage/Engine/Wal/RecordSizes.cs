@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Engine;
 internal static class RecordSizes
 {
     /// <summary>
-    /// No write is larger: its payloads' lengths must fit their record heads, and a segment is made that holds it.
+    /// Maximum size of a write: payload lengths must fit their record headers, and one segment must hold the write.
     /// </summary>
     public const long Most = RecordHeader.MaxPayload;
 

@@ -34,7 +34,7 @@ internal sealed class WalLog : IDisposable
     // Entries were removed, so a segment may hold nothing any more.
     private bool _mayHaveFreed;
 
-    // Entries that were to be moved and can't be read. Their groups may not need them any more.
+    // Entries that could not be read for a move. Their groups may have dropped them since.
     private ImmutableHashSet<(WalGroup Group, long Index)> _unreadable = [];
 
     // For a writer that must make room itself.
@@ -70,7 +70,7 @@ internal sealed class WalLog : IDisposable
 
     public RaftGroupId[] Groups => Array.ConvertAll(GetGroups(), static group => group.Id);
 
-    /// <summary>Notes an entry that keeps its segment. From any thread.</summary>
+    /// <summary>Records an unreadable entry, which keeps its segment from being freed. From any thread.</summary>
     public void NoteUnreadable(WalGroup group, long index) =>
         ImmutableInterlocked.Update(ref _unreadable, static (known, entry) => known.Add(entry), (group, index));
 
@@ -121,18 +121,16 @@ internal sealed class WalLog : IDisposable
     public void Dispose() => _segments.Dispose();
 
     /// <summary>
-    /// Makes writes durable together. Each then has its result, or its refusal: what does not fit its group's log is
-    /// left out, whole.
+    /// Makes writes durable in one sync batch. Afterwards each write has its result or its refusal; a write that does
+    /// not fit its group's log is left out entirely.
     /// </summary>
     /// <param name="writes">The writes, in order; gets those that are taken from the queue.</param>
-    /// <param name="finished">
-    /// Called for each as soon as it is durable and readers see it: the caller of the first goes on while the last
-    /// is still being shown. It may be in use again afterwards.
-    /// </param>
-    /// <param name="queue">Where more come from while the first are planned, or null.</param>
+    /// <param name="finished">Called for each write as soon as it is durable and visible, so the first write's caller
+    /// continues while later writes are still being applied. The write object may be reused after the call.</param>
+    /// <param name="queue">Supplies more writes while the first ones are planned; may be null.</param>
     public void Commit(List<PendingWrite> writes, Action<PendingWrite>? finished = null, WriteQueue? queue = null)
     {
-        // Room is made for all of them, so where it is scarce they must be known first.
+        // Room is made once for the whole batch, so when room is scarce all writes are taken before planning.
         var takesMore = queue is not null && IsRoomy(queue.MaxBatch);
         while (!takesMore && queue?.TryTakeMore(writes) == true) { }
 
@@ -148,7 +146,7 @@ internal sealed class WalLog : IDisposable
 
         if (_buffer.RecordCount == _carryCount)
         {
-            // Openings of groups that exist: what they wait for was durable before.
+            // Nothing to write, as when existing groups are opened: everything before is already durable.
             for (var i = 0; i < writes.Count; i++)
             {
                 CompleteOpening(writes[i]);
@@ -185,8 +183,8 @@ internal sealed class WalLog : IDisposable
     }
 
     /// <summary>Begins a sync batch with room for writes.</summary>
-    /// <param name="writes">Those that are known.</param>
-    /// <param name="room">Bytes that there is room for, those of writes still to come among them; 0 if unknown.</param>
+    /// <param name="writes">The writes taken so far.</param>
+    /// <param name="room">Bytes known to fit, including writes still to come; 0 if unknown.</param>
     private void Begin(List<PendingWrite> writes, int room)
     {
         var bytes = 0;
@@ -195,8 +193,8 @@ internal sealed class WalLog : IDisposable
             bytes += write.RecordBytes;
         }
 
-        // Not evaluated twice: the keeper may have released segments since, and then the second answer may be to move
-        // entries to where those that are still to come belong.
+        // Room that was already checked is not checked again: the keeper may have released segments since, and a second
+        // check could move entries into the space meant for the writes still to come.
         if (writes[0].Move is null && bytes > room)
         {
             MakeRoom(bytes);
@@ -323,15 +321,15 @@ internal sealed class WalLog : IDisposable
             }
         }
 
-        // From here on the queue's later writes under an older number are refused (docs/safety.md#owner-numbers).
+        // From here on, queued writes with an older owner number are refused (docs/safety.md#owner-numbers).
         group.Owner = ++_lastOwner;
         write.OpenedGroup = group;
         write.OpenedOwner = group.Owner;
     }
 
     /// <summary>
-    /// Copies the entries that still stand where they stood. A move is a sync batch of its own, so nothing queued with
-    /// it can have changed that.
+    /// Copies the entries that are still in the old segment. A move has its own sync batch, so no other write in the
+    /// batch can change them.
     /// </summary>
     private void PlanMove(MoveRequest move)
     {
@@ -348,8 +346,8 @@ internal sealed class WalLog : IDisposable
     }
 
     /// <summary>
-    /// Checks a batch against what its groups will be when everything before it is durable; all of it fits, or nothing
-    /// changes.
+    /// Checks a batch against its groups' planned ranges, which include all earlier writes. If one operation does not
+    /// fit, the whole batch is refused and the ranges are restored.
     /// </summary>
     private InvalidOperationException? Check(WriteBatch batch)
     {
@@ -412,7 +410,7 @@ internal sealed class WalLog : IDisposable
     }
 
     /// <summary>
-    /// Writes a batch's operations down: as records, and in the index of the segment, which is for when it is sealed.
+    /// Encodes a batch's operations as records, and adds them to the index that is written when the segment is sealed.
     /// </summary>
     private void Encode(WriteBatch batch, int target)
     {
@@ -463,9 +461,7 @@ internal sealed class WalLog : IDisposable
         }
     }
 
-    /// <summary>
-    /// Takes a group out of the books, so that a later opening in the same sync batch makes a new one.
-    /// </summary>
+    /// <summary>Unregisters a group, so that a later opening in the same sync batch creates a new one.</summary>
     private void Forget(WalGroup group, ReplicaId removed)
     {
         lock (_groupsLock)

@@ -19,8 +19,8 @@ internal sealed class WalLogStore : ILogStore
     private readonly SegmentMover _mover;
     private readonly RoomWatch _room;
 
-    // Writer only: what it took from the queue, how many of these have their answer, and whether everything before is
-    // marked as durable.
+    // Writer only: the writes taken from the queue, how many of them are answered, and whether the log ends with a
+    // durability mark.
     private readonly List<PendingWrite> _gathered = [];
     private int _answered;
     private bool _isMarked;
@@ -46,7 +46,7 @@ internal sealed class WalLogStore : ILogStore
         _isMarked = opener.IsMarked;
         _room = new RoomWatch(files, settings.Directory, options.ReserveBytes);
         _room.Look();
-        // What doesn't fit a segment's end leaves it unused, so sync batches are small beside segments.
+        // A batch that doesn't fit wastes the rest of its segment, so batches are limited to a quarter segment.
         var maxBatch = (int)Math.Min(options.MaxBatchBytes, options.SegmentBytes / 4);
         _queue = new WriteQueue(options.MaxQueuedBytes, maxBatch, _log.Segments.ChunkBytes, time);
         _writer = new Thread(Write) { IsBackground = true, Name = "raft-log-writer" };
@@ -149,8 +149,8 @@ internal sealed class WalLogStore : ILogStore
         }
         catch (TimeoutException e)
         {
-            // The writer thread is inside a call that does not return. What it has not taken yet will never be written;
-            // what it has is unknown.
+            // The writer thread is stuck in a disk call. Writes still in the queue will never be written; the outcome
+            // of those it has taken is unknown.
             var failure = new LogStoreException(
                 $"The log of store {Identity} could not be closed within {CloseTimeout}: the disk does not answer "
                     + $"after batch {_log.Sequence}. "
@@ -173,7 +173,7 @@ internal sealed class WalLogStore : ILogStore
 
     private void Write()
     {
-        // Made once: a delegate a batch would be garbage.
+        // Created once, to avoid allocating a delegate for each batch.
         Action<PendingWrite> answer = Answer;
         try
         {
@@ -199,8 +199,8 @@ internal sealed class WalLogStore : ILogStore
         }
         catch (Exception e)
         {
-            // Whatever it was, what is on the disk is not known any more: nothing is tried again (an fsync that failed
-            // once may succeed the second time without having written anything).
+            // After any failure the disk's content is unknown, so nothing is retried (an fsync that failed once may
+            // succeed the second time without having written anything).
             Fail(e);
         }
         finally
@@ -256,7 +256,7 @@ internal sealed class WalLogStore : ILogStore
                 _room.Look();
                 if ((!isAsked && !_room.IsShort) || !TryMaintain())
                 {
-                    // Nothing to do; or no room, which is looked for again.
+                    // Nothing to do, or no room; the next round checks again.
                     continue;
                 }
 
@@ -273,7 +273,7 @@ internal sealed class WalLogStore : ILogStore
         }
     }
 
-    /// <summary>False if there is no room for a file; nothing is lost by that, and the next round tries again.</summary>
+    /// <summary>False if there is no room for a file; nothing is lost, and the next round tries again.</summary>
     private bool TryMaintain()
     {
         try
@@ -294,8 +294,8 @@ internal sealed class WalLogStore : ILogStore
     }
 
     /// <summary>
-    /// Writer: a segment is needed, and there is no room for one. What waits for it stays unwritten until there is; the
-    /// silo's leaders hand over meanwhile, as with a disk that hangs. False once the store is being closed.
+    /// Writer: pauses when a segment is needed and the disk is full. Pending writes wait until there is room; meanwhile
+    /// the silo's leaders hand over, as with a hanging disk. False once the store is closing.
     /// </summary>
     private bool WaitForRoom(NoRoomException refusal)
     {
@@ -316,7 +316,7 @@ internal sealed class WalLogStore : ILogStore
             return false;
         }
 
-        // As much is moved as is written, so that the writer seldom has to do it.
+        // Shrinks write batches to the size of a move, so that the keeper keeps up and the writer rarely moves entries.
         _queue.IsMoving = true;
         try
         {

@@ -12,7 +12,7 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
     public bool IsMarked { get; private set; }
 
     /// <summary>
-    /// Opens the directory, making it where it is empty. The lock is the caller's to release, after the log.
+    /// Opens the directory, creating a store if it is empty. The caller releases the lock after disposing the log.
     /// </summary>
     public (WalLog Log, IDisposable Lock) Open(string serviceId, string siloName)
     {
@@ -43,12 +43,14 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
         var segments = new SegmentStore(new SegmentFiles(files, _paths), identity.StoreId, options.SegmentBytes);
         segments.Begin();
 
-        // Last: a directory with an identity has a log, so a log that is missing later was lost.
+        // The identity is written last, so an identity without a log proves that the log was lost.
         identity.Write(files, _paths.Identity);
         return new WalLog(new StoreIdentity(identity.StoreId, identity.OpenCounter), segments, options.CacheBytes);
     }
 
-    /// <summary>A directory without identity is new, or its making was interrupted: then it holds no batch.</summary>
+    /// <summary>
+    /// Throws if a directory without an identity holds a batch; a new or half-created directory has none.
+    /// </summary>
     private void RefuseWhatHoldsData()
     {
         var names = files.ListFiles(_paths.LogDirectory).Where(name => name.EndsWith(".wal", StringComparison.Ordinal));
@@ -89,9 +91,9 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
     }
 
     /// <summary>
-    /// What was read may be in the page cache only: it becomes durable before it is returned. Only the last
-    /// batch can be in doubt. It is written again, because after an fsync that failed the cache keeps the bytes and
-    /// takes them for clean: another fsync would succeed without writing them.
+    /// Makes the recovered log durable, since it may exist only in the page cache. Only the last batch can be in doubt.
+    /// That batch is rewritten, because after a failed fsync the cache keeps the bytes and marks them clean: another
+    /// fsync would succeed without writing them.
     /// </summary>
     private void MakeDurable(WalRecovery recovery, Manifest manifest)
     {
@@ -111,14 +113,14 @@ internal sealed class WalOpener(IFileSystem files, string directory, RaftEngineO
 
         if (recovery is { CutTail: not null, Ready: { } ready })
         {
-            // What was cut may stand there, and every opening would report it until the segment is used.
+            // The torn batch may be in the ready segment; unless erased, every opening would report it again.
             ready.File.Write(SegmentHeader.Size, new byte[BatchHeader.Alignment]);
             ready.File.SyncData();
         }
 
-        // The same holds for the list: its name may have been given in the cache only. And it must not call a segment
-        // sealed that is written on, because the batch that once began the next one was cut: an opening would rely on
-        // its index and miss what comes now.
+        // The manifest is rewritten too, since its rename may exist only in the cache. It must also unseal the last
+        // used segment, which becomes active again if the next segment's first batch was cut: otherwise a later opening
+        // would trust the old index and miss the new writes.
         var last = recovery.Used[^1].Id;
         var entries = manifest.Segments.Select(listed =>
             listed.Segment < last ? listed : new ManifestEntry(listed.Segment, 0, 0, 0, 0)

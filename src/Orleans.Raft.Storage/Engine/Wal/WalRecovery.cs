@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Reads the log and decides where it ends (docs/safety.md#sync-batches): a batch that is not whole is the end of the
-/// log if no whole batch with a later sequence exists anywhere, since then it was never acknowledged; else it is
-/// corruption, and nothing is cut.
+/// Reads the log and finds its end (docs/safety.md#sync-batches). An incomplete batch ends the log if no complete batch
+/// with a later sequence exists, because then it was never acknowledged. Otherwise the log is corrupt, and nothing is
+/// cut.
 /// </summary>
 internal sealed class WalRecovery(
     IFileSystem files,
@@ -15,7 +15,7 @@ internal sealed class WalRecovery(
 {
     private readonly Guid _storeId = manifest.StoreId;
 
-    // The first batch of a segment after the last one that holds a whole batch, half written.
+    // An otherwise empty segment after the used ones whose first batch is torn.
     private SegmentReader? _torn;
 
     public WalReplay Replay { get; } = replay;
@@ -41,7 +41,7 @@ internal sealed class WalRecovery(
     /// <summary>An empty segment that follows the used ones.</summary>
     public Segment? Ready { get; private set; }
 
-    /// <summary>What segments without a usable index say about entries.</summary>
+    /// <summary>The index items of the segments that were read in full, without an index file.</summary>
     public Dictionary<Segment, List<IndexItem>> Items { get; } = [];
 
     /// <summary>Reads everything.</summary>
@@ -65,7 +65,7 @@ internal sealed class WalRecovery(
             ReadSegment(reader, ref next);
             if (segments[i].FirstSequence == 0 && end is not null)
             {
-                // Made ready and not used yet, unless what it holds proves that something before it is missing.
+                // A prepared segment that was never used, unless it holds a later batch, which proves corruption.
                 RefuseIfLater(end, reader, next);
                 _torn ??= reader.IsTorn ? reader : null;
                 NoteEmpty(i, last);
@@ -83,13 +83,13 @@ internal sealed class WalRecovery(
         CheckGroups();
     }
 
-    /// <summary>The log's first batch that is still there: the first of its segment, whatever its number.</summary>
+    /// <summary>The sequence of the oldest remaining batch, which must be at the start of its segment.</summary>
     private static long FindFirst(SegmentReader reader)
     {
         var first = reader.FindAtLeast(0);
         if (first?.Offset != SegmentHeader.Size && (first is not null || reader.Segment.Id > 1))
         {
-            // Those before a segment are let go only when the state of all groups, with which it begins, is durable.
+            // Older segments are released only after this segment's first batch, with the carried state, is durable.
             var proof = first is var (offset, sequence)
                 ? $"batch {sequence} at offset {offset} proves"
                 : "the segments before were let go, which proves";
@@ -132,9 +132,9 @@ internal sealed class WalRecovery(
     }
 
     /// <summary>
-    /// Number of the last segment that begins with a whole batch: the only one of which every batch must be read. A
-    /// batch that was cut by an earlier opening does not count, though a later write of the same records, torn too, can
-    /// have made it whole.
+    /// List position of the last segment that begins with a complete batch; only this segment must be read in full. A
+    /// batch that an earlier opening cut does not count, even if a later torn write of the same records happened to
+    /// complete it.
     /// </summary>
     private int FindLast()
     {
@@ -229,7 +229,7 @@ internal sealed class WalRecovery(
         }
         else
         {
-            // A crash between taking one and writing to it; this one is made again when its turn comes.
+            // A second empty segment, from a crash before the first was written to. It is recreated when needed.
             segments[i].Dispose();
         }
     }

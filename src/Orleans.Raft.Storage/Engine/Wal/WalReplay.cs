@@ -108,8 +108,8 @@ internal sealed class WalReplay(object home)
         }
     }
 
-    // Applies the record at a position of a batch's body and moves behind it. Returns its item as the writer notes it,
-    // so that an index can be compared with its segment; null for a record that no index has.
+    // Applies the record at a position of a batch's body and advances the position. Returns the index item as the
+    // writer creates it, so that an index can be compared with its segment; null for a record that is not indexed.
     private IndexItem? ApplyNext(Segment segment, int bodyOffset, ReadOnlySpan<byte> body, ref int position)
     {
         var offset = bodyOffset + position;
@@ -134,7 +134,7 @@ internal sealed class WalReplay(object home)
         switch (record.Kind)
         {
             case RecordKind.Entry or RecordKind.MovedEntry or RecordKind.Compact:
-                // Of these an index has all that counts.
+                // For these kinds the index item has everything; the payload is not needed.
                 Apply(segment, [record]);
                 break;
             case RecordKind.HardState:
@@ -177,7 +177,8 @@ internal sealed class WalReplay(object home)
     }
 
     /// <summary>
-    /// Finds a group that only older records name; a carried state that follows has its name, or shows that it is gone.
+    /// Finds a group by number, creating it unnamed if it is unknown. A later carried state supplies the name, or shows
+    /// that the group was removed.
     /// </summary>
     private WalGroup Find(uint number)
     {

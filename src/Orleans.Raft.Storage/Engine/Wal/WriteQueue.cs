@@ -4,16 +4,16 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Writes that wait for the writer thread. Its bound is one of admission: a write that is handed in anyway, a vote for
-/// instance, is taken, and its caller does not wait (docs/safety.md#back-pressure).
+/// Writes that wait for the writer thread. The limit only controls admission: a write that is submitted anyway, such as
+/// a vote, is accepted without blocking its caller (docs/safety.md#back-pressure).
 /// </summary>
-/// <param name="maxBytes">From how many bytes on it is full.</param>
+/// <param name="maxBytes">Queued bytes at which the queue is full.</param>
 /// <param name="maxBatch">Bytes of a sync batch at most, unless its first write is larger.</param>
 /// <param name="maxBatchWhileMoving">The same while live entries are moved.</param>
 /// <param name="time">Measures how long writes have waited.</param>
 internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileMoving, TimeProvider time)
 {
-    // Planning so many takes as long as a few of those that follow need to arrive.
+    // The writer waits for at most 32 writes before it plans them; meanwhile the next few arrive.
     private const int PartCount = 32;
 
     private const int MaxPooled = 4096;
@@ -21,13 +21,13 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     // Longer than a thread pool takes to resume the callers that waited, shorter than an fsync.
     private static readonly TimeSpan ArrivalTimeout = TimeSpan.FromMicroseconds(60);
 
-    // While one after the other comes, the wait goes on; no longer than the fsync that it saves.
+    // Total wait per sync batch while writes keep arriving; no longer than the fsync that the wait saves.
     private static readonly TimeSpan GatherLimit = TimeSpan.FromMicroseconds(250);
 
-    // A caller that waited for the last sync batch writes again within this, or not soon.
+    // A caller of the last sync batch either writes again within this time, or not soon.
     private static readonly TimeSpan AwakeLimit = TimeSpan.FromMicroseconds(100);
 
-    // The write that this thread waited for last: a thread that writes again at once takes it without a lock.
+    // The write object that this thread returned last; its next write reuses the object without a lock.
     [ThreadStatic]
     private static PendingWrite? _atHand;
 
@@ -40,15 +40,15 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     private bool _isClosed;
     private Exception? _fault;
 
-    // A move has a place of its own: it takes turns with the sync batches of all others, however many of them wait.
+    // A move waits outside the queue and alternates with ordinary sync batches, however many writes wait.
     private PendingWrite? _move;
     private bool _wasMove;
     private volatile bool _isMoving;
 
-    // How many writes wait, for a writer that gathers without keeping callers from the lock.
+    // The queue's length, which the writer polls without taking the lock from callers.
     private int _waitingCount;
 
-    // Writer only: how many writes the sync batch has, and what may still be spent on it in bytes and in waiting.
+    // Writer only: the current sync batch's number of writes, and its remaining bytes and gathering time.
     private int _takenCount;
     private long _room;
     private TimeSpan _gatherTime;
@@ -158,8 +158,8 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     }
 
     /// <summary>
-    /// Writer: waits for writes and takes the first of those that are pending, up to a size. More are on their way where
-    /// the last sync batch had more: <see cref="TryTakeMore"/>. False once the queue is closed and empty.
+    /// Writer: waits for writes and takes those pending, up to the batch size. If the last sync batch had more writes,
+    /// more are expected: see <see cref="TryTakeMore"/>. False once the queue is closed and empty.
     /// </summary>
     /// <param name="into">Gets the writes. A move is taken by itself: nothing else may change its groups in its sync
     /// batch.</param>
@@ -220,9 +220,9 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     }
 
     /// <summary>
-    /// Writer: takes what has come since, for the same sync batch. The callers that waited for the last one write again
-    /// soon: the first would otherwise have an fsync of its own, and all others the next one. False when none comes any
-    /// more, or no more fits.
+    /// Writer: adds newly arrived writes to the same sync batch. The last batch's callers write again soon; without
+    /// this wait the first would get an fsync to itself, and the others would wait for the next. False when no more
+    /// writes arrive or fit.
     /// </summary>
     public bool TryTakeMore(List<PendingWrite> into)
     {
@@ -239,13 +239,13 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
             var before = into.Count;
             Take_NeedsLock(into);
 
-            // Later writes are no reason to let these wait.
+            // The expected writes have arrived, so the batch closes instead of waiting for later ones.
             _room = missing <= 0 ? 0 : _room;
             return into.Count > before;
         }
     }
 
-    /// <summary>Writer: what was taken is durable or refused. The writes themselves may be in use again.</summary>
+    /// <summary>Writer: the taken writes are durable or refused. Their objects may already have been reused.</summary>
     public void Completed()
     {
         _lastDone = Stopwatch.GetTimestamp();
@@ -329,8 +329,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     }
 
     /// <summary>
-    /// Waking a thread takes as long as a fifth of an fsync. Where one write follows the other the writer does not sleep
-    /// between them.
+    /// Spins briefly instead of sleeping while writes follow closely: waking a thread costs a fifth of an fsync.
     /// </summary>
     private void StayAwake()
     {
@@ -346,7 +345,7 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
         }
     }
 
-    /// <summary>Waits until so many are there, or none comes any more.</summary>
+    /// <summary>Spins until <paramref name="count"/> writes wait, arrivals stop, or the gathering time ends.</summary>
     private void Gather(int count)
     {
         var seen = Volatile.Read(ref _waitingCount);
