@@ -3,27 +3,26 @@ using System.Buffers.Binary;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// What silos have to agree on about a provider's serializers: marks that are decided once, by the first to write them.
-/// They are states like any other, so that every release carries them, under a grain type that no grain has; whatever
-/// lists states leaves them out.
+/// The serializer marks on which all silos must agree; the first write of each note decides it. Notes are stored as
+/// ordinary states, so that every release preserves them, under a reserved grain type that listings and exports skip.
 /// </summary>
 internal sealed class FamilyNotes(GroupRouter router)
 {
     private static readonly GrainType Type = GrainType.Create("orleans-raft-serializer");
 
-    /// <summary>Which serializer writes where the provider's options name none; of the whole provider.</summary>
+    /// <summary>Names the serializer for writes if the options name none; one note per provider.</summary>
     private const string Chosen = "chosen";
 
-    /// <summary>Which serializer wrote the states of a group that have no mark; in that group itself.</summary>
+    /// <summary>Names the serializer that wrote a group's unmarked states; one note in each group.</summary>
     private const string Unmarked = "unmarked";
 
     /// <summary>Whether a state is such a note.</summary>
     public static bool IsNote(GrainId grain) => grain.Type == Type;
 
-    /// <summary>Which serializer writes; decided now if it never was.</summary>
-    /// <param name="preferred">Is taken where the provider has no states yet, or has some of that serializer. Else it stays
-    /// with what it has.</param>
-    /// <param name="markOf">The mark of a payload without one.</param>
+    /// <summary>Returns the serializer for writes, and decides it if no silo has done so yet.</summary>
+    /// <param name="preferred">Chosen if the provider has no states, or if it wrote the first state of any group.
+    /// Otherwise the provider keeps the serializer of its existing states.</param>
+    /// <param name="markOf">Determines the mark of an unmarked payload.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<SerializerMark> ChooseAsync(
         SerializerMark preferred,

@@ -8,12 +8,14 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed record GroupFamily(IRaftGroup[] Groups, SlotRule Rule)
 {
     /// <summary>
-    /// Whether reminders are placed by slots, too: each slot is an equal part of the ring of hashes. In older families each
-    /// group is.
+    /// Whether reminders are placed by slots too, each slot being an equal part of the hash ring. In older families
+    /// each group is an equal part of the ring.
     /// </summary>
     public bool HasSlotsOfRing => Rule is not SlotRule.State;
 
-    /// <summary>The owner of each slot when the family was created; an array of the caller's own.</summary>
+    /// <summary>
+    /// The owner of each slot when the family was created, in a new array that the caller may change.
+    /// </summary>
     public IRaftGroup[] FirstOwners() =>
         [.. Enumerable.Range(0, GrainSlot.Count).Select(slot => Groups[SlotMap.GroupOf((ushort)slot, Groups.Length)])];
 
@@ -27,7 +29,7 @@ internal sealed record GroupFamily(IRaftGroup[] Groups, SlotRule Rule)
     {
         var count = await factory.CountGroupsAsync(name, cancellationToken);
 
-        // Factories of users' tests know no catalog.
+        // A factory that a user's test supplies has no catalog.
         var rule = factory is IFamilyCatalog catalog
             ? (await catalog.FindFamilyAsync(name, cancellationToken)).SlotRule
             : SlotRule.State;

@@ -5,21 +5,18 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Where a grain state lives.</summary>
 /// <param name="Slot">Its slot.</param>
-/// <param name="Groups">Number of groups of the provider; 0 where it need not be named (<see cref="GrainCommand"/>).
-/// </param>
+/// <param name="Groups">The provider's number of groups; 0 if commands omit it (<see cref="GrainCommand"/>).</param>
 /// <param name="Key">Its key within the group.</param>
 /// <param name="Group">The group that owns the slot.</param>
 internal readonly record struct StateLocation(ushort Slot, ushort Groups, byte[] Key, IRaftGroup Group);
 
 /// <summary>
 /// Finds the group of a grain state. The provider's family is read from the catalog once, and is the same on every
-/// silo. Which group owns a slot is each group's own state: one that does not own it refuses, and the owner is looked for.
+/// silo. Each group stores which slots it owns; when a group refuses a slot, the router searches for the owner.
 /// </summary>
 internal sealed class GroupRouter(string serviceId, string providerName, IRaftGroupFactory factory)
 {
-    /// <summary>
-    /// How often an operation follows a slot to another group. A slot that moves on each time is a fault.
-    /// </summary>
+    /// <summary>How often one operation follows a slot to another group before it fails.</summary>
     public const int MaxMoves = 3;
 
     private const int Parallelism = 16;
@@ -46,7 +43,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     }
 
     /// <summary>Reads a record, from the group that owns its slot by now.</summary>
-    /// <exception cref="RaftException">No group owns the slot, or the answer is none to a read.</exception>
+    /// <exception cref="RaftException">No group owns the slot, or the answer has an unexpected verdict.</exception>
     public async ValueTask<GrainRecord?> ReadAsync(
         StateLocation location,
         RaftReadOptions options,
@@ -90,8 +87,8 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     }
 
     /// <summary>After a group has refused: the location in the group that owns the slot by now.</summary>
-    /// <exception cref="RaftException">The refusal had another reason, or the slot has no owner, or moves again and again.
-    /// Nothing was done with the state.</exception>
+    /// <exception cref="RaftException">The refusal had another reason, or the slot has no owner or keeps moving. The
+    /// state is unchanged.</exception>
     public async ValueTask<StateLocation> FollowAsync(
         StateLocation location,
         GrainVerdict refusal,
@@ -153,6 +150,6 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <param name="Groups">All of them.</param>
     /// <param name="Owners">The owner of each slot, as last known.</param>
     /// <param name="Rule">How slots follow from grains.</param>
-    /// <param name="NamedGroups">What commands say of the number of groups.</param>
+    /// <param name="NamedGroups">The number of groups that commands carry; 0 if they omit it.</param>
     private sealed record Family(IRaftGroup[] Groups, IRaftGroup[] Owners, SlotRule Rule, ushort NamedGroups);
 }

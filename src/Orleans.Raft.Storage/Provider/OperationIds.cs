@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>Numbers this process's storage operations.</summary>
 internal static class OperationIds
 {
-    // Zero means "no command yet" where a group draws its incarnation from this number.
+    // Random for each process, and never zero.
     private static readonly ulong Process = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
     private static long _last;
 

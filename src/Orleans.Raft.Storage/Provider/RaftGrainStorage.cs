@@ -8,9 +8,9 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Grain storage in the Raft groups of the silos themselves. A write returns once a majority of its group has it on
-/// disk; a read sees every write acknowledged before it. ETags are decided by the group when the command is applied, so
-/// what this class knows of a state is only ever a proposal.
+/// Grain storage in the silos' own Raft groups. A write returns once a majority of its group has it on disk; a read
+/// sees every write acknowledged before it. The group checks and assigns ETags when it applies a command; this class
+/// only proposes commands.
 /// </summary>
 internal sealed partial class RaftGrainStorage(
     string name,
@@ -57,7 +57,7 @@ internal sealed partial class RaftGrainStorage(
             ? await DeserializeAsync<T>(record, location, id, cancellationToken)
             : CreateState<T>();
 
-        // All three together and only now: a read that fails leaves the caller's state as it was.
+        // The three members are set together and last, so a failed read leaves the caller's state unchanged.
         grainState.State = state;
         grainState.RecordExists = found is { Exists: true };
         grainState.ETag = expectation.AfterReading(found).ToETag();
@@ -108,7 +108,7 @@ internal sealed partial class RaftGrainStorage(
     {
         var id = new StateId(stateName, grainId);
 
-        // Made first: what fails here must fail before the state is cleared.
+        // Created first, so that a failing constructor throws before the stored state is cleared.
         var cleared = CreateState<T>();
         var expectation = Expectation.Parse(grainState.ETag);
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
@@ -118,15 +118,15 @@ internal sealed partial class RaftGrainStorage(
         RequireVerdict(answer.Verdict is GrainVerdict.Cleared, answer, location, id);
         grainState.State = cleared;
 
-        // Where a clear leaves nothing, a lost creation may still come after it; the next write accepts that, too.
+        // If the clear left no record, a lost first write may still land; the next write must accept that record too.
         grainState.ETag = expectation.AfterReading(answer.Record).ToETag();
         grainState.RecordExists = false;
     }
 
     /// <summary>
     /// Makes a read final after an operation with unknown outcome. A caller that has restored the earlier ETag, as
-    /// Orleans' transactions do, takes this read for the outcome and may report that the operation was not done. So the
-    /// record is rewritten under a new version, to which the lost operation can no longer apply.
+    /// Orleans' transactions do, treats this read as the outcome and may report that the operation did not happen. So
+    /// the record is rewritten under a new version, to which the lost operation can no longer apply.
     /// </summary>
     private async Task<GrainRecord?> SettleAsync(
         GrainRecord? found,
@@ -156,10 +156,7 @@ internal sealed partial class RaftGrainStorage(
         }
     }
 
-    /// <summary>
-    /// Proposes a command and turns what can go wrong into what the caller must know: a conflict, an unknown outcome,
-    /// or a failure.
-    /// </summary>
+    /// <summary>Proposes a command, and throws on a conflict, an unknown outcome or a failure.</summary>
     private async Task<GrainAnswer> DecideAsync<T>(
         GrainCommand command,
         StateLocation location,
@@ -181,9 +178,9 @@ internal sealed partial class RaftGrainStorage(
         }
         catch (Exception exception) when (isAnswered || exception is not RaftException)
         {
-            // Anything but a definite refusal, a cancelled wait and an answer that can't be read included, leaves open
-            // whether the command was applied. The state's next write must be accepted on top of either predecessor, or
-            // it would get a conflict with itself (docs/safety.md#unknown-outcome).
+            // Only a definite refusal proves that the command was not applied; a cancelled wait or an unreadable answer
+            // does not. The state's next write must accept both the old record and this command's, or the grain would
+            // conflict with its own write (docs/safety.md#unknown-outcome).
             _doubtful.AddOrUpdate(grainState, grainState);
             grainState.ETag = command
                 .Expectation.OrWrittenBy(command.Operation, command.Kind is GrainCommandKind.Delete)

@@ -16,22 +16,22 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
     public const int DefaultMaxStateSize = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Number of Raft groups over which the states are spread, 1 to 4,096. Counts when the provider's groups are
-    /// created, once; a silo that is configured differently later logs a warning, and nothing moves.
+    /// Number of Raft groups over which the states are spread, 1 to 4,096. Used only when the provider's groups are
+    /// created; a silo with a different value later logs a warning, and nothing moves.
     /// </summary>
     /// <value>16 by default.</value>
     public int Groups { get; set; } = DefaultGroups;
 
     /// <summary>
-    /// Replicas of each group; as many as there are initial silos if there are fewer. Counts once, like
-    /// <see cref="Groups"/>. A write survives the loss of all but a majority of them.
+    /// Replicas of each group, limited to the number of initial silos. Used only at creation, like
+    /// <see cref="Groups"/>. A write survives as long as a majority of the replicas does.
     /// </summary>
     /// <value>3 by default.</value>
     public int ReplicationFactor { get; set; } = DefaultReplicationFactor;
 
     /// <summary>
-    /// True: clearing a state removes its record, and the state's ETag is null afterwards. False: a small record
-    /// keeps the clear under a new ETag, so that a writer with an older ETag gets a conflict.
+    /// True: clearing a state removes its record, and the state's ETag is null afterwards. False: a small tombstone
+    /// with a new ETag remains, so that a writer with an older ETag gets a conflict.
     /// </summary>
     /// <value>False by default.</value>
     public bool DeleteStateOnClear { get; set; }
@@ -48,32 +48,32 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
     public TimeSpan? RequestTimeout { get; set; }
 
     /// <summary>
-    /// Name of a registered grain storage that takes the states' bytes instead of the embedded store; every replica
-    /// keeps its own rows there. What is decided is decided without it. Count on it to be there: while it does not
-    /// answer, this provider's groups don't go on.
+    /// Name of a registered grain storage that holds the serialized states instead of the embedded store; every replica
+    /// keeps its own rows there. ETags are checked without it, but it must be available: while it does not answer, this
+    /// provider's groups make no progress.
     /// </summary>
     /// <value>Null by default: the embedded store.</value>
     public string? BackingStorageName { get; set; }
 
     /// <summary>
     /// Largest serialized state in bytes that goes to <see cref="BackingStorageName"/>; a larger one stays in the
-    /// embedded store. A group waits for ever for a storage that never takes a state: set this below the storage's own
-    /// limit, alike on all silos. It counts from a silo's next start on, also for a state for which its group waits
-    /// then.
+    /// embedded store. A group waits for ever if the storage never accepts a state, so set this below the storage's own
+    /// limit, to the same value on all silos. It takes effect at a silo's next start, also for a state on which a group
+    /// is already stuck.
     /// </summary>
     /// <value>Null by default: all go there.</value>
     public int? MaxBackedStateSize { get; set; }
 
     /// <summary>
-    /// How fresh reads must be. With <see cref="RaftReadOptions.Local"/> a grain may start from an old state and learn
-    /// of it at its first write.
+    /// How fresh reads must be. With <see cref="RaftReadOptions.Local"/> a grain may start from a stale state; its
+    /// first write then fails with a conflict.
     /// </summary>
     /// <value><see cref="RaftReadOptions.Linearizable"/> by default.</value>
     public RaftReadOptions ReadMode { get; set; } = RaftReadOptions.Linearizable;
 
     /// <summary>
-    /// Turns states into bytes. It may be changed at any time: each state notes which serializer wrote it, and is read
-    /// by that one, as long as it is registered with the silo's services, under any key or none.
+    /// Serializes states. It may be changed at any time: each state records its serializer and is read with that
+    /// serializer, which must stay registered with the silo's services, under any key or none.
     /// </summary>
     /// <value>The keyed serializer of the provider's name if one is registered. Else, for a provider that has no states
     /// yet, the serializer that was registered for all grain storages, as by

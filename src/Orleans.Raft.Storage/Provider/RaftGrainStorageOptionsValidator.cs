@@ -89,8 +89,8 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         }
     }
 
-    // An empty channel admits a message of any size, but one that never fits beside others would wait for ever on a busy
-    // one (docs/safety.md#channels).
+    // An empty channel admits a message of any size, but on a busy channel a message that never fits beside others
+    // would wait for ever (docs/safety.md#channels).
     private void Fits(long limit, string limitName)
     {
         if (options.MaxStateSize + (long)EnvelopeBytes > limit)

@@ -7,10 +7,10 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Fills in the serializer: the keyed one of the provider's name, else Orleans' binary one, beside which the silo's is
-/// kept where one was chosen. The JSON serializer that every silo has by default is no choice: it needs
-/// parameterless constructors and settable members, and a state that can cross between grains should be storable as it
-/// is.
+/// Sets the default serializer: the keyed service under the provider's name, else Orleans' binary serializer. In the
+/// second case a serializer that the user chose for the whole silo is recorded too. The JSON serializer that every silo
+/// has by default does not count as chosen: it needs parameterless constructors and settable members, and any state
+/// that can be passed between grains should be storable unchanged.
 /// </summary>
 internal sealed class RaftGrainStorageSerializerConfigurator(IServiceProvider services)
     : IPostConfigureOptions<RaftGrainStorageOptions>

@@ -2,8 +2,8 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// Which group owns a slot when a family is created: the groups own equal ranges of slots, in order. The number of
-/// groups is the catalog's, never an option's: while silos are restarted with another option, two of them would keep
-/// one state in two groups (docs/safety.md#bootstrap).
+/// groups comes from the catalog, never from an option: during a rolling restart with a changed option, two silos would
+/// keep one state in different groups (docs/safety.md#bootstrap).
 /// </summary>
 internal static class SlotMap
 {

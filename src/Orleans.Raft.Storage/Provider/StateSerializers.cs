@@ -20,8 +20,9 @@ internal sealed record StateSerializer(SerializerMark Mark, IGrainStorageSeriali
 }
 
 /// <summary>
-/// Which serializer writes a provider's states, and which one wrote a state. The one is a matter of options and, for
-/// the silo's serializer, of whether the provider had states before it was chosen; the other stands with the state.
+/// Chooses the serializer for writing a provider's states, and finds the serializer for reading each state. The writer
+/// follows from the options and, for the silo's serializer, from whether the provider already had states when that was
+/// chosen. The reader follows from the mark stored with the state.
 /// </summary>
 internal sealed partial class StateSerializers
 {
@@ -60,17 +61,17 @@ internal sealed partial class StateSerializers
     public StateSerializer? Writer => _writer;
 
     /// <summary>The serializer that writes.</summary>
-    /// <exception cref="RaftException">The groups could not be read, or they name one that is not
-    /// registered.</exception>
+    /// <exception cref="RaftException">The groups could not be read, or they name an unregistered
+    /// serializer.</exception>
     public ValueTask<StateSerializer> ChooseAsync(CancellationToken cancellationToken) =>
         _writer is { } writer
             ? ValueTask.FromResult(writer)
             : new ValueTask<StateSerializer>(AskAsync(cancellationToken));
 
     /// <summary>
-    /// The serializer that writes, and a state as it writes it; for a provider's first write in a silo, where the silo's
-    /// serializer was chosen. The state is the grain's own and may change during the wait, so each serializer that may
-    /// turn out to be the writer has it before.
+    /// Chooses the writer and serializes a state with it; used for a provider's first write in a silo that has a
+    /// silo-wide serializer. The grain may change its state during the wait, so every candidate serializes the state
+    /// beforehand.
     /// </summary>
     public async Task<(StateSerializer Writer, BinaryData Payload)> ChooseAndSerializeAsync<T>(
         T state,
@@ -85,9 +86,9 @@ internal sealed partial class StateSerializers
     }
 
     /// <summary>
-    /// The mark of a payload that comes without one, from a backup of a user's own making or an earlier release: the
-    /// writer's, unless it has the form that Orleans' binary serializer gives to objects, from its first to its last
-    /// byte. Such are those from the time before the writer was another one.
+    /// The mark for an unmarked payload, from a user-made backup or an earlier release. Normally the writer's mark; but
+    /// a payload that parses completely as an object of Orleans' binary serializer gets the binary mark, since it
+    /// predates a change of the writer.
     /// </summary>
     public SerializerMark MarkOf(StateSerializer writer, ReadOnlyMemory<byte> payload)
     {
@@ -108,7 +109,7 @@ internal sealed partial class StateSerializers
         }
         catch (Exception)
         {
-            // Orleans has not written what its reader fails on.
+            // Orleans' reader fails on the payload, so the binary serializer did not write it.
             return writer.Mark;
         }
     }
@@ -139,16 +140,16 @@ internal sealed partial class StateSerializers
             return known;
         }
 
-        // Where nothing is noted the options say it, as they did when the state was written; unless they were changed
-        // together with the release.
+        // Without a note the options decide, as they did when the state was written. MarkOf covers options that were
+        // changed from the binary serializer together with the upgrade.
         return await _notes.FindUnmarkedAsync(location, options, cancellationToken) is { } noted
             ? _unmarked[location.Group.Id] = Of(noted)
             : Of(MarkOf(_silo ?? _own, payload));
     }
 
     /// <summary>
-    /// An unmarked state could be read with a serializer: from now on that is noted for its group, so that the option
-    /// may be changed. The reader does not wait for it, since its group may have no majority.
+    /// Called after a serializer has read an unmarked state: notes that serializer for the group, so that the option
+    /// may be changed later. The read does not wait for the note, since the group may have no majority.
     /// </summary>
     public void Confirm(StateSerializer serializer, StateLocation location)
     {
@@ -167,7 +168,7 @@ internal sealed partial class StateSerializers
         }
         catch (Exception exception)
         {
-            // Without a majority, or while the silo stops. The next state that is read notes it.
+            // The group has no majority, or the silo is stopping. The next read of an unmarked state tries again.
             LogNotNoted(exception, location.Group.Id);
             _noting.TryRemove(location.Group.Id, out _);
         }

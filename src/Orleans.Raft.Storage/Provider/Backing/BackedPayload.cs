@@ -1,19 +1,19 @@
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// What a replica keeps of a grain state in a named grain storage. Serialized by that storage's own serializer, so it
-/// has a constructor without parameters and members to set. Grain and state name are for people who look into the
-/// database; the key is what counts.
+/// A replica's copy of a grain state in a named grain storage. That storage's own serializer writes it, so it has a
+/// parameterless constructor and settable members. Grain and state name are only for people reading the database; the
+/// row is identified by its key.
 /// </summary>
 [GenerateSerializer]
 [Alias("Orleans.Raft.BackedPayload")]
 internal sealed class BackedPayload
 {
-    /// <summary>Whose state, to be read by people.</summary>
+    /// <summary>The grain's id, for people reading the database.</summary>
     [Id(0)]
     public string? Grain { get; set; }
 
-    /// <summary>Name of the state, to be read by people.</summary>
+    /// <summary>The state's name, for people reading the database.</summary>
     [Id(1)]
     public string? State { get; set; }
 
@@ -29,14 +29,14 @@ internal sealed class BackedPayload
     [Id(4)]
     public byte[]? Payload { get; set; }
 
-    /// <summary>The version; null where it is none of ours.</summary>
+    /// <summary>The parsed <see cref="Version"/>; null if the text is not a version of this provider.</summary>
     public RecordVersion? ParsedVersion() => RecordVersion.TryParse(Version, out var version) ? version : null;
 
-    /// <summary>Whether this is a record's payload, whole and of that very version.</summary>
+    /// <summary>Whether this row holds the record's payload: version and checksum match.</summary>
     public bool Matches(in GrainRecord record) =>
         Payload is not null && ParsedVersion() == record.Version && GrainCommand.ChecksumOf(Payload) == record.Checksum;
 
-    /// <summary>Whether a later write of the same incarnation of the group is here.</summary>
+    /// <summary>Whether this row holds a later write from the same incarnation of the group.</summary>
     public bool IsNewerThan(RecordVersion version) =>
         ParsedVersion() is { } found && found.Incarnation == version.Incarnation && found.IsAfter(version);
 }

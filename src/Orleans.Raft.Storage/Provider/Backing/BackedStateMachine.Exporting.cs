@@ -4,9 +4,9 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <content>
-/// Exports: a view shows the facts as of one index, while the storage has the newest payloads only. So what is
-/// overwritten while a view may still show it is first noted in the engine, for this replica only, and dropped with
-/// the last view.
+/// Exports. A view shows the engine's rows as of one index, but the storage has only the newest payloads. So before a
+/// payload that a view may still show is overwritten, it is copied to a replica-local note in the engine. These notes
+/// are dropped when the last view closes.
 /// </content>
 internal sealed partial class BackedStateMachine
 {
@@ -77,8 +77,8 @@ internal sealed partial class BackedStateMachine
             new(item.Key, await FillAsOfViewAsync(place, item).ConfigureAwait(false));
     }
 
-    // A batch under way may overwrite without keeping, if it began before the announcement; so the view is opened when
-    // that batch is a part of it.
+    // A batch that began before the view was reserved may overwrite payloads without keeping them. So the view is
+    // opened only once that batch is visible in the engine's rows.
     private async Task<QueryView> HoldViewAsync(ReplicaPlace place)
     {
         var views = place.Rows.Views;
@@ -87,7 +87,7 @@ internal sealed partial class BackedStateMachine
         {
             var underWay = _decided;
 
-            // Once the next batch is there this one is visible, though its rows may have been changed again.
+            // Once the next batch has begun, this batch has been applied, even if its rows have changed again since.
             while (
                 underWay == _decided
                 && underWay.Place == place
@@ -138,7 +138,8 @@ internal sealed partial class BackedStateMachine
             return record with { Payload = stored.Payload };
         }
 
-        // Overwritten between the two looks, and then kept before; or lost, and then the others may still have it.
+        // Either the payload was overwritten after the first check, and was kept before that; or the storage has lost
+        // it, and another replica may still have it.
         if (Kept(place, record) is { } late)
         {
             return late;
@@ -175,7 +176,7 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    // Also what a crashed process had kept, or another replica whose snapshot this is.
+    // Drops kept payloads, including those left by a crashed process or received in another replica's snapshot.
     private async Task ForgetKeptAsync(ReplicaPlace place, byte[] prefix)
     {
         try
@@ -184,7 +185,7 @@ internal sealed partial class BackedStateMachine
         }
         catch (Exception exception) when (exception is LogStoreException or ObjectDisposedException)
         {
-            // The state store has stopped; the next start drops it.
+            // The state store has stopped; the next start drops the notes.
         }
     }
 }

@@ -2,7 +2,7 @@ using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <content>Queries: facts from the engine, payloads from the storage, never one without the other.</content>
+/// <content>Queries: a record comes from the engine and its payload from the storage; the two must match.</content>
 internal sealed partial class BackedStateMachine
 {
     /// <inheritdoc/>
@@ -39,8 +39,8 @@ internal sealed partial class BackedStateMachine
     {
         var builder = new PageBuilder(query.PageBytes);
 
-        // Several at once: a page of small states has thousands, and one after the other they would take longer than a
-        // read may.
+        // Payloads are read in parallel: a page can hold thousands of small states, and reading them one by one would
+        // exceed the read timeout.
         using var all = RecordRow.Scan(place.Rows, RecordRow.KeyOf(query.Key.Span)).GetEnumerator();
         while (Next(all, builder.CountThatFits(Parallelism)) is { Count: > 0 } rows)
         {
@@ -69,15 +69,15 @@ internal sealed partial class BackedStateMachine
         return rows;
     }
 
-    // Null where nothing is to be listed, also for a state that was cleared meanwhile.
+    // Null if the row is not to be listed, which includes a state that was cleared meanwhile.
     private async Task<GrainRecord?> FindListedAsync(ReplicaPlace place, StateRow row, ReadOnlyMemory<byte> after) =>
         RecordRow.Listed(row, after) is { } facts
         && await FillAsync(place, row.Key, facts).ConfigureAwait(false) is { Exists: true } record
             ? record
             : null;
 
-    /// <summary>The record with its payload, or what has become of it meanwhile.</summary>
-    /// <exception cref="StateElsewhereException">The storage does not have it.</exception>
+    /// <summary>The record with its payload; if the state has changed meanwhile, the newer record or null.</summary>
+    /// <exception cref="StateElsewhereException">The storage lacks the payload or can't be read.</exception>
     private async Task<GrainRecord?> FillAsync(ReplicaPlace place, byte[] rowKey, GrainRecord record)
     {
         var key = KeyOf(place, rowKey);
@@ -101,8 +101,8 @@ internal sealed partial class BackedStateMachine
                 return record with { Payload = stored.Payload };
             }
 
-            // Was it overtaken between the two reads? The engine's row is looked at before the batch under way, which
-            // precedes it.
+            // A newer write may have landed between the two reads. The engine's row is checked before the batch under
+            // way, because a write appears in the batch first and in the row later.
             var now = RecordRow.Find(place.Rows, rowKey);
             if (_place != place)
             {
@@ -124,7 +124,7 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    // Where the engine has the payload too, a storage that can't be read is as good as one that has lost the row.
+    // If the engine has the payload too, a failed read of the storage is treated like a missing row.
     private async Task<BackedPayload?> TryReadAsync(GrainId key)
     {
         try
@@ -146,12 +146,12 @@ internal sealed partial class BackedStateMachine
         }
         catch (Exception exception)
         {
-            // Whatever it was, this replica can't answer now, and nothing is wrong with its rows for all that is known.
+            // After any failure this replica can't answer now, but nothing shows that its rows are damaged.
             throw new StateElsewhereException($"{_group}: {exception.Message}", exception);
         }
     }
 
-    // The rows are deleted, or about to be: a missing one proves nothing.
+    // The old generation's rows are deleted or about to be, so a missing row does not mean damage.
     private StateElsewhereException Replaced() => new($"{_group}: a snapshot has replaced the rows meanwhile");
 
     private StateElsewhereException Elsewhere(

@@ -4,30 +4,32 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <content>
-/// Rebuilding: every payload that the engine's table names and the storage lacks is fetched from another replica, by
-/// version and checksum. So it ends after a snapshot, which carries the table only, and after rows were deleted
-/// or restored from an old copy.
+/// Rebuilding: every payload that the engine's rows refer to and the storage lacks is fetched from another replica and
+/// checked by version and checksum. This is needed after a snapshot, which carries only the engine's rows, and after
+/// rows of the storage were deleted or restored from an old copy.
 /// </content>
 internal sealed partial class BackedStateMachine
 {
     private const int RowsAtOnce = 256;
 
     /// <summary>
-    /// A pause is so many times as long as the search before it, which read every row from the storage: what no replica
-    /// has may be missing for ever.
+    /// The pause after a search is this many times the search's duration: a search reads every row from the storage,
+    /// and a payload that no replica has may stay missing for ever.
     /// </summary>
     private const int PausePerSearch = 10;
 
-    /// <summary>So many rows that a search has missed are noted; beyond that every one counts as known.</summary>
+    /// <summary>
+    /// A search remembers at most this many missing rows; beyond that, no missing row counts as a new loss.
+    /// </summary>
     private const int MaxMissed = 10_000;
 
     private static readonly TimeSpan RebuildPause = TimeSpan.FromSeconds(5);
 
-    /// <summary>So long others that do not answer may only be late; then what they don't give is lost.</summary>
+    /// <summary>How long silent replicas may just be late; after that, payloads not received count as lost.</summary>
     private static readonly TimeSpan OthersTime = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LongestRebuildPause = TimeSpan.FromMinutes(5);
 
-    /// <summary>What became of a row that was looked for; what follows <see cref="Fetched"/> is missing.</summary>
+    /// <summary>The result of checking one row; all values after <see cref="Fetched"/> mean missing.</summary>
     private enum Found
     {
         There,
@@ -37,7 +39,7 @@ internal sealed partial class BackedStateMachine
         /// <summary>The other replicas did not answer.</summary>
         Unanswered,
 
-        /// <summary>The storage did not answer.</summary>
+        /// <summary>The row could not be read from the storage, or any other error occurred.</summary>
         Unread,
     }
 
@@ -74,7 +76,7 @@ internal sealed partial class BackedStateMachine
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The replica is no more; the note has the next start begin again.
+            // The replica has stopped; the WholeNote makes the next start rebuild again.
         }
         catch (LogStoreException)
         {
@@ -82,7 +84,7 @@ internal sealed partial class BackedStateMachine
         }
         finally
         {
-            // With a fence: a place that is set from here on starts its rebuild itself, one from before is seen below.
+            // A memory fence: a place attached after this starts its own rebuild; one attached earlier is seen below.
             Interlocked.Exchange(ref _isRebuilding, 0);
         }
 
@@ -105,8 +107,7 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    // Where one payload is missing others may be as well: until all were looked for this copy doesn't count as
-    // complete.
+    // If one payload is missing, others may be too: this replica is not a full copy until all were checked.
     private void MarkUnverified(ReplicaPlace place)
     {
         _unansweredSince = time.GetTimestamp();
@@ -116,12 +117,12 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    // Waits for the next search; true where something has come up that the last one did not know.
+    // Waits until the next search is due; true if a new loss or a new place ended the wait early.
     private async Task<bool> IsWokenAsync(ReplicaPlace place, TimeSpan pause)
     {
         var searchNow = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        // With a fence: a place that is set from here on ends the pause, one from before is seen.
+        // A memory fence: a place attached after this ends the pause; one attached earlier is seen below.
         Interlocked.Exchange(ref _searchNow, searchNow);
         if (_place != place)
         {
@@ -139,8 +140,8 @@ internal sealed partial class BackedStateMachine
         }
     }
 
-    // The note is as of the end of the last process. A storage that was emptied or exchanged since then lacks
-    // whatever is looked for.
+    // Checks a sample of rows, because the WholeNote dates from the previous process. A storage that was emptied or
+    // replaced since then lacks every row, so a sample is enough.
     private async Task<bool> IsStillThereAsync(ReplicaPlace place)
     {
         var some = RecordRow
@@ -173,7 +174,7 @@ internal sealed partial class BackedStateMachine
                 await Task.Delay(RebuildPause, time, _stopping.Token).ConfigureAwait(false);
                 if (_place != place)
                 {
-                    // A snapshot has replaced these rows; what it brought is looked for next.
+                    // A snapshot has replaced these rows; the snapshot's rows are checked next.
                     return true;
                 }
             }
@@ -185,7 +186,7 @@ internal sealed partial class BackedStateMachine
     {
         var stored = await backing.ReadAsync(KeyOf(place, rowKey), _stopping.Token).ConfigureAwait(false);
 
-        // Read after the storage: what was overtaken meanwhile is there by its own entry.
+        // The engine is read after the storage: a write that landed meanwhile has stored its own payload.
         return
             RecordRow.Find(place.Rows, rowKey) is not { Exists: true } record
             || FindHere(place, rowKey, record) is not null
@@ -194,7 +195,7 @@ internal sealed partial class BackedStateMachine
             : record;
     }
 
-    // The record once the batch under way is applied.
+    // The record as it will be once the batch under way is applied.
     private GrainRecord? Latest(ReplicaPlace place, byte[] rowKey) =>
         _decided.TryGet(place, rowKey, out var decided) ? decided : RecordRow.Find(place.Rows, rowKey);
 
@@ -210,7 +211,7 @@ internal sealed partial class BackedStateMachine
     private static TimeSpan PauseAfter(TimeSpan search) =>
         TimeSpan.FromTicks(Math.Clamp(search.Ticks * PausePerSearch, RebuildPause.Ticks, LongestRebuildPause.Ticks));
 
-    // How long to wait before the next search; null where none is needed.
+    // Searches once. Returns the pause before the next search; null if no further search is needed.
     private async Task<TimeSpan?> TryRebuildAsync(ReplicaPlace place)
     {
         var started = time.GetTimestamp();
@@ -239,8 +240,8 @@ internal sealed partial class BackedStateMachine
                 .ConfigureAwait(false);
             if (_place != place)
             {
-                // A snapshot has replaced these rows meanwhile, and their deletion may have passed them before they
-                // were fetched.
+                // A snapshot has replaced these rows meanwhile. The old generation's clean-up may have passed these
+                // keys before their payloads were stored, so they are cleared here.
                 await ClearAsync(place, keys, _stopping.Token).ConfigureAwait(false);
                 return null;
             }
@@ -249,9 +250,8 @@ internal sealed partial class BackedStateMachine
             after = keys[^1];
         }
 
-        // A payload that no replica has is reported, and looked for again; the silo goes on without it. Where the
-        // storage did not answer, the outcome is open; so it is where the other replicas did not, which may be starting
-        // as well.
+        // A payload that no replica has is reported and searched for again; the silo goes on without it. The result is
+        // not final if the storage did not answer, or if the other replicas did not: they may be starting too.
         _unansweredSince = unanswered == 0 || rebuilt > 0 ? time.GetTimestamp() : _unansweredSince;
         var isSure = unread == 0 && (unanswered == 0 || time.GetElapsedTime(_unansweredSince) >= OthersTime);
         _missed = missed;
@@ -260,7 +260,7 @@ internal sealed partial class BackedStateMachine
         metrics.Rebuilt(_group.Name, rebuilt);
         if (missing > 0)
         {
-            // Where the storage or the others did not answer it may all be there in a moment.
+            // If the storage or the other replicas did not answer, a retry may succeed soon.
             var pause = isSure ? PauseAfter(time.GetElapsedTime(started)) : RebuildPause;
             LogMissing(_group, missing, pause);
             return pause;
@@ -281,10 +281,11 @@ internal sealed partial class BackedStateMachine
                 return Found.There;
             }
 
-            // What the last batch decided has its payload still here; a batch under way writes the same.
+            // A record from the last batch still has its payload in memory. If that batch is under way, it writes the
+            // same payload.
             if ((_decided.TryGet(place, rowKey, out var decided) ? decided : record) is not { Exists: true } written)
             {
-                // The batch removes it. Done here too, it could come after the next write, and take that with it.
+                // The batch removes the row. A second removal here could land after the next write and delete it.
                 return Found.There;
             }
 
@@ -298,13 +299,13 @@ internal sealed partial class BackedStateMachine
             }
             else
             {
-                // The others are ahead, and what makes this row superfluous comes by the log; or they lack it as well.
+                // Either the other replicas are ahead and the log will replace this row, or they lack it too.
                 return RecordRow.Find(place.Rows, rowKey)?.Version == written.Version ? Found.Nowhere : Found.There;
             }
 
             if (Latest(place, rowKey) is not { Exists: true })
             {
-                // Removed meanwhile, by a batch that found nothing to remove in the storage.
+                // A batch removed the state meanwhile, and may have run before the payload was stored here.
                 await backing
                     .ClearAsync(key, written.Version, overwritten => KeepAsync(place, overwritten), _stopping.Token)
                     .ConfigureAwait(false);
@@ -316,7 +317,7 @@ internal sealed partial class BackedStateMachine
         {
             LogNotFetched(exception, _group, key);
 
-            // The other replicas count as unavailable also where none of them has the payload.
+            // The fetch also fails as "unavailable" when no other replica has the payload.
             if (exception is RaftUnavailableException)
             {
                 return Found.Unanswered;
@@ -339,7 +340,7 @@ internal sealed partial class BackedStateMachine
 
         await FetchedPayloads.PutAsync(place, rowKey, whole).ConfigureAwait(false);
 
-        // A batch that is decided from now on sees the note; one from before is seen here.
+        // A batch decided after this fence sees the note and drops it; an earlier batch is detected below.
         Interlocked.MemoryBarrier();
         if (Latest(place, rowKey)?.Version != whole.Version)
         {

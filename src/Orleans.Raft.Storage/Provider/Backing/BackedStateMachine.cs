@@ -5,10 +5,9 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// The grain states of one group with their payloads in a named grain storage. Verdicts are
-/// <see cref="GrainStateMachine"/>'s, from the engine's rows only; the storage gets what was decided, and what it
-/// returns counts only if version and checksum are those of the engine's row (docs/safety.md#verdicts,
-/// #backing-rows).
+/// The grain states of one group, with their payloads in a named grain storage. <see cref="GrainStateMachine"/> decides
+/// commands from the engine's rows alone, and the storage receives the results. A row read from the storage is used
+/// only if its version and checksum match the engine's row (docs/safety.md#verdicts, #backing-rows).
 /// </summary>
 internal sealed partial class BackedStateMachine(
     GroupOrigin origin,
@@ -21,38 +20,38 @@ internal sealed partial class BackedStateMachine(
     int largest = int.MaxValue
 ) : IProjectedStateMachine
 {
-    /// <summary>Rows of one replica that are on their way to the storage at once.</summary>
+    /// <summary>Maximum number of parallel storage calls for one batch, page or search.</summary>
     private const int Parallelism = 16;
 
     private readonly GrainStateMachine _machine = new(origin);
     private readonly RaftGroupId _group = origin.Id;
 
-    // For a storage whose rows are lost with any silo the engine keeps the payloads as well; else every silo's loss
-    // would take some states from all replicas.
+    // If the storage loses rows with any silo, the engine keeps the payloads too; otherwise losing one silo would take
+    // some states from all replicas.
     private readonly bool _keepsPayloads = keepsPayloads;
 
-    // What is larger never goes to the storage.
+    // Payloads of more bytes than this never go to the storage.
     private readonly int _largest = largest;
     private readonly CancellationTokenSource _stopping = new();
 
-    // What the batch under way has decided. Its rows are committed and already in the storage, or about to be, while
-    // the engine's rows are still those before it.
+    // The records of the latest batch. They are committed and are in the storage, or about to be, while the engine may
+    // still have the rows from before the batch.
     private volatile DecidedBatch _decided = new(null, new Dictionary<byte[], GrainRecord?>());
 
     private volatile ReplicaPlace? _place;
 
-    // The last place of which every payload was looked for once.
+    // The latest place whose payloads have all been checked once.
     private volatile ReplicaPlace? _searched;
     private int _isRebuilding;
     private volatile Task _rebuilding = Task.CompletedTask;
 
-    // What the last search did not find anywhere: another read of that finds nothing new.
+    // The rows that the last search left missing; a failed read of one of them is not a new loss.
     private volatile ConcurrentDictionary<byte[], bool> _missed = new(KeyComparer.Instance);
 
     // Why the last search could not read a row from the storage; null where it read all.
     private volatile string? _unread;
 
-    // Since when the others have neither answered nor given anything.
+    // Timestamp since which the other replicas have left fetches unanswered and delivered no payload.
     private long _unansweredSince;
 
     // Ends the pause between two searches.
@@ -119,17 +118,17 @@ internal sealed partial class BackedStateMachine(
             );
         _decided = new DecidedBatch(place, decided);
 
-        // A view that is announced from now on sees this batch; one from before is seen by it.
+        // A view reserved after this fence sees this batch; this batch sees a view reserved earlier.
         Interlocked.MemoryBarrier();
         var options = new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = _stopping.Token };
 
-        // Different keys in parallel; one key is in a batch once, and batches follow each other.
+        // Keys can be written in parallel: a batch has each key once, and batches run one after another.
         await Parallel
             .ForEachAsync(decided, options, (row, _) => new ValueTask(ProjectAsync(place, row.Key, row.Value)))
             .ConfigureAwait(false);
         if (_place != place)
         {
-            // A snapshot has replaced these rows meanwhile, and deleted what was there; so this is deleted, too.
+            // A snapshot has replaced these rows meanwhile and cleared the storage; this batch's rows must go too.
             await ClearAsync(place, decided.Keys, _stopping.Token).ConfigureAwait(false);
         }
     }
@@ -141,7 +140,8 @@ internal sealed partial class BackedStateMachine(
         {
             if (_stopping.IsCancellationRequested)
             {
-                // What it still writes would come after its deletion. While the replica runs it clears that itself.
+                // Waits for the rebuild, whose writes could land after the deletion. While the replica runs, the
+                // rebuild clears such writes itself.
                 await _rebuilding.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
@@ -152,7 +152,7 @@ internal sealed partial class BackedStateMachine(
                 after = keys[^1];
             }
 
-            // What the last batch wrote is not in the list where the replica stopped in the middle of it.
+            // If the replica stopped in the middle of a batch, the engine does not list that batch's rows.
             if (_decided is { Place: { } last, Rows: var rows } && last.Generation == place.Generation)
             {
                 await ClearAsync(place, rows.Keys, cancellationToken).ConfigureAwait(false);
@@ -160,15 +160,15 @@ internal sealed partial class BackedStateMachine(
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The silo stops; rows of a generation that is no more stay behind, and are never read.
+            // The silo is stopping; the old generation's rows stay in the storage and are never read.
         }
     }
 
     /// <inheritdoc/>
     public void Stop()
     {
-        // A storage may do anything when its call is cancelled, such as ask its database to end a statement, and wait
-        // for it: not on the replica's turn, which would never end.
+        // Cancellation callbacks must not run on the replica's turn: a storage may block in them, for example to wait
+        // for its database to end a statement, and the turn would never end.
         _ = _stopping.CancelAsync();
     }
 
@@ -208,11 +208,12 @@ internal sealed partial class BackedStateMachine(
         }
     }
 
-    // The record with its payload, where the engine has that in the storage's stead.
+    // The record with its payload, if the engine holds the payload instead of the storage; otherwise null.
     private GrainRecord? FindHere(ReplicaPlace place, byte[] rowKey, in GrainRecord record) =>
         IsKeptHere(record) ? record : FetchedPayloads.Fill(place, rowKey, record);
 
-    // Whatever the limit is now: the engine's row has a flag for a payload in the storage.
+    // A complete payload in the engine's row is used whatever the limit is now. Only if the engine keeps all payloads
+    // does the limit decide whether the storage should have a copy.
     private bool IsKeptHere(in GrainRecord record) =>
         (!_keepsPayloads || record.Payload.Length > _largest) && !record.Payload.IsEmpty && record.IsComplete;
 
@@ -232,12 +233,12 @@ internal sealed partial class BackedStateMachine(
         };
     }
 
-    /// <summary>What a batch decided, and for which place's rows: it does not count for another generation's.</summary>
+    /// <summary>The records that a batch decided, and their place: they don't apply to another generation.</summary>
     private sealed record DecidedBatch(ReplicaPlace? Place, IReadOnlyDictionary<byte[], GrainRecord?> Rows)
     {
         /// <summary>
-        /// Writes that met a later row in the storage. Their payloads stay in the engine: after a crash the later entry
-        /// is applied again, but a directory that was put back from a copy never gets it.
+        /// Writes that found a newer row in the storage. Their payloads stay in the engine: after a crash the newer
+        /// entry is applied again, but a directory restored from a copy never receives that entry.
         /// </summary>
         public ConcurrentDictionary<RecordVersion, bool> NotStored { get; } = new();
 

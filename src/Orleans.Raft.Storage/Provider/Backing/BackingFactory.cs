@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>Makes a group's state machine as the provider's options say.</summary>
 internal static class BackingFactory
 {
-    /// <summary>Makes it.</summary>
+    /// <summary>Creates the state machine, with a backing storage if the options name one.</summary>
     public static object CreateMachine(
         IServiceProvider services,
         string name,

@@ -1,14 +1,14 @@
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Opens when the silo's storage providers have started: replicas answer before that, and must not ask a storage that
-/// is not up (docs/safety.md#backing-rows).
+/// Opens when the silo's storage providers have started. Replicas run before that, and must not call a storage that has
+/// not started (docs/safety.md#backing-rows).
 /// </summary>
 internal sealed class BackingGate : ILifecycleParticipant<ISiloLifecycle>
 {
     private readonly TaskCompletionSource _open = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Completes when it is open.</summary>
+    /// <summary>Completes when the gate opens.</summary>
     public Task IsOpen => _open.Task;
 
     /// <inheritdoc/>
@@ -19,6 +19,6 @@ internal sealed class BackingGate : ILifecycleParticipant<ISiloLifecycle>
             return Task.CompletedTask;
         });
 
-    /// <summary>Opens it.</summary>
+    /// <summary>Opens the gate.</summary>
     public void Open() => _open.TrySetResult();
 }

@@ -3,7 +3,7 @@ using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Figures of named backing storages, in the meter <c>Orleans.Raft</c>.</summary>
+/// <summary>Metrics of backing storages, in the meter <c>Orleans.Raft</c>.</summary>
 internal sealed class BackingMetrics(Meter meter)
 {
     private readonly Histogram<double> _writes = RaftMetrics.Latency(
@@ -31,10 +31,10 @@ internal sealed class BackingMetrics(Meter meter)
     public void Persisted(string backing, TimeSpan took) =>
         _writes.Record(took.TotalMilliseconds, new KeyValuePair<string, object?>("backing", backing));
 
-    /// <summary>A row was not taken.</summary>
+    /// <summary>An attempt to write or remove a row failed.</summary>
     public void Failed(string backing) => _failures.Add(1, new KeyValuePair<string, object?>("backing", backing));
 
-    /// <summary>A row was not the one that the engine knows.</summary>
+    /// <summary>A row was missing or did not match the engine's record.</summary>
     public void Mismatched(string family) => _mismatches.Add(1, new KeyValuePair<string, object?>("family", family));
 
     /// <summary>Rows were stored again.</summary>

@@ -3,18 +3,19 @@ using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Judges whether a registered grain storage can take a Raft provider's payloads
-/// (docs/safety.md#backing-rows).</summary>
+/// <summary>
+/// Checks whether a registered grain storage can hold a Raft provider's payloads (docs/safety.md#backing-rows).
+/// </summary>
 internal static class BackingRegistration
 {
     /// <summary>
-    /// Last stage in which a backing storage may start: from the next on its groups' replicas use it.
+    /// The last lifecycle stage in which a backing storage may start; replicas use it from the next stage on.
     /// </summary>
     public const int LastStage = ServiceLifecycleStage.ApplicationServices;
 
     private const string MemoryStorage = "Orleans.Storage.MemoryGrainStorage";
 
-    /// <summary>Why it can't; null where it can.</summary>
+    /// <summary>Why the storage can't back the provider; null if it can.</summary>
     public static string? WhyNot(IServiceProvider services, string provider, string backing)
     {
         if (provider == backing)

@@ -6,9 +6,9 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// A replica's payloads in a named grain storage: one row a state, under a key with store id, replica and generation,
-/// so that no incarnation ever meets another's rows (docs/safety.md#backing-rows). Writing is idempotent: the highest
-/// version wins, in whatever order they arrive.
+/// A replica's payloads in a named grain storage, one row per state. The key contains store id, replica and generation,
+/// so no incarnation sees another's rows (docs/safety.md#backing-rows). Writes are idempotent: the highest version
+/// wins, in whatever order they arrive.
 /// </summary>
 internal sealed partial class BackingRows(
     string backing,
@@ -25,19 +25,21 @@ internal sealed partial class BackingRows(
     private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(2);
 
-    /// <summary>So long a call may take. A driver that has lost one would hold its group up for ever.</summary>
+    /// <summary>
+    /// Timeout of one storage call. Without it, a call that a driver loses would block the group for ever.
+    /// </summary>
     private static readonly TimeSpan CallLimit = TimeSpan.FromMinutes(2);
 
     private volatile RefusedRow? _refused;
 
     /// <summary>
-    /// The row that the storage refused last and has not taken since, and why; null where there is none.
+    /// Describes the row that the storage last refused and has not accepted since; null if there is none.
     /// </summary>
     public string? Refusal => _refused?.Reason;
 
     /// <summary>
-    /// Key of a state's row: fixed in length, since databases limit it. Version and checksum distinguish the rows
-    /// of states with equal hashes.
+    /// The key of a state's row. The record key is hashed, because databases limit key length; if two hashes collide,
+    /// version and checksum tell the rows apart.
     /// </summary>
     public static GrainId KeyOf(ReplicaPlace place, RaftGroupId group, ReadOnlySpan<byte> recordKey)
     {
@@ -49,21 +51,20 @@ internal sealed partial class BackingRows(
     /// <summary>Reads a row; null where there is none.</summary>
     public async Task<BackedPayload?> ReadAsync(GrainId key, CancellationToken stopping)
     {
-        // Reads begin on the replica's turn, and a driver may block it: then its group would have no leader for as long.
+        // Yields first: reads begin on the replica's turn, and a driver that blocks would leave the group without a
+        // leader meanwhile.
         await gate.IsOpen.WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         var state = await ReadStateAsync(key, stopping).ConfigureAwait(false);
         return state.RecordExists ? state.State : null;
     }
 
-    /// <summary>
-    /// Stores a payload; completes when it, or a later one, is acknowledged, however often that takes.
-    /// </summary>
+    /// <summary>Stores a payload, retrying until the storage has acknowledged it or holds a newer version.</summary>
     /// <param name="key">The row's key.</param>
-    /// <param name="record">What was decided.</param>
+    /// <param name="record">The record that the payload belongs to.</param>
     /// <param name="payload">What is stored.</param>
-    /// <param name="keep">Is awaited with what is overwritten, before.</param>
+    /// <param name="keep">Called with the old row, and awaited, before that row is overwritten.</param>
     /// <param name="stopping">Ends the waiting.</param>
-    /// <returns>False where a later one is there instead.</returns>
+    /// <returns>False if the storage holds a newer version instead.</returns>
     public async Task<bool> WriteAsync(
         GrainId key,
         GrainRecord record,
@@ -84,7 +85,7 @@ internal sealed partial class BackingRows(
     }
 
     /// <summary>
-    /// Removes a row, unless a write later than a version is there; completes when that is acknowledged.
+    /// Removes a row unless it is newer than the given version; completes when the storage has acknowledged.
     /// </summary>
     public Task ClearAsync(
         GrainId key,
@@ -119,11 +120,11 @@ internal sealed partial class BackingRows(
         }
     }
 
-    // What a call that was given up still writes is handled like all late writes.
+    // A call that timed out may still write later; that is handled like any other late write.
     private Task LimitAsync(Task call) => call.WaitAsync(CallLimit, time);
 
-    // Writes the payload, or without one removes the row, unless what is there stays. Each round reads the row first:
-    // what is there decides, and its ETag keeps a killed process's late write from landing on top.
+    // Writes the payload, or removes the row if the payload is null, unless "stays" accepts the stored row. Each
+    // attempt reads the row first: its ETag keeps a killed process's late write from overwriting this one.
     private async Task PersistAsync(
         GrainId key,
         BackedPayload? payload,
@@ -165,8 +166,8 @@ internal sealed partial class BackingRows(
             }
             catch (InconsistentStateException) when (!wasOvertaken)
             {
-                // A late write of an earlier incarnation was quicker; the next round sees its row. If it does not, the
-                // storage reads what is old, and needs time.
+                // A late write of an earlier incarnation came first; the next attempt sees its row. A second conflict
+                // means that the storage serves stale reads, and is retried with a pause below.
                 wasOvertaken = true;
                 stopping.ThrowIfCancellationRequested();
             }

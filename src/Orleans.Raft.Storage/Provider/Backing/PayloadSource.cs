@@ -2,7 +2,7 @@ using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Has the records of a group as the other replicas hold them.</summary>
+/// <summary>Fetches a group's records from its other replicas.</summary>
 internal interface IPayloadSource
 {
     /// <summary>A record, or null where there is none.</summary>

@@ -2,28 +2,31 @@ using System.IO.Hashing;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>What a block of a backup has.</summary>
+/// <summary>The kind of a block in a backup.</summary>
 internal enum BackupBlockKind : byte
 {
-    /// <summary>First of all: groups (4), when it was begun (8, milliseconds since 1970), the provider's
-    /// name.</summary>
+    /// <summary>
+    /// The first block: number of groups (4), start time (8, milliseconds since 1970), the provider's name.
+    /// </summary>
     Header = 1,
 
-    /// <summary>States: of each its <see cref="RecordKey"/> (4 + n), serializer's mark (4) and payload (4 + n).</summary>
+    /// <summary>States, each as <see cref="RecordKey"/> (4 + n), serializer mark (4) and payload (4 + n).</summary>
     States = 2,
 
-    /// <summary>A group is whole: its index in the provider (4), the index as of which it is (8), states (8) and bytes
-    /// (8) up to here.</summary>
+    /// <summary>
+    /// Ends a group: its number in the provider (4), the log index of its states (8), and the backup's totals so far of
+    /// states (8) and bytes (8).
+    /// </summary>
     GroupEnd = 3,
 
-    /// <summary>The backup is whole. No content.</summary>
+    /// <summary>Ends the backup. No content.</summary>
     End = 4,
 }
 
 /// <summary>A part of an export.</summary>
 /// <param name="Records">Its states.</param>
-/// <param name="IsGroupEnd">Whether its group has no more.</param>
-/// <param name="Progress">How far the export is with it.</param>
+/// <param name="IsGroupEnd">Whether this is the last page of its group.</param>
+/// <param name="Progress">The export's progress, including this page.</param>
 internal sealed record RecordsPage(
     IReadOnlyList<RaftStateRecord> Records,
     bool IsGroupEnd,
@@ -34,9 +37,9 @@ internal sealed record RecordsPage(
 internal readonly record struct BackupBlock(BackupBlockKind Kind, byte[] Content);
 
 /// <summary>
-/// A backup: 8 bytes that say what it is, the last of them its version, then blocks. A block, little-endian: kind byte,
-/// length of its content (4), content, checksum (8): XXH64 of all that before it, seeded with the checksum of the block
-/// before, so that a block that is missing, twice there or in another place is found like one that is damaged.
+/// A backup is 8 magic bytes, the last of which is the format version, followed by blocks. A block, little-endian: kind
+/// byte, content length (4), content, checksum (8). The checksum is XXH64 of the rest of the block, seeded with the
+/// previous block's checksum, so a missing, duplicated or misplaced block is detected like a damaged one.
 /// </summary>
 internal static class BackupFormat
 {
@@ -44,14 +47,16 @@ internal static class BackupFormat
     public static ReadOnlySpan<byte> Magic => "RAFTBAK\u0001"u8;
 
     /// <summary>
-    /// The provider's name in a backup of reminders, whose records look like grain states and are none.
+    /// The provider name in a backup of reminders, whose records have the same format as grain states.
     /// </summary>
     public const string Reminders = "orleans-reminders";
 
     /// <summary>Kind and length.</summary>
     public const int PrefixSize = 1 + sizeof(int);
 
-    /// <summary>Largest content: a state of the largest size that a provider takes, with all that is around it.</summary>
+    /// <summary>
+    /// Maximum content length: enough for the largest state that a provider accepts, with its framing.
+    /// </summary>
     public const int MaxContent = 128 * 1024 * 1024;
 
     /// <summary>A block's checksum.</summary>

@@ -15,10 +15,10 @@ internal sealed class BackupReader(Stream source)
     /// <summary>Checksum of the last whole block.</summary>
     public ulong Checksum { get; private set; }
 
-    /// <summary>True where everything was right and the end is missing.</summary>
+    /// <summary>True if the backup was valid as far as it goes, but its end is missing.</summary>
     public bool IsCutOff { get; private set; }
 
-    /// <summary>Looks at the whole backup and goes back to its beginning; nothing where the stream can't seek.</summary>
+    /// <summary>Verifies the whole backup and rewinds the stream; does nothing if the stream can't seek.</summary>
     public async Task CheckAsync(CancellationToken cancellationToken)
     {
         if (source.CanSeek)
@@ -30,7 +30,7 @@ internal sealed class BackupReader(Stream source)
     }
 
     /// <summary>All states, or all reminders.</summary>
-    /// <exception cref="InvalidDataException">It has the others.</exception>
+    /// <exception cref="InvalidDataException">The backup holds the other kind of records.</exception>
     public async IAsyncEnumerable<RaftStateRecord> ReadAsync(
         bool areReminders,
         [EnumeratorCancellation] CancellationToken cancellationToken
@@ -56,7 +56,7 @@ internal sealed class BackupReader(Stream source)
     }
 
     /// <summary>All blocks, the last one included.</summary>
-    /// <exception cref="InvalidDataException">Something else comes.</exception>
+    /// <exception cref="InvalidDataException">The stream is not a backup, or is damaged or cut off.</exception>
     public async IAsyncEnumerable<BackupBlock> ReadBlocksAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )

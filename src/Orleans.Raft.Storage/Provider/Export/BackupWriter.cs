@@ -8,20 +8,20 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed class BackupWriter(Stream destination, string provider, int groups, TimeProvider time)
 {
     /// <summary>
-    /// So old may be what a backup goes on with: its groups would be of times too far apart to be one backup.
+    /// Maximum age of a backup that is resumed: beyond it, the groups' states would be too far apart in time.
     /// </summary>
     private static readonly TimeSpan LongestPause = TimeSpan.FromDays(1);
 
     /// <summary>
-    /// Streams with a backup that was begun and not finished, and where it begins. Reading does not show that of a
-    /// stream that can't be read back, or has other content in front.
+    /// Streams with an unfinished backup, and the position where it begins. That position can't be found by reading if
+    /// the stream is write-only or has other content before the backup.
     /// </summary>
     private static readonly ConditionalWeakTable<Stream, StrongBox<long>> Unfinished = [];
 
     private ulong _checksum;
 
-    /// <summary>Writes all that the stream lacks, and returns what the whole backup has.</summary>
-    /// <param name="pagesAfter">Exports the groups behind those that are done.</param>
+    /// <summary>Writes what the stream still lacks, and returns the totals of the whole backup.</summary>
+    /// <param name="pagesAfter">Exports the groups that follow the completed ones.</param>
     /// <param name="progress">Reported to after each page.</param>
     /// <param name="cancellationToken">Ends the backup in the middle.</param>
     public async Task<RaftExportProgress> RunAsync(
@@ -47,8 +47,8 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         return done;
     }
 
-    /// <summary>Prepares the stream and returns what it has already.</summary>
-    /// <exception cref="InvalidDataException">It has something else.</exception>
+    /// <summary>Prepares the stream and returns the progress of the backup that it already holds.</summary>
+    /// <exception cref="InvalidDataException">The stream holds data that can't be resumed.</exception>
     private async Task<RaftExportProgress> BeginAsync(CancellationToken cancellationToken)
     {
         await GoToBeginningAsync(cancellationToken);
@@ -86,8 +86,8 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     }
 
     /// <summary>
-    /// Goes back to the beginning of a backup that the stream's end cuts off. A call that is repeated with the same
-    /// stream finds it at that end, and a backup that began there could not be restored.
+    /// If the stream is positioned at the end of an unfinished backup, rewinds to that backup's beginning. A repeated
+    /// call finds the stream there, and a new backup appended at that position could not be restored.
     /// </summary>
     private async Task GoToBeginningAsync(CancellationToken cancellationToken)
     {
@@ -109,8 +109,8 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     }
 
     /// <summary>
-    /// True when the stream ends with a backup's last block, which the checksum before it confirms. To a reader from
-    /// the front, a block whose length is damaged looks cut off, whatever whole backups follow it.
+    /// True if the stream ends with an End block, verified with the preceding checksum. Reading from the front can't
+    /// tell: a block with a damaged length looks cut off even if complete backups follow it.
     /// </summary>
     private async Task<bool> EndsWithWholeBackupAsync(CancellationToken cancellationToken)
     {
@@ -136,7 +136,9 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         return block.Span[0] == (byte)BackupBlockKind.End && BackupFormat.ChecksumOf(block.Span, before) == checksum;
     }
 
-    /// <summary>Where a backup begins that the stream's end cuts off, behind whole ones or none.</summary>
+    /// <summary>
+    /// The start of an unfinished backup at the stream's end, after any complete backups; null if there is none.
+    /// </summary>
     private async Task<long?> FindCutOffAsync(CancellationToken cancellationToken)
     {
         for (destination.Position = 0; destination.Position < destination.Length; )
@@ -194,7 +196,10 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         return content;
     }
 
-    /// <summary>What the stream has of the backup; null where it ends within the header.</summary>
+    /// <summary>
+    /// Truncates an unfinished backup to its last complete group and returns the progress up to there; null if the
+    /// stream ends within the header.
+    /// </summary>
     private async Task<RaftExportProgress?> GoOnAsync(int headerBytes, CancellationToken cancellationToken)
     {
         var start = destination.Position;
@@ -218,8 +223,8 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         }
         catch (InvalidDataException) when (reader.IsCutOff && (end > 0 || destination.Length - start < headerBytes))
         {
-            // What follows the last whole group is written anew. A longer stream without a whole header is kept: it may
-            // be a backup whose header has a damaged length.
+            // Everything after the last complete group is written again. A stream that is long enough for a header but
+            // has no valid one is left alone: it may be a backup whose header has a damaged length.
             destination.SetLength(start + end);
             destination.Position = start + end;
             _checksum = checksum;

@@ -1,13 +1,15 @@
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Undoes what text does to the id of a grain whose type has a slash: <see cref="GrainId.Parse(string)"/> cuts at the
-/// first one, so that a record made from the text of <c>office/note/7</c> belongs to grain <c>note/7</c> of a type
-/// <c>office</c>. The cluster's grain types show where the cut belongs.
+/// Repairs a grain id that was parsed from text although its type contains a slash. <see cref="GrainId.Parse(string)"/>
+/// splits at the first slash, so <c>office/note/7</c> becomes key <c>note/7</c> of type <c>office</c>. The cluster's
+/// grain types show where the split belongs.
 /// </summary>
 internal sealed class GrainIdTexts(IClusterManifestProvider? manifests)
 {
-    /// <summary>The id that was meant; the same where its type is one of the cluster's, or no other cut gives one.</summary>
+    /// <summary>
+    /// The intended id; unchanged if the cluster knows its type, or if no other split gives a known type.
+    /// </summary>
     /// <exception cref="RaftException">More than one cut gives a type of the cluster.</exception>
     public GrainId Restore(GrainId grain)
     {
@@ -32,7 +34,7 @@ internal sealed class GrainIdTexts(IClusterManifestProvider? manifests)
         };
     }
 
-    // The type of a generic grain has its arguments behind the name that the manifest knows.
+    // The manifest lists a generic grain type without the type arguments that follow its name.
     private bool IsKnown(string type)
     {
         var exact = GrainType.Create(type);

@@ -5,13 +5,13 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Pages of one group as of one index: of a view that stays open on the replica that gave the first one.
+/// Reads one group's pages as of one index, from a view that stays open on the replica that served the first page.
 /// </summary>
 internal static class GroupExport
 {
     /// <summary>The pages of a group's states.</summary>
-    /// <exception cref="RaftException">The view is gone, with its replica, or because it was not read for a while. The
-    /// export must be begun anew.</exception>
+    /// <exception cref="RaftException">The view is gone, because its replica stopped or it was idle too long. The
+    /// export must be restarted.</exception>
     public static async IAsyncEnumerable<ExportPage> ReadAsync(
         IReplicaReads group,
         int pageBytes,
@@ -20,7 +20,7 @@ internal static class GroupExport
     {
         cancellationToken.ThrowIfCancellationRequested();
 
-        // Only the first page names the view, so its read goes on when the caller stops waiting.
+        // The first read is not cancelled with the caller: its answer has the view's id, which closing needs.
         var query = GrainQuery.Export(default, default, pageBytes);
         var first = group.ReadOnAsync(query.Encode(), ReplicaId.None, CancellationToken.None);
         try
@@ -47,8 +47,8 @@ internal static class GroupExport
     }
 
     /// <summary>
-    /// Gives each page when the next one is read. The consumer of an export may pause, and a replica keeps a view for
-    /// that only once it was asked for a second page: until then nothing shows that the first one reached its reader.
+    /// Yields each page only after reading the next one. An export's consumer may pause, and a replica keeps a view
+    /// through a pause only after a request for the second page, which proves that the first page reached its reader.
     /// </summary>
     public static async IAsyncEnumerable<T> OneAheadAsync<T>(this IAsyncEnumerable<T> pages)
     {

@@ -19,10 +19,10 @@ public interface IRaftStorageCatalog
     IAsyncEnumerable<RaftStateRecord> ReadAllAsync(RaftReadOptions options, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Streams all existing states as of one index a group, with every write acknowledged before the group's first
-    /// state was requested; what is written while the export goes on is not seen. Group after group, each sorted by
-    /// grain type, state name and grain key. Two pages are held in memory; each group's view of its states stays open
-    /// on one replica until the group's last page is read, and is given up after a minute without a read.
+    /// Streams all existing states, each group's as of one index. That index covers every write acknowledged before the
+    /// group's first state was requested; later writes are not seen. Groups come one after another, each sorted by
+    /// grain type, state name and grain key. Two pages are held in memory. One replica keeps a view of the group open
+    /// until the group's last page is read, or until a minute passes without a read.
     /// </summary>
     /// <param name="progress">Reported to after each page; may be null.</param>
     /// <param name="cancellationToken">Ends the export in the middle.</param>
@@ -33,8 +33,8 @@ public interface IRaftStorageCatalog
         CancellationToken cancellationToken
     );
 
-    /// <summary>One state as it is stored, without its grain; null if there is none.</summary>
-    /// <param name="grainId">Whose state.</param>
+    /// <summary>Reads one stored state without activating its grain; null if there is none.</summary>
+    /// <param name="grainId">The grain that owns the state.</param>
     /// <param name="stateName">Name of the state, as in the grain's <c>[PersistentState]</c>.</param>
     /// <param name="options">How fresh it must be.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
@@ -47,14 +47,14 @@ public interface IRaftStorageCatalog
     );
 
     /// <summary>
-    /// Copies states from any other grain storage. Ids must be known, since grain storages can't list theirs. A state
-    /// that is here already is kept, so a copy that was cut off is run again. Stop what writes to the source first:
-    /// what it writes afterwards is not seen.
+    /// Copies states from any other grain storage. The caller supplies the ids, because grain storages can't list them.
+    /// States that exist here or were cleared here are left alone, so an interrupted copy can be run again. Stop all
+    /// writes to the source first: later writes are not copied.
     /// </summary>
     /// <typeparam name="T">Type of the state, as the grain declares it.</typeparam>
     /// <param name="source">The other grain storage: a keyed service under its provider's name.</param>
     /// <param name="stateName">Name of the state, as in the grain's <c>[PersistentState]</c>.</param>
-    /// <param name="grains">Whose states.</param>
+    /// <param name="grains">The grains whose states are copied.</param>
     /// <param name="progress">Reported to after each state; may be null.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
     /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
@@ -67,8 +67,8 @@ public interface IRaftStorageCatalog
     );
 
     /// <summary>
-    /// Writes records that <see cref="ExportAsync"/> or <see cref="ReadAllAsync"/> gave, of this or another provider or
-    /// cluster. A state that exists here is kept, one that was cleared is restored.
+    /// Writes records returned by <see cref="ExportAsync"/> or <see cref="ReadAllAsync"/> of any provider or cluster. A
+    /// state that exists here is kept; a state that was cleared here is restored.
     /// </summary>
     /// <param name="records">The records.</param>
     /// <param name="progress">Reported to after each state; may be null.</param>
@@ -81,8 +81,7 @@ public interface IRaftStorageCatalog
     );
 
     /// <summary>
-    /// Writes records that <see cref="ExportAsync"/> or <see cref="ReadAllAsync"/> gave, of this or another provider or
-    /// cluster.
+    /// Writes records returned by <see cref="ExportAsync"/> or <see cref="ReadAllAsync"/> of any provider or cluster.
     /// </summary>
     /// <param name="records">The records.</param>
     /// <param name="mode">What happens to states that exist here or were cleared.</param>
@@ -97,19 +96,19 @@ public interface IRaftStorageCatalog
     ) => throw new NotSupportedException($"{GetType()} has no import modes.");
 
     /// <summary>
-    /// Writes all existing states to a stream, each group's as of one index, as <see cref="ExportAsync"/> has them. What
-    /// a backup that was cut off has written is not written again: open its file for reading and writing and pass it
-    /// once more, or pass the same such stream again, and it goes on after the last group that is whole.
+    /// Writes all existing states to a stream, each group's as of one index, as in <see cref="ExportAsync"/>. To resume
+    /// an interrupted backup, open its file for reading and writing and pass it again, or pass the same readable,
+    /// seekable stream again: the backup continues after the last complete group.
     /// </summary>
-    /// <param name="destination">Takes the backup. It is not closed. Don't open a file with
-    /// <see cref="FileMode.Append"/>: a cut-off backup at its end is not seen, and what follows it can't be
-    /// restored.</param>
+    /// <param name="destination">Receives the backup; is not closed. Don't open a file with
+    /// <see cref="FileMode.Append"/>: an interrupted backup at its end is not detected, and a backup appended to that
+    /// can't be restored.</param>
     /// <param name="progress">Reported to after each page; may be null.</param>
     /// <param name="cancellationToken">Ends the backup in the middle.</param>
-    /// <returns>What the whole backup has.</returns>
+    /// <returns>The totals of the whole backup.</returns>
     /// <exception cref="RaftException">A group could not answer. Call it again.</exception>
-    /// <exception cref="InvalidDataException">The stream holds something else than the beginning of a backup of this
-    /// provider, or a backup to it was cut off and it can't be read back. Nothing was written.</exception>
+    /// <exception cref="InvalidDataException">The stream holds something other than an unfinished backup of this
+    /// provider, or holds an unfinished backup and can't be read back. Nothing was written.</exception>
     Task<RaftExportProgress> BackupAsync(
         Stream destination,
         IProgress<RaftExportProgress>? progress,
@@ -117,16 +116,15 @@ public interface IRaftStorageCatalog
     ) => throw new NotSupportedException($"{GetType()} has no backups.");
 
     /// <summary>
-    /// Writes the states of a backup that <see cref="BackupAsync"/> made, of this or another provider or cluster. A
-    /// stream that can seek is checked to its end before the first state is written. A call that was cut off is made
-    /// again.
+    /// Restores a backup made by <see cref="BackupAsync"/> of any provider or cluster. A seekable stream is verified
+    /// completely before the first state is written. Repeat the call if it was interrupted.
     /// </summary>
     /// <param name="source">The backup.</param>
     /// <param name="mode">What happens to states that exist here or were cleared.</param>
     /// <param name="progress">Reported to after each state; may be null.</param>
     /// <param name="cancellationToken">Ends it in the middle.</param>
-    /// <exception cref="InvalidDataException">It is no backup, is damaged or ends too early; the message has the place.
-    /// Of a stream that can't seek, the states before that place are written.</exception>
+    /// <exception cref="InvalidDataException">The stream is not a backup, is damaged or ends too early; the message has
+    /// the position. If the stream can't seek, the states before that position have been written.</exception>
     /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
     Task<RaftImportProgress> RestoreAsync(
         Stream source,

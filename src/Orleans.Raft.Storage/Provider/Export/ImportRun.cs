@@ -42,7 +42,7 @@ internal static class ImportRun
             new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = cancellationToken },
             async (item, _) =>
             {
-                // Not the loop's token, which a failure cancels: what was read before a damaged place is written.
+                // Not the loop's token, which a failure cancels: items read before the damage must still be written.
                 var outcome = await write(item, cancellationToken);
                 lock (gate)
                 {

@@ -2,11 +2,11 @@ namespace Orleans.Raft;
 
 /// <summary>How far an export is.</summary>
 /// <param name="Group">The group that is being exported.</param>
-/// <param name="Index">Its states are given as of this entry: everything up to it, and nothing beyond.</param>
-/// <param name="GroupsDone">Groups whose states have all been given.</param>
+/// <param name="Index">The group's states are exported as of this log index.</param>
+/// <param name="GroupsDone">Groups that are completely exported.</param>
 /// <param name="Groups">Groups in all.</param>
-/// <param name="States">States given.</param>
-/// <param name="Bytes">Bytes of these, serialized.</param>
+/// <param name="States">States exported so far.</param>
+/// <param name="Bytes">Serialized size of these states, in bytes.</param>
 public readonly record struct RaftExportProgress(
     RaftGroupId Group,
     long Index,

@@ -4,14 +4,14 @@ namespace Orleans.Raft;
 public enum RaftImportMode
 {
     /// <summary>
-    /// Writes states that are not there, and those that were cleared. States that exist are kept. An import that was cut
-    /// off is run again and goes on.
+    /// Writes states that are absent or were cleared, and keeps existing ones. An interrupted import can be run again.
     /// </summary>
     RestoreCleared,
 
     /// <summary>
-    /// Writes only states that were never there; what was cleared stays cleared. It can't know of states that were
-    /// cleared with <see cref="Configuration.RaftGrainStorageOptions.DeleteStateOnClear"/>.
+    /// Writes only states that never existed; cleared states stay cleared. States cleared with
+    /// <see cref="Configuration.RaftGrainStorageOptions.DeleteStateOnClear"/> leave no record, so they are written
+    /// again.
     /// </summary>
     KeepCleared,
 

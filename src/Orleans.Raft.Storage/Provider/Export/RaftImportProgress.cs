@@ -2,9 +2,7 @@ using System.Globalization;
 
 namespace Orleans.Raft;
 
-/// <summary>
-/// How far an import is. What was read is the sum of what was written, absent, kept and left cleared.
-/// </summary>
+/// <summary>The progress of an import. Read is the sum of Written, Absent, Kept and Cleared.</summary>
 /// <param name="Read">Sources looked at.</param>
 /// <param name="Written">States written.</param>
 /// <param name="Absent">Sources that had no state.</param>

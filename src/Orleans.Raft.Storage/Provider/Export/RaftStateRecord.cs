@@ -2,27 +2,29 @@ using Orleans.Raft.Storage.Provider;
 
 namespace Orleans.Raft;
 
-/// <summary>A stored grain state: from an export, or made from what was kept of one.</summary>
+/// <summary>A stored grain state: from an export, or recreated from the saved parts of an exported record.</summary>
 public sealed class RaftStateRecord
 {
     private readonly StateSerializers? _serializers;
 
     /// <summary>
-    /// Makes a record for <c>ImportAsync</c> of <see cref="IRaftStorageCatalog"/> from what an export's record had.
+    /// Creates a record for <c>ImportAsync</c> of <see cref="IRaftStorageCatalog"/> from the parts of an exported
+    /// record.
     /// </summary>
-    /// <param name="grainId">Its <see cref="GrainId"/>. Of its text, which <see cref="Runtime.GrainId.Parse(string)"/>
-    /// reads, the import finds a grain type with a slash only if a silo has that grain; keep type and key apart, or use
-    /// <c>BackupAsync</c> of <see cref="IRaftStorageCatalog"/>.</param>
+    /// <param name="grainId">Its <see cref="GrainId"/>. If the id comes from
+    /// <see cref="Runtime.GrainId.Parse(string)"/> and the grain type contains a slash, the import recognizes the type
+    /// only if a silo has that grain. Save type and key separately, or use <c>BackupAsync</c> of
+    /// <see cref="IRaftStorageCatalog"/>.</param>
     /// <param name="stateName">Its <see cref="StateName"/>.</param>
-    /// <param name="payload">Its <see cref="Payload"/>. It is taken for what the importing provider's own serializer
-    /// writes.</param>
+    /// <param name="payload">Its <see cref="Payload"/>. The import assumes the importing provider's serializer, unless
+    /// the payload has the form of Orleans' binary serializer.</param>
     public RaftStateRecord(GrainId grainId, string stateName, ReadOnlyMemory<byte> payload)
         : this(grainId, stateName, mark: default, payload)
     {
         ArgumentException.ThrowIfNullOrEmpty(stateName);
     }
 
-    // Takes any name: the provider stores states with an empty one, so backups have them.
+    // Accepts an empty state name: the provider stores such states, so backups contain them.
     internal RaftStateRecord(
         GrainId grainId,
         string stateName,
@@ -36,7 +38,7 @@ public sealed class RaftStateRecord
         (_serializers, Mark) = (serializers, mark);
     }
 
-    /// <summary>Whose state it is.</summary>
+    /// <summary>The grain that owns the state.</summary>
     public GrainId GrainId { get; }
 
     /// <summary>Name of the state.</summary>

@@ -15,7 +15,7 @@ internal sealed class RaftStorageCatalog(
 ) : IRaftStorageCatalog
 {
     /// <summary>
-    /// Bytes of a page; many groups are open at once, and a page crosses between silos as one message.
+    /// Page size in bytes. Small, because a listing holds a page of every group, and each page is one message.
     /// </summary>
     internal const int PageBytes = 256 * 1024;
 
@@ -177,7 +177,7 @@ internal sealed class RaftStorageCatalog(
             )
         : record;
 
-    // Group after group, from one on; each as of one index.
+    // Exports the groups that are not done yet, one after another, each as of one index.
     private async IAsyncEnumerable<RecordsPage> ExportPagesAsync(
         RaftExportProgress before,
         [EnumeratorCancellation] CancellationToken cancellationToken
@@ -214,7 +214,7 @@ internal sealed class RaftStorageCatalog(
         }
     }
 
-    // Null for what is no state of a grain.
+    // Null for a family note, which is not a grain's state.
     private async ValueTask<RaftStateRecord?> ToRecordAsync(
         RaftGroupId group,
         KeyedRecord item,

@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Writes the states of one import by its mode. Running it again goes on where it was cut off.</summary>
+/// <summary>Writes the states of one import according to its mode. An interrupted import can be run again.</summary>
 internal sealed class StateImport(GroupRouter router, int maxStateSize, RaftImportMode mode)
 {
-    // The same operation each time: what an attempt without an answer wrote is known by it, and is no other's state.
+    // All attempts use one operation id, so a record written by an unanswered attempt is recognized as this import's.
     public async Task<ImportOutcome> WriteAsync(RaftStateRecord state, CancellationToken cancellationToken)
     {
         if (state.Payload.Length > maxStateSize)
@@ -40,7 +40,7 @@ internal sealed class StateImport(GroupRouter router, int maxStateSize, RaftImpo
                 case { Verdict: GrainVerdict.Conflict, Record.Exists: false } when mode is RaftImportMode.KeepCleared:
                     return ImportOutcome.Cleared;
                 case { Verdict: GrainVerdict.Conflict } when attempt < ImportRun.MaxAttempts:
-                    // The next attempt goes on top of what was found, or of nothing where that is gone meanwhile.
+                    // The next attempt expects the record that was found, or no record if it was deleted meanwhile.
                     wasCleared = answer.Record is { Exists: false };
                     command = command with
                     {

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Takes a message apart. Reading beyond the end gives zeros and sets <see cref="IsBroken"/>, which is checked once at
-/// the end: on a replica an exception in the middle of a command would stop the group.
+/// Parses a message. Reading past the end returns zeros and sets <see cref="IsBroken"/>, which the caller checks once
+/// at the end. It does not throw, because an exception while a replica applies a command would stop the group.
 /// </summary>
 internal struct ByteReader(ReadOnlyMemory<byte> source)
 {
@@ -41,7 +41,7 @@ internal struct ByteReader(ReadOnlyMemory<byte> source)
     /// <summary>A four-byte length, then that many bytes; a slice of the source.</summary>
     public ReadOnlyMemory<byte> Bytes() => Bytes(Int32());
 
-    /// <summary>As many bytes; a slice of the source.</summary>
+    /// <summary>The next <paramref name="count"/> bytes; a slice of the source.</summary>
     public ReadOnlyMemory<byte> Bytes(int count)
     {
         if (IsBroken || count < 0 || count > _rest.Length)

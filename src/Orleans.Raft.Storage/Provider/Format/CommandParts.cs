@@ -1,19 +1,19 @@
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Room for what later releases add to a command: parts of number (1), length (2, little-endian) and content. A part up
-/// to 127 is skipped by releases that don't know it, so nothing that a group stores or answers may depend on it. From
-/// <see cref="FirstNeeded"/> on a part changes the verdict: a replica that doesn't know it must stop, since it would
-/// come to another state than the others. Such a part needs a feature level, and with it no replica ever stops. This
-/// release knows no part yet.
+/// Extensions that later releases may add to a command. Each part is number (1), length (2, little-endian) and content.
+/// A release skips unknown parts numbered up to 127, so nothing that a group stores or answers may depend on them.
+/// Parts from <see cref="FirstNeeded"/> on change the verdict: a replica that doesn't know such a part must stop, or
+/// its state would diverge. Such a part needs a feature level, which ensures that every replica knows it. This release
+/// defines no parts yet.
 /// </summary>
 internal static class CommandParts
 {
-    /// <summary>The first number of parts that have to be known.</summary>
+    /// <summary>The lowest number of a part that a replica must not skip.</summary>
     public const byte FirstNeeded = 128;
 
-    /// <summary>Whether the bytes are parts and nothing else.</summary>
-    /// <exception cref="NotSupportedException">One of them has to be known, and is not.</exception>
+    /// <summary>Whether the bytes are a well-formed sequence of parts.</summary>
+    /// <exception cref="NotSupportedException">A required part is unknown to this release.</exception>
     public static bool AreWhole(ReadOnlyMemory<byte> parts)
     {
         var reader = new ByteReader(parts);

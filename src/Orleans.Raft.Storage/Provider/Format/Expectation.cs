@@ -5,16 +5,16 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// What a write or clear requires of the stored record: the ETag of Orleans' contract, widened after an unknown outcome
-/// to "the ETag, or what my lost operation wrote" (docs/safety.md#unknown-outcome). Travels as the state's ETag text,
-/// so it migrates with the state: <c>500.3-…</c>, or <c>none?process:number</c>, or
-/// <c>500.3-…+none?process:number!process:number</c>, where an exclamation mark is before a lost operation that removes
-/// the record.
+/// to "the ETag, or what my lost operation wrote" (docs/safety.md#unknown-outcome). It is encoded in the state's ETag
+/// text, so it migrates with the state: <c>500.3-…</c>, or <c>none?process:number</c>, or
+/// <c>500.3-…+none?process:number!process:number</c>. An exclamation mark precedes a lost operation that deletes the
+/// record.
 /// </summary>
 /// <param name="AcceptsAbsence">Holds when there is no record at all.</param>
 /// <param name="Version">Holds when the record has this version.</param>
 /// <param name="Operations">Holds when the record was written by one of these, oldest first.</param>
-/// <param name="Deletes">Which of the operations remove the record, the first being the lowest bit. Only for the ETag's
-/// owner: a group gets no more than the fact that absence is accepted.</param>
+/// <param name="Deletes">Bit mask of the operations that delete the record; the lowest bit is the first operation. Only
+/// the ETag carries it: a command tells the group only that absence is accepted.</param>
 internal readonly record struct Expectation(
     bool AcceptsAbsence,
     RecordVersion? Version,
@@ -23,8 +23,8 @@ internal readonly record struct Expectation(
 )
 {
     /// <summary>
-    /// How many lost operations are kept. Beyond, the oldest is dropped: the price is a conflict that a read
-    /// resolves, never an overwritten value.
+    /// Maximum number of lost operations kept; beyond it the oldest is dropped. That can cause a conflict, which a read
+    /// resolves, but never an overwritten value.
     /// </summary>
     public const int MaxOperations = 8;
 
@@ -86,8 +86,8 @@ internal readonly record struct Expectation(
             : AcceptsAbsence;
 
     /// <summary>
-    /// The expectation after <paramref name="operation"/>, sent under this one, was lost: it may or may not have
-    /// happened.
+    /// The expectation to use after <paramref name="operation"/>, sent with this expectation, ended with an unknown
+    /// outcome.
     /// </summary>
     public Expectation OrWrittenBy(OperationId operation, bool deletes)
     {
@@ -108,9 +108,9 @@ internal readonly record struct Expectation(
     }
 
     /// <summary>
-    /// The expectation after a read found <paramref name="record"/>. A lost operation may still arrive, and is then
-    /// accepted by the group exactly if it was sent on top of what was found; those stay, all others can no longer
-    /// succeed. Where one of those that stay removes the record, absence stays accepted, too.
+    /// The expectation after a read found <paramref name="record"/>. A lost operation may still arrive, and the group
+    /// accepts it only if its expectation matches that record. Such operations are kept; the others can no longer
+    /// succeed. If a kept operation deletes the record, absence stays accepted too.
     /// </summary>
     public Expectation AfterReading(in GrainRecord? record)
     {

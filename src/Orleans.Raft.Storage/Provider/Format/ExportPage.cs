@@ -49,7 +49,7 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
         return new ExportPage(view.Id, view.Index, next, new GrainPage(page.Records, isLast));
     }
 
-    /// <summary>What a query that closes a view is answered.</summary>
+    /// <summary>The answer to a query that closes a view.</summary>
     public static ExportPage Closed(Guid view) => new(view, 0, default, new GrainPage([], IsLast: true));
 
     /// <summary>Encodes the page.</summary>
@@ -68,7 +68,7 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
     }
 
     /// <summary>Decodes a page; its parts are slices of <paramref name="bytes"/>.</summary>
-    /// <exception cref="RaftException">It is not one.</exception>
+    /// <exception cref="RaftException">The bytes are not an export page.</exception>
     public static ExportPage Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);

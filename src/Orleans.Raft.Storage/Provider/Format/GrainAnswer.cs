@@ -12,7 +12,7 @@ internal enum GrainVerdict : byte
     /// <summary>The expectation did not hold; the record, if any, is the stored one. Nothing changed.</summary>
     Conflict = 3,
 
-    /// <summary>The bytes are no command or query that this format knows. Nothing changed.</summary>
+    /// <summary>The bytes are not a valid command or query. Nothing changed.</summary>
     Malformed = 4,
 
     /// <summary>Answer to a read: the record, if any.</summary>
@@ -62,7 +62,7 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
     }
 
     /// <summary>Decodes an answer; the payload is a slice of <paramref name="bytes"/>.</summary>
-    /// <exception cref="RaftException">It is not one: the answering silo runs something else.</exception>
+    /// <exception cref="RaftException">The bytes are not an answer of this release's state machine.</exception>
     public static GrainAnswer Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);

@@ -12,8 +12,8 @@ internal enum GrainCommandKind : byte
     Clear = 2,
 
     /// <summary>
-    /// Clears a state and removes the record. The choice travels with the command: an option may differ between silos,
-    /// a verdict may not.
+    /// Clears a state and removes the record. The command carries this choice, because the option may differ between
+    /// silos and all replicas must decide alike.
     /// </summary>
     Delete = 3,
 }
@@ -23,15 +23,15 @@ internal enum GrainCommandKind : byte
 /// (16), expectation flags (bit 0 absence, bit 1 version, bits 4 to 7 number of operations), version (20, if any),
 /// operations (16 each), key (4 + n), and for a write checksum (8) and payload.
 /// <para>
-/// Format 2 (from <see cref="Wire.FeatureLevels.SlotsOfGrains"/> on) has the length of its optional parts in the place of
-/// groups, and the parts after the key; see <see cref="CommandParts"/>.
+/// Format 2 (from <see cref="Wire.FeatureLevels.SlotsOfGrains"/> on) has the length of its optional parts in place
+/// of groups, and the parts after the key; see <see cref="CommandParts"/>.
 /// </para>
 /// </summary>
 /// <param name="Kind">What it does.</param>
 /// <param name="Slot">Slot of the key.</param>
-/// <param name="Groups">Number of groups by which the sender found this one; 0 in format 2, where owning the slot is
-/// enough.</param>
-/// <param name="Operation">Which operation of which provider it is.</param>
+/// <param name="Groups">The number of groups that the sender assumed when routing; 0 in format 2, where owning the slot
+/// is enough.</param>
+/// <param name="Operation">Identifies the storage operation.</param>
 /// <param name="Expectation">What the stored record must be.</param>
 /// <param name="Key">See <see cref="RecordKey"/>.</param>
 /// <param name="Checksum">Of the payload, see <see cref="ChecksumOf"/>.</param>
@@ -127,7 +127,7 @@ internal readonly record struct GrainCommand(
     /// <summary>
     /// Decodes a command; key and payload are slices of <paramref name="bytes"/>. False if it is not one.
     /// </summary>
-    /// <exception cref="NotSupportedException">It has a part that has to be known, and is not.</exception>
+    /// <exception cref="NotSupportedException">A required part is unknown to this release.</exception>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out GrainCommand command)
     {
         var reader = new ByteReader(bytes);

@@ -12,12 +12,13 @@ internal readonly record struct KeyedRecord(ReadOnlyMemory<byte> Key, GrainRecor
 /// </summary>
 /// <param name="Records">The records, in the order of their keys.</param>
 /// <param name="IsLast">True when no record follows.</param>
-/// <param name="Passed">The cleared record at which it ends; empty where it ends with its last record.</param>
+/// <param name="Passed">Key of the cleared record at which the page ends; empty if it ends with its last
+/// record.</param>
 internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast, ReadOnlyMemory<byte> Passed = default)
 {
     /// <summary>
-    /// Cleared records that a page passes over. They take no room in it, and a replica must not look at millions of
-    /// them at a time.
+    /// Maximum number of cleared records that one page skips. They don't count toward the page's size, and a replica
+    /// must not scan millions of them in one query.
     /// </summary>
     public const int MaxRows = 4096;
 
@@ -72,7 +73,7 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
     }
 
     /// <summary>Decodes a page; keys and payloads are slices of <paramref name="bytes"/>.</summary>
-    /// <exception cref="RaftException">It is not one.</exception>
+    /// <exception cref="RaftException">The bytes are not a page.</exception>
     public static GrainPage Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);

@@ -10,24 +10,24 @@ internal enum GrainQueryKind : byte
     List = 2,
 
     /// <summary>
-    /// Existing records in the order of their keys as of one index, one page: of a view that stays open from page to
-    /// page.
+    /// One page of existing records in key order, as of one index, from a view that stays open between pages.
     /// </summary>
     Export = 3,
 }
 
 /// <summary>
-/// A query. Format 1, little-endian: format byte, kind byte; for one record slot (2), groups (2) and key; for a page
-/// its limit in bytes (4), for one of an export its view (16), and the key after which it begins (empty: the first).
+/// A query. Format 1, little-endian: format byte, kind byte, then for Get: slot (2), groups (2), key. For List and
+/// Export: page size in bytes (4), view (16, Export only), and the key after which the page begins (empty for the first
+/// page).
 /// </summary>
 /// <param name="Kind">What it reads.</param>
 /// <param name="Slot">Slot of the key; only for one record.</param>
-/// <param name="Groups">Number of groups by which the sender found this one; only for one record. Silos of earlier releases
-/// compare it.</param>
-/// <param name="PageBytes">Bytes of payload after which a page ends; it holds one record at least. None closes the
-/// view.</param>
+/// <param name="Groups">The number of groups that the sender assumed when routing; only for one record. Silos of
+/// earlier releases check it.</param>
+/// <param name="PageBytes">Page size in bytes of keys and payloads; the first record always fits. In an export, 0
+/// closes the view.</param>
 /// <param name="Key">The record's key, or the key after which the page begins.</param>
-/// <param name="View">The view of an export; none opens one.</param>
+/// <param name="View">The view of an export; empty opens a new view.</param>
 internal readonly record struct GrainQuery(
     GrainQueryKind Kind,
     ushort Slot,

@@ -4,7 +4,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>What a group keeps of one grain state.</summary>
 /// <param name="Version">Which write made it.</param>
-/// <param name="Operation">Which operation of which provider that write was.</param>
+/// <param name="Operation">The storage operation that made that write.</param>
 /// <param name="Exists">False for a cleared state, whose ETag is kept.</param>
 /// <param name="Checksum">Of the payload, made where the state was serialized and checked where it is read.</param>
 /// <param name="Payload">The serialized state; empty when cleared.</param>
@@ -16,12 +16,10 @@ internal readonly record struct GrainRecord(
     ReadOnlyMemory<byte> Payload
 )
 {
-    /// <summary>
-    /// True where the payload is here and is the one that was written, and not only known by its checksum.
-    /// </summary>
+    /// <summary>True if the state exists and this record holds its payload, with a matching checksum.</summary>
     public bool IsComplete => Exists && GrainCommand.ChecksumOf(Payload.Span) == Checksum;
 
-    /// <summary>What is wrong with the payload, for people; null where it is the one that was written.</summary>
+    /// <summary>Describes what is wrong with the payload; null if it matches the checksum.</summary>
     public string? Damage =>
         GrainCommand.ChecksumOf(Payload.Span) is var found && found == Checksum ? null
         : Payload.IsEmpty

@@ -30,7 +30,7 @@ internal static class GrainSlot
         return (ushort)(Hash(serviceId, providerName, grainId, hashedName) % Count);
     }
 
-    /// <summary>The whole hash; without a name it is the grain's.</summary>
+    /// <summary>The full 64-bit hash; with a null state name, the hash of the grain alone.</summary>
     public static ulong Hash(string serviceId, string providerName, GrainId grainId, string? stateName)
     {
         var hash = new XxHash64();

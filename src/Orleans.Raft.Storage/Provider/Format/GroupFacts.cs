@@ -3,7 +3,7 @@ using System.IO.Hashing;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Slots in a row, both ends included.</summary>
+/// <summary>Consecutive slots, both ends included.</summary>
 internal readonly record struct SlotRange(ushort First, ushort Last)
 {
     /// <inheritdoc/>
@@ -11,14 +11,14 @@ internal readonly record struct SlotRange(ushort First, ushort Last)
 }
 
 /// <summary>
-/// A group's constants and its slots; a part of its replicated state from its first command on, so that slots can move
-/// between groups later: a command carries its slot and is refused where the group does not own it
+/// A group's constants and slots. They are replicated state from the group's first command on, so that slots can move
+/// between groups later: a command carries its slot, and a group refuses a slot that it does not own
 /// (docs/safety.md#finding-groups). Format 1, little-endian: format byte, incarnation (8), number of the family's
-/// groups (2), number of ranges (2), ranges (2 + 2 each). Format 2 has the family's <see cref="SlotRule"/> (1) after them:
-/// a release that doesn't know the rule, and would look for states in other groups, refuses the facts.
+/// groups (2), number of ranges (2), ranges (2 + 2 each). Format 2 appends the family's <see cref="SlotRule"/> (1), so
+/// that a release that doesn't know the rule refuses the facts instead of looking for states in the wrong groups.
 /// </summary>
 /// <param name="Incarnation">The group's incarnation as its ETags name it.</param>
-/// <param name="Groups">Number of groups of the provider, for its senders to know.</param>
+/// <param name="Groups">The provider's number of groups, which answers report to senders.</param>
 /// <param name="Slots">Slots that the group owns.</param>
 internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArray<SlotRange> Slots)
 {
@@ -106,7 +106,7 @@ internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArr
             );
     }
 
-    // Entry numbers repeat when a cluster is bootstrapped again, random numbers don't.
+    // Includes the cluster's random id, because entry indexes repeat when a cluster is bootstrapped again.
     private static ulong IncarnationOf(GroupOrigin origin)
     {
         Span<byte> bytes = stackalloc byte[16 + sizeof(long)];

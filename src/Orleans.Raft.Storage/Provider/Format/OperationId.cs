@@ -3,13 +3,14 @@ using System.Globalization;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Names one storage operation, so that a record shows which one wrote it: after an unknown outcome the same grain's
-/// next write is accepted on top of its own lost predecessor (docs/safety.md#unknown-outcome). It is not for retries;
-/// the group's sessions answer these (docs/safety.md#sessions).
+/// Identifies one storage operation, and is stored in the record that it writes: after an unknown outcome, the grain's
+/// next write is accepted on top of its own lost write (docs/safety.md#unknown-outcome). Retries don't use it; the
+/// group's sessions deduplicate them (docs/safety.md#sessions).
 /// </summary>
-/// <param name="Process">Random number drawn when the provider was created; never a name, since a name comes back after
-/// a restart.</param>
-/// <param name="Number">Counter within that provider, from 1; above its 44 bits the <see cref="Serializer"/>.</param>
+/// <param name="Process">A random number drawn once per process; not a name, because a name recurs after a
+/// restart.</param>
+/// <param name="Number">The low 44 bits count the process's operations, from 1; the rest is the
+/// <see cref="Serializer"/>.</param>
 internal readonly record struct OperationId(ulong Process, ulong Number)
 {
     private const int CounterBits = 64 - SerializerMark.Bits;

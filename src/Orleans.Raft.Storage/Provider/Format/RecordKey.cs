@@ -10,14 +10,12 @@ namespace Orleans.Raft.Storage.Provider;
 /// </summary>
 internal static class RecordKey
 {
-    // Halves of surrogate pairs have no UTF-8; replaced by one and the same character they would make two states one.
+    // Throws on unpaired surrogates: replacing them all with one character would give two states the same key.
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     /// <summary>Builds the key.</summary>
-    /// <exception cref="ArgumentException">
-    /// Grain type, grain key or state name is longer than a two-byte length can say (a longer key would make a command
-    /// outgrow what was reckoned for it), or the state name is no text.
-    /// </exception>
+    /// <exception cref="ArgumentException">Grain type, grain key or state name exceeds 65,535 bytes (a longer key would
+    /// not fit the space allowed for it in a command), or the state name has an unpaired surrogate.</exception>
     public static byte[] Create(GrainId grainId, string stateName)
     {
         var type = grainId.Type.AsSpan();

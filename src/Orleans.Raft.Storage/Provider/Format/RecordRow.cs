@@ -30,7 +30,7 @@ internal static class RecordRow
         rows.Get(rowKey) is { } row ? Decode(row) : null;
 
     /// <summary>
-    /// The record of a row as a listing has it; null for a cleared state, and for the one after which the page begins.
+    /// A row's record for a listing; null for a cleared state, and for the key after which the page begins.
     /// </summary>
     public static GrainRecord? Listed(StateRow row, ReadOnlyMemory<byte> after) =>
         Decode(row.Value) is { Exists: true } record && !RecordKeyOf(row.Key).Span.SequenceEqual(after.Span)

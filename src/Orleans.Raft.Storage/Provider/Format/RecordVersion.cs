@@ -4,8 +4,8 @@ using System.Globalization;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Which write made a record: the place of its command in the group's log, under the group's incarnation. Never a
-/// counter, since a counter depends on verdicts and equal numbers would come to mean different values
+/// Identifies the write that made a record: its command's position in the group's log, and the group's incarnation. Not
+/// a counter: a counter depends on verdicts, so equal numbers could come to mean different values
 /// (docs/safety.md#verdicts). Its text is the ETag: <c>500.3-00c0ffee00c0ffee</c>.
 /// </summary>
 /// <param name="Incarnation">The group's incarnation; a group that was created again, or one that took a slot over, has
@@ -26,7 +26,7 @@ internal readonly record struct RecordVersion(ulong Incarnation, long Index, int
     /// <summary>True when the log has this version's command after the other one's.</summary>
     public bool IsAfter(RecordVersion other) => (Index, Offset).CompareTo((other.Index, other.Offset)) > 0;
 
-    /// <summary>Reads exactly what <see cref="ToString"/> prints; any other text is no version of ours.</summary>
+    /// <summary>Parses exactly what <see cref="ToString"/> prints, and rejects any other text.</summary>
     public static bool TryParse(ReadOnlySpan<char> text, out RecordVersion version)
     {
         version = default;
@@ -51,7 +51,7 @@ internal readonly record struct RecordVersion(ulong Incarnation, long Index, int
 
         version = new RecordVersion(incarnation, index, offset);
 
-        // "007.3-…" and upper case digits would be second names of one version.
+        // Leading zeros ("007.3-…") and upper-case digits are rejected, so each version has only one text.
         return (text[0] != '0' || dot == 1)
             && (text[dot + 1] != '0' || dash == dot + 2)
             && !text.ContainsAnyExcept(Characters);

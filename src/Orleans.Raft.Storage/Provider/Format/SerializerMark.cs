@@ -6,9 +6,10 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Which serializer wrote a payload: a number of 20 bits that is kept in the <see cref="OperationId"/> of the write, so
-/// it costs no byte and releases that don't know it pass it on. 0 is the releases that noted none; up to 15 are
-/// Orleans' own; above is a hash of the serializer's name. On disk: numbers that were given stay.
+/// Identifies the serializer that wrote a payload. The 20-bit number is stored in the write's
+/// <see cref="OperationId"/>, so it takes no extra space and older releases preserve it. 0 comes from releases without
+/// marks; 1 to 15 are for Orleans' serializers; higher values are hashes of the serializer's name. Marks are on disk
+/// and must never change.
 /// </summary>
 internal readonly record struct SerializerMark(uint Value)
 {
@@ -33,7 +34,7 @@ internal readonly record struct SerializerMark(uint Value)
             _ => OfName(NameOf(serializer)),
         };
 
-    /// <summary>The name by which a serializer is known again.</summary>
+    /// <summary>The name that identifies a serializer across restarts.</summary>
     public static string NameOf(IGrainStorageSerializer serializer) =>
         serializer.GetType().GetCustomAttribute<AliasAttribute>()?.Alias ?? serializer.GetType().ToString();
 

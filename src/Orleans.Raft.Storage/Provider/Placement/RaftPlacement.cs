@@ -49,7 +49,7 @@ internal sealed class RaftPlacement : PlacementStrategy
         base.PopulateGrainProperties(services, grainClass, grainType, properties);
         (properties[StateProperty], properties[ProviderProperty]) = (StateName, ProviderName);
 
-        // For silos that don't know this strategy; RaftPlacementResolver looks at the others first.
+        // A fallback for silos that don't know this strategy. RaftPlacementResolver goes by the two properties above.
         properties[WellKnownGrainTypeProperties.PlacementStrategy] = nameof(RandomPlacement);
     }
 }

@@ -4,9 +4,9 @@ using Orleans.Raft.Storage.Provider;
 namespace Orleans.Raft;
 
 /// <summary>
-/// Puts a grain on the silo where the leader of its state's group is, when it is activated, so that its writes save a
-/// hop. A preference, not a condition: where that silo can't take it, any other one does, and when the leader moves the
-/// grain stays.
+/// Activates a grain on the silo that leads its state's group, so that its writes save a hop. This is only a
+/// preference: if that silo can't host the grain, another silo does, and the grain stays where it is when the leader
+/// changes.
 /// </summary>
 /// <param name="stateName">Name of the grain's main state, as in its <c>[PersistentState]</c>.</param>
 /// <param name="providerName">Name of the Raft grain storage that holds it.</param>

@@ -4,8 +4,8 @@ using Orleans.Runtime.Placement;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Finds the placement of grains with <see cref="RaftPlacementAttribute"/> by the properties of their type. To silos
-/// without this provider the same properties name a placement of Orleans' own, so that they can call these grains, too.
+/// Resolves the placement of grains with <see cref="RaftPlacementAttribute"/> from their type's properties. Silos
+/// without this provider read the same properties as Orleans' random placement, so they can call these grains too.
 /// </summary>
 internal sealed class RaftPlacementResolver : IPlacementStrategyResolver
 {

@@ -4,9 +4,9 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// The grain states of one group, as rows. A command's verdict is made here, when it is applied, from the rows as the
-/// commands before it left them, so every replica comes to the same one and two commands of one entry cannot both win
-/// (docs/safety.md#verdicts, #overlay).
+/// The grain states of one group, as rows. Each command is decided when it is applied, from the rows as the preceding
+/// commands left them. So all replicas reach the same verdict, and two conflicting commands in one entry cannot both
+/// win (docs/safety.md#verdicts, #overlay).
 /// </summary>
 internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachine
 {
@@ -57,7 +57,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
     {
         var facts = _facts.Of(rows);
 
-        // Format 1 names the number of groups, and its verdicts must stay what they were: logs are applied again.
+        // Format 1 carries the number of groups. Its verdicts must never change, because old logs are replayed.
         if (!facts.Owns(command.Slot) || (command.Groups != 0 && command.Groups != facts.Groups))
         {
             return new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);

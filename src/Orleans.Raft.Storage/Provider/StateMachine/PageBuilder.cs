@@ -36,8 +36,8 @@ internal sealed class PageBuilder(int pageBytes)
     }
 
     /// <summary>
-    /// How many more records may fit, 1 to <paramref name="most"/>. How large payloads are is known when they are here,
-    /// and what does not fit the page any more is fetched once more for the next one; so it is guessed by those before.
+    /// Estimates how many more records fit, 1 to <paramref name="most"/>, from the average size so far. A payload's
+    /// size is known only after it is fetched, and a payload that does not fit is fetched again for the next page.
     /// </summary>
     public int CountThatFits(int most) =>
         Records.Count == 0 ? 1 : (int)Math.Clamp((pageBytes - _bytes) * Records.Count / Math.Max(1, _bytes), 1, most);

@@ -3,18 +3,18 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// The facts of a group as its rows have them: a part of the replicated state from the first command on, and before it
-/// those with which the group was created.
+/// Reads a group's facts from its rows. The group's first command stores them; until then the facts from the group's
+/// creation apply.
 /// </summary>
 internal sealed class StoredFacts(GroupOrigin origin)
 {
-    // As last read from rows, since no command changes them. Queries read them on other threads.
+    // Cached per generation, since no command changes the facts. Queries read this field on other threads.
     private volatile KnownFacts? _known;
 
     /// <summary>The facts with which the group was created.</summary>
     public GroupFacts First { get; } = GroupFacts.Initial(origin);
 
-    /// <summary>The facts for a command, which stores them if it is the group's first.</summary>
+    /// <summary>The facts for a command; the group's first command also stores them.</summary>
     public GroupFacts Of(IStateRows rows)
     {
         var generation = (rows as IRowsOfGeneration)?.Generation;
