@@ -2,7 +2,7 @@ using Orleans.Raft.Core;
 
 namespace Orleans.Raft;
 
-/// <summary>What changes in one batch with the rows: how far they are applied, and under which configuration.</summary>
+/// <summary>How far the rows are applied, and under which configuration; written in one batch with the rows.</summary>
 /// <param name="Position">Last entry whose effect is in the rows.</param>
 /// <param name="ConfState">Configuration as of that position.</param>
 public sealed record AppliedState(EntryId Position, ConfState ConfState)
@@ -10,7 +10,7 @@ public sealed record AppliedState(EntryId Position, ConfState ConfState)
     /// <summary>Nothing is applied.</summary>
     public static readonly AppliedState None = new(default, ConfState.Empty);
 
-    /// <summary>Whatever else must not run ahead of the rows or stay behind; opaque to the store.</summary>
+    /// <summary>Other data that must change atomically with the rows; opaque to the store.</summary>
     public ReadOnlyMemory<byte> Extra { get; init; }
 
     /// <inheritdoc/>

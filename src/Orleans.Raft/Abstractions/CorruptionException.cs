@@ -1,11 +1,11 @@
 namespace Orleans.Raft;
 
-/// <summary>The disk holds something else than was written. Nothing was changed.</summary>
+/// <summary>The data on disk differs from what was written. Nothing was changed.</summary>
 /// <param name="file">Which file.</param>
 /// <param name="offset">Where in the file.</param>
 /// <param name="expected">What had to be there.</param>
 /// <param name="found">What is there.</param>
-/// <param name="advice">What can be done; a default that always holds if null.</param>
+/// <param name="advice">The remedy; null uses general advice.</param>
 public sealed class CorruptionException(string file, long offset, string expected, string found, string? advice = null)
     : IOException($"{file}, offset {offset}: expected {expected}, found {found}. {advice ?? DefaultAdvice}")
 {

@@ -3,8 +3,8 @@ using System.Buffers;
 namespace Orleans.Raft;
 
 /// <summary>
-/// A replicated state in memory that can be saved as a whole. Without this the state is rebuilt from the whole log at
-/// every start, and the log is never cut. For state that does not fit memory comfortably see
+/// A replicated state in memory that can be saved as a whole. Without this interface the state is rebuilt from the
+/// whole log at every start, and the log is never compacted. For state that does not fit memory comfortably see
 /// <see cref="IStoredStateMachine"/>.
 /// </summary>
 public interface ISnapshotStateMachine : IStateMachine

@@ -7,9 +7,9 @@ namespace Orleans.Raft;
 public interface IStateMachine
 {
     /// <summary>
-    /// Applies a committed command and returns the answer for its caller. Refuse a command by such an answer
-    /// and never by an exception: that stops the group on all replicas, until the command is passed over with <see
-    /// cref="IRaftManagementGrain.SkipCommandAsync"/>.
+    /// Applies a committed command and returns the answer for its caller. To refuse a command, return an answer that
+    /// says so. An exception stops the group on all replicas until the command is skipped with
+    /// <see cref="IRaftManagementGrain.SkipCommandAsync"/>.
     /// </summary>
     /// <param name="position">Where the command stands in the group's log.</param>
     /// <param name="command">The command's bytes; valid during the call only.</param>

@@ -1,16 +1,16 @@
 namespace Orleans.Raft;
 
 /// <summary>
-/// Applied state of all groups of one silo: rows in key order, kept by generation
-/// (<see cref="ILogStore.NewGeneration"/>), never by the group's name, so that what an earlier incarnation of a group
-/// left behind is never met again (docs/safety.md#applied-index).
+/// The applied state of all groups of one silo, as rows in key order. Rows are kept by generation
+/// (<see cref="ILogStore.NewGeneration"/>), not by group name, so a group never sees rows that an earlier incarnation
+/// left behind (docs/safety.md#applied-index).
 /// </summary>
 /// <remarks>
-/// The log is this store's log: a written batch is visible at once and durable only after a flush. A crash loses a
-/// suffix of the batches written since, never a part of one and never one before the last finished flush. So the log
-/// may be compacted only up to <see cref="GetDurableApplied"/>. A snapshot is received by writing its rows under a new
-/// generation, verifying them, flushing, and making it current with <see cref="WriteBatch.ResetTo"/>
-/// (docs/safety.md#snapshots); generations that no log names are deleted.
+/// The Raft log serves as this store's write-ahead log: a batch is visible at once, but durable only after a flush. A
+/// crash may lose the latest batches, but never part of a batch or a batch written before the last completed flush. So
+/// the log may be compacted only up to <see cref="GetDurableApplied"/>. A snapshot is received by writing its rows
+/// under a new generation, verifying them, flushing, and making that generation current with
+/// <see cref="WriteBatch.ResetTo"/> (docs/safety.md#snapshots); generations that no log names are deleted.
 /// </remarks>
 public interface IStateStore : IAsyncDisposable
 {
@@ -18,8 +18,8 @@ public interface IStateStore : IAsyncDisposable
     event Action<LogStoreException>? Failed;
 
     /// <summary>
-    /// Generations that hold anything. Rows without an applied record are the rest of a snapshot that was cut short:
-    /// the record comes last.
+    /// Generations that hold any data. Rows without an applied record are left from an interrupted snapshot, which
+    /// writes that record last.
     /// </summary>
     IReadOnlyCollection<long> Generations { get; }
 
@@ -28,18 +28,19 @@ public interface IStateStore : IAsyncDisposable
     /// </summary>
     AppliedState GetApplied(long generation);
 
-    /// <summary>How far it is applied on disk; read back from there, never inferred
-    /// (docs/safety.md#applied-index).</summary>
+    /// <summary>
+    /// How far the generation is applied on disk; read from the disk, never inferred (docs/safety.md#applied-index).
+    /// </summary>
     AppliedState GetDurableApplied(long generation);
 
     /// <summary>The row's value, or null where there is none.</summary>
-    /// <exception cref="CorruptionException">The disk does not give what was written.</exception>
+    /// <exception cref="CorruptionException">The data on disk is damaged or unreadable.</exception>
     byte[]? Get(long generation, ReadOnlySpan<byte> key);
 
     /// <summary>
-    /// Makes a batch visible, all of it at once. Runs on the store's own thread; completes later while the store cannot
-    /// keep up, which is the caller's back-pressure (docs/safety.md#back-pressure). Batches of one generation take
-    /// effect in the order of the calls.
+    /// Makes a batch visible atomically; the store writes it to disk in the background. The task completes late while
+    /// the store cannot keep up, which gives the caller back-pressure (docs/safety.md#back-pressure). Batches of one
+    /// generation take effect in the order of the calls.
     /// </summary>
     /// <param name="batch">Belongs to the store until the task completes; may be reused afterwards.</param>
     ValueTask WriteAsync(StateBatch batch);
@@ -51,8 +52,8 @@ public interface IStateStore : IAsyncDisposable
     IStateView OpenView(long generation);
 
     /// <summary>
-    /// Deletes a generation's rows and applied record. After a crash before the next flush they may be back: delete
-    /// again what no log names.
+    /// Deletes a generation's rows and applied record. A crash before the next flush may bring them back, so the caller
+    /// must again delete generations that no log names.
     /// </summary>
     ValueTask DeleteAsync(long generation);
 }
@@ -64,13 +65,13 @@ public interface IStateView : IDisposable
     AppliedState Applied { get; }
 
     /// <summary>The row's value, or null where there is none.</summary>
-    /// <exception cref="CorruptionException">The disk does not give what was written.</exception>
+    /// <exception cref="CorruptionException">The data on disk is damaged or unreadable.</exception>
     byte[]? Get(ReadOnlySpan<byte> key);
 
     /// <summary>Rows from a key on, in ascending order of their bytes.</summary>
     /// <param name="from">First key; empty starts at the first row.</param>
     /// <param name="to">First key that is left out; empty goes on to the last row.</param>
-    /// <exception cref="CorruptionException">The disk does not give what was written.</exception>
+    /// <exception cref="CorruptionException">The data on disk is damaged or unreadable.</exception>
     IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to);
 }
 

@@ -1,15 +1,15 @@
 namespace Orleans.Raft;
 
 /// <summary>
-/// A replicated state that is kept as rows in the silo's state store. Rows, and how far they are applied, change
-/// together; a start reads no log but what is not yet applied. The same rules as for <see cref="IStateMachine"/>: the
-/// same commands lead to the same rows on every replica.
+/// A replicated state that is kept as rows in the silo's state store. The rows and the applied index change together,
+/// so a start replays only the entries not yet applied. The rules of <see cref="IStateMachine"/> apply: the same
+/// commands must produce the same rows on every replica.
 /// </summary>
 public interface IStoredStateMachine
 {
     /// <summary>
-    /// Applies a committed command to the rows and returns the answer for its caller. Refuse a command by such
-    /// an answer and never by an exception: that stops the group on all replicas, until the command is passed over with
+    /// Applies a committed command to the rows and returns the answer for its caller. To refuse a command, return an
+    /// answer that says so. An exception stops the group on all replicas until the command is skipped with
     /// <see cref="IRaftManagementGrain.SkipCommandAsync"/>.
     /// </summary>
     /// <param name="rows">The group's rows, with what earlier commands of the same batch changed.</param>

@@ -1,8 +1,8 @@
 namespace Orleans.Raft;
 
 /// <summary>
-/// From what the slot of a grain state follows, and with it the state's group. A family keeps the rule with which it was
-/// created: another one would look for its states in other groups.
+/// What determines a grain state's slot, and so its group. A family keeps the rule that it was created with: another
+/// rule would look for its states in the wrong groups.
 /// </summary>
 internal enum SlotRule
 {

@@ -20,7 +20,7 @@ public sealed class StateBatch
         Generation = generation;
     }
 
-    /// <summary>Whose rows these are.</summary>
+    /// <summary>The generation that the rows belong to.</summary>
     public long Generation { get; }
 
     /// <summary>Changed rows, each key once; null is a deletion.</summary>
@@ -33,8 +33,8 @@ public sealed class StateBatch
     public AppliedState? Applied { get; set; }
 
     /// <summary>
-    /// First byte of the keys that are stored once in a generation and then deleted, so that a store may leave out
-    /// a row that has come and gone before it was written.
+    /// First byte of the keys that are written only once per generation and later deleted. A store may skip such a row
+    /// entirely if it is deleted before it reaches the disk.
     /// </summary>
     internal byte? WrittenOnce { get; init; }
 
@@ -42,8 +42,8 @@ public sealed class StateBatch
     public bool IsEmpty => _rows.Count == 0 && Applied is null;
 
     /// <summary>
-    /// The row's value as of the operations so far, or null where there is none. The caller's own: a command that
-    /// changes it and is refused then must leave no trace, or replicas would differ by how their batches were cut.
+    /// The row's value as of the operations so far, or null if there is none. Returns a copy: a command that modifies
+    /// the value and is then refused must leave no trace, or replicas with different batch boundaries would diverge.
     /// </summary>
     public byte[]? Get(ReadOnlySpan<byte> key) =>
         _lookup.TryGetValue(key, out var value) ? value?.AsSpan().ToArray() : _store.Get(Generation, key);

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Orleans.Raft;
 
 /// <summary>
-/// One incarnation of a store: which directory, and the number of its opening. Messages name it, so that none for an
-/// earlier incarnation, or for another directory under the same name, is ever accepted (docs/safety.md#openings,
+/// One incarnation of a store: its directory's id and the number of its opening. Messages carry it, so a message for an
+/// earlier incarnation, or for another directory under the same name, is never accepted (docs/safety.md#openings,
 /// #incarnations).
 /// </summary>
 /// <param name="StoreId">Random, made once when the directory was made.</param>

@@ -10,7 +10,7 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
     private ReadOnlyMemory<byte> _metadata;
     private long _generation = generation;
 
-    // Read with every tick, so not added up anew.
+    // A running total, because it is read on every tick.
     private long _bytes;
 
     public RaftGroupId Group { get; } = group;
@@ -102,7 +102,7 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
 
     public bool TryGetSnapshot(out Snapshot snapshot)
     {
-        // Snapshots are the state machine's; hosting puts a reader in front that makes them.
+        // Snapshots come from the state machine; the replica wraps this reader in one that provides them.
         snapshot = null!;
         return false;
     }
@@ -134,7 +134,7 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
                     _generation = operation.Generation == 0 ? _generation : operation.Generation;
                     break;
                 case LogOperationKind.Compact:
-                    // The log's own term counts, not the caller's.
+                    // The term comes from the log, not from the caller.
                     var dropped = (int)Math.Max(0, operation.Position.Index + 1 - _log.FirstIndex);
                     _bytes -= EntrySize.PayloadOf(_log.Entries[..dropped]);
                     _log.CompactTo(operation.Position.Index);

@@ -140,7 +140,7 @@ public sealed class MemoryLogStore : ILogStore
         ThreadPool.UnsafeQueueUserWorkItem(_ => Failed?.Invoke(failure), null);
     }
 
-    /// <summary>What was written stays readable through a new opening, as a restart would find it.</summary>
+    /// <summary>Does nothing: the data stays readable when a group is opened again, as after a restart.</summary>
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     // Why a batch does not fit its groups' logs, or null.

@@ -63,7 +63,7 @@ public sealed class MemoryStateStore : IStateStore
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
-    /// <summary>Another store that holds the same; costs nothing, since what is held never changes.</summary>
+    /// <summary>A copy of the store; free, because the stored data is immutable.</summary>
     internal MemoryStateStore Fork() => new() { _states = _states };
 
     private MemoryState State(long generation) => _states.GetValueOrDefault(generation, MemoryState.Empty);

@@ -18,9 +18,9 @@ public interface ILogStore : IAsyncDisposable
     IReadOnlyCollection<RaftGroupId> Groups { get; }
 
     /// <summary>
-    /// True while more is queued than the store's bound. Hosting then admits no proposals and no entries of MsgApp;
-    /// hard states and what needs no disk go on (docs/safety.md#back-pressure). Cheap enough to ask before every
-    /// command.
+    /// True while the queue is at its limit or the disk is short of room. Replicas then admit no proposals and no
+    /// entries of MsgApp; hard states and work that needs no disk continue (docs/safety.md#back-pressure). Cheap enough
+    /// to check before every command.
     /// </summary>
     bool IsFull { get; }
 
@@ -32,9 +32,9 @@ public interface ILogStore : IAsyncDisposable
     ValueTask<GroupLog> OpenAsync(RaftGroupId group, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Makes a batch durable, all of it or, after a crash, possibly none. Batches take effect in the order of the
-    /// calls. The continuation never runs on the writer thread. A queue that is full delays completion, never the
-    /// caller's thread.
+    /// Makes a batch durable atomically: after a crash either all of it is there or none. Batches take effect in the
+    /// order of the calls. The continuation does not run on the writer thread, except for the library's own batches
+    /// that ask for it. A full queue delays completion but never blocks the calling thread.
     /// </summary>
     /// <param name="batch">Belongs to the store until the task completes; may be reused afterwards. Await the task
     /// exactly once.</param>
@@ -54,8 +54,7 @@ public interface ILogStore : IAsyncDisposable
     IReadOnlyCollection<ReplicaId> GetRemovedReplicas(RaftGroupId group);
 
     /// <summary>
-    /// A number under which rows can be kept in the state store that no earlier or later call returns, across restarts
-    /// too.
+    /// Returns a new generation for rows in the state store. No number is returned twice, even across restarts.
     /// </summary>
     long NewGeneration();
 

@@ -1,16 +1,14 @@
 namespace Orleans.Raft;
 
-/// <summary>
-/// A group's log that knows what its entries take: of the disk, or of the memory if they are kept there.
-/// </summary>
+/// <summary>A group's log that knows the size of its entries, on disk or in memory.</summary>
 internal interface ISizedLog
 {
     /// <summary>Bytes of all entries.</summary>
     long Bytes { get; }
 
     /// <summary>
-    /// First index from which on the entries take at most so many bytes; one beyond the last where the last one already
-    /// takes more.
+    /// The first index of the longest tail that takes at most <paramref name="bytes"/>; the last index plus one if the
+    /// last entry alone is larger.
     /// </summary>
     long FindTail(long bytes);
 }

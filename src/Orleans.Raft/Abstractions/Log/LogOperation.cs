@@ -29,7 +29,7 @@ public enum LogOperationKind
 
 /// <summary>One operation of a <see cref="WriteBatch"/>; which fields count depends on the kind.</summary>
 /// <param name="Kind">What to do.</param>
-/// <param name="Log">With whose log.</param>
+/// <param name="Log">The log to change.</param>
 /// <param name="Entries">What to append.</param>
 /// <param name="HardState">What to store.</param>
 /// <param name="ConfState">What to store, or the snapshot's configuration.</param>

@@ -5,7 +5,7 @@ namespace Orleans.Raft;
 /// </summary>
 internal readonly record struct LogRange(long First, long Last, bool IsRemoved = false)
 {
-    /// <summary>Null and the range after the operation, or the reason for which it does not fit.</summary>
+    /// <summary>Computes the range after an operation. Returns null if the operation fits, else the reason.</summary>
     public string? TryApply(in LogOperation operation, out LogRange after)
     {
         after = this;

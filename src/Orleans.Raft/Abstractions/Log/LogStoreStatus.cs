@@ -36,8 +36,8 @@ public sealed record LogStoreStatus
     public long LiveBytes { get; init; }
 
     /// <summary>
-    /// Groups with entries that can't be read any more. They keep room on the disk until their logs are cut behind
-    /// them; hosting does so.
+    /// Groups with unreadable entries. These entries occupy disk space until the silo compacts the groups' logs past
+    /// them.
     /// </summary>
     public IReadOnlyCollection<RaftGroupId> DamagedGroups { get; init; } = [];
 }

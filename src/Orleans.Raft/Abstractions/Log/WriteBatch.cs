@@ -12,7 +12,7 @@ public sealed class WriteBatch
     private readonly List<LogOperation> _operations = [];
 
     /// <summary>
-    /// True if what follows the write does no more than hand it on, so that it may do so on the store's own thread.
+    /// True if the write's continuation only forwards the result, so it may run on the store's writer thread.
     /// </summary>
     internal bool IsHandedOn { get; init; }
 
@@ -29,9 +29,9 @@ public sealed class WriteBatch
     /// Appends entries; those already stored at or above the first one's index are dropped first (Raft §5.3).
     /// </summary>
     /// <param name="log">The group's log as opened; its owner number fences.</param>
-    /// <param name="entries">Contiguous; the first index is at most one beyond the stored last index. Not copied:
-    /// neither the list nor the payloads may change before the write completes, and the payloads not even then (readers
-    /// may hand them out again).</param>
+    /// <param name="entries">Contiguous; the first index is at most one beyond the stored last index. Not copied: the
+    /// list must not change until the write completes, and the payloads must never change, because readers may return
+    /// them later.</param>
     public void Append(GroupLog log, IReadOnlyList<Entry> entries)
     {
         if (entries.Count > 0)
@@ -53,7 +53,7 @@ public sealed class WriteBatch
     /// installed.
     /// </summary>
     /// <param name="log">The group's log as opened.</param>
-    /// <param name="metadata">At most 64 KiB; carried along for ever, so keep it small.</param>
+    /// <param name="metadata">At most 64 KiB; it is copied into every new segment, so keep it small.</param>
     public void SetMetadata(GroupLog log, ReadOnlyMemory<byte> metadata)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(metadata.Length, ushort.MaxValue, nameof(metadata));
