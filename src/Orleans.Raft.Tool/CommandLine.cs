@@ -2,7 +2,7 @@ using System.Reflection;
 
 namespace Orleans.Raft.Tool;
 
-/// <summary><c>orleans-raft</c>: help, version, and the way to the commands.</summary>
+/// <summary><c>orleans-raft</c>: prints help and version, and dispatches to the commands.</summary>
 internal static class CommandLine
 {
     private const string Help = """

@@ -24,7 +24,7 @@ internal static class Inspection
     /// <summary>The folder of a voter's membership table within a data directory.</summary>
     public const string VoterFolder = "clustering";
 
-    /// <summary>Runs what stands behind <c>orleans-raft inspect</c>.</summary>
+    /// <summary>Runs <c>orleans-raft inspect</c> with the arguments that follow it.</summary>
     /// <returns>The exit code.</returns>
     public static int Run(IReadOnlyList<string> arguments, TextWriter output, TextWriter errors) =>
         TryRun(arguments, output, errors) ?? CommandLine.Misused(errors, "inspect", MistakeIn(arguments));
@@ -46,7 +46,8 @@ internal static class Inspection
             _ => null,
         };
 
-    // A silo starts only if both its stores are whole. One without Raft storage has the voter's alone.
+    // Inspects the silo's store and the voter's store, since a silo starts only if both are intact. A silo without Raft
+    // storage has only the voter's store.
     private static EngineReport Inspect(string directory)
     {
         var folder = Path.Combine(directory, VoterFolder);
@@ -242,6 +243,6 @@ internal static class Inspection
             var other => throw new InvalidOperationException($"{other}"),
         };
 
-    /// <summary>Which opening made it, and its number in that incarnation.</summary>
+    /// <summary>Formats a generation as the opening that created it, and its number within that opening.</summary>
     private static string Generation(long generation) => $"{generation >> 32}.{generation & uint.MaxValue}";
 }

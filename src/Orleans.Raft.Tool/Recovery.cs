@@ -30,7 +30,7 @@ internal static class Recovery
     private const string Service = "--service";
     private const string Silo = "--silo";
 
-    /// <summary>Runs what stands behind <c>orleans-raft recover</c>.</summary>
+    /// <summary>Runs <c>orleans-raft recover</c> with the arguments that follow it.</summary>
     /// <returns>The exit code.</returns>
     public static async Task<int> RunAsync(
         IReadOnlyList<string> arguments,
@@ -67,7 +67,7 @@ internal static class Recovery
         TextWriter errors
     )
     {
-        // Opening a directory without a store makes one there, which would bear the name that was typed.
+        // Checked first: opening a directory without a store would create one, under the silo name that was typed.
         if (!File.Exists(Path.Combine(settings.Directory, "identity")))
         {
             await errors.WriteLineAsync(
@@ -105,7 +105,7 @@ internal static class Recovery
         }
     }
 
-    // A silo's own directory may have that name, too, and has more groups than the control group.
+    // A silo's own directory may be named "clustering" too; unlike a voter's, it has more than one group.
     private static bool IsVoterFolder(string directory) =>
         new DirectoryInfo(Path.TrimEndingDirectorySeparator(directory)).Name == Inspection.VoterFolder
         && EngineInspector.Inspect(directory).Groups.Count <= 1;

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Orleans.Raft.Tool;
 
-/// <summary>A table of text: numbers to the right, the rest to the left.</summary>
+/// <summary>A text table: numbers are right-aligned, everything else is left-aligned.</summary>
 internal static class Table
 {
     /// <summary>Writes a line for each row below the columns' titles; nothing where there is no row.</summary>
