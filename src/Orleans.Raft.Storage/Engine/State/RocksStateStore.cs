@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// docs/safety.md#applied-index), without a log of its own. One thread writes, so a stalled database stalls only that
 /// thread.
 /// </summary>
-internal sealed class RocksStateStore : IStateStore, ISharedRows
+internal sealed partial class RocksStateStore : IStateStore, ISharedRows
 {
     // Reads only flushed data. RocksDB's own log is off, so that is what survives a crash.
     private const int PersistedTier = 2;
