@@ -114,7 +114,8 @@ internal sealed partial class BackingRows(
         {
             throw new IOException(
                 $"row {key} can't be read from backing storage '{backing}' ({exception.Message}). If only this row "
-                    + "fails, it is damaged: keep a copy and delete it there; it is then fetched from another replica",
+                    + "fails, it is damaged: keep a copy and delete it there; it is then fetched from another "
+                    + "replica, if the group has one",
                 exception
             );
         }
