@@ -97,7 +97,14 @@ internal sealed partial class BackedStateMachine
     private async Task RebuildWholeAsync(ReplicaPlace place)
     {
         MarkUnverified(place);
+        var wasWhole = IsWhole(place);
         await place.Rows.NoteAsync(WholeNote.Key, WholeNote.Partial).ConfigureAwait(false);
+        if (wasWhole)
+        {
+            // A crash must not bring the old note back: the next start samples the first rows, which are restored first.
+            await place.Rows.FlushAsync(_stopping.Token).ConfigureAwait(false);
+        }
+
         while (_place == place && await TryRebuildAsync(place).ConfigureAwait(false) is { } pause)
         {
             if (await IsWokenAsync(place, pause).ConfigureAwait(false))

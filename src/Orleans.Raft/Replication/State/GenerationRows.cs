@@ -86,6 +86,9 @@ internal sealed class GenerationRows(
 
         return store.WriteAsync(batch);
     }
+
+    /// <summary>Makes the notes durable: no log entry writes them again after a crash.</summary>
+    public ValueTask FlushAsync(CancellationToken cancellationToken) => store.FlushAsync(cancellationToken);
 }
 
 /// <summary>

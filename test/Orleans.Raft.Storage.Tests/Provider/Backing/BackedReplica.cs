@@ -15,7 +15,7 @@ internal sealed class BackedReplica
     private static readonly RaftGroupId Group = new("raft", 0);
     private static readonly ConfState Alone = ConfState.Of([new ReplicaId(1)]);
     private readonly ReplicaState _state;
-    private readonly MemoryStateStore _store;
+    private readonly IStateStore _store;
     private long _index;
 
     /// <summary>Starts on what is in a store.</summary>
@@ -29,7 +29,7 @@ internal sealed class BackedReplica
     /// <param name="callTime">The clock by which calls of the storage are given up; the system's by default.</param>
     public BackedReplica(
         FakeBacking backing,
-        MemoryStateStore store,
+        IStateStore store,
         bool keepsPayloads = false,
         IPayloadSource? others = null,
         int home = 1,
