@@ -4,9 +4,9 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Everything of clustering that lives in one process: links to the voters, the client of the table, and, in a voter,
-/// the voter itself. In a silo it runs from before the first read of the membership table until after the silo's row is
-/// dead (docs/safety.md#last-silo).
+/// The clustering parts of one process: the links to the voters, the table's client and, in a voter, the voter itself.
+/// In a silo the node runs from before the first read of the membership table until after the silo's row is dead
+/// (docs/safety.md#last-silo).
 /// </summary>
 internal sealed class ClusteringNode : IAsyncDisposable
 {
@@ -46,7 +46,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
             settings.IsSilo ? string.Join(',', settings.Voters.Keys) : ""
         );
 
-        // A client is no voter, also where it has a voter's name.
+        // A client is never a voter: it needs a link also to a voter that has the client's name.
         Links = new VoterDirectory(
             settings.IsSilo ? Name : "",
             Handshake,
@@ -118,11 +118,11 @@ internal sealed class ClusteringNode : IAsyncDisposable
     public void BeginStop() => _stopping.Cancel();
 
     /// <summary>
-    /// Runs an operation of the table within its timeout. Where the caller has cancelled it, nothing has failed, and it
-    /// ends with a cancellation.
+    /// Runs an operation of the table within its timeout. If the caller cancels, the operation ends with a cancellation
+    /// instead of a failure.
     /// </summary>
     /// <param name="operation">Gets a token that is cancelled when the time is over, or by the caller.</param>
-    /// <param name="whenStopping">The time that is left as soon as the silo stops; null in a client.</param>
+    /// <param name="whenStopping">The time that the operation still gets once the silo stops; null in a client.</param>
     /// <param name="caller">The caller's own token.</param>
     public async Task<T> RunAsync<T>(
         Func<CancellationToken, Task<T>> operation,
@@ -145,7 +145,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Takes over the addresses of voters, and the rows, from a table that was read.</summary>
+    /// <summary>Keeps a table that was read, and passes its voters' addresses to the links.</summary>
     public void Learn(TableView view)
     {
         _last = view;
@@ -153,8 +153,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether the table has the latest start of every voter that is connected: until then, rows of silos from before
-    /// that start may look alive.
+    /// Whether the table has recorded the latest start of every connected voter. Until then, the rows of a voter's
+    /// earlier silos may look alive.
     /// </summary>
     public bool KnowsAllStarts(TableView view) =>
         view.Voters.Values.All(bound =>
@@ -169,11 +169,11 @@ internal sealed class ClusteringNode : IAsyncDisposable
         );
 
     /// <summary>
-    /// Why this process can't start as it is configured: its voter's directory has another cluster id, or a majority of
-    /// the voters that it names has another list for the bootstrap. Null while neither is known.
+    /// Why this process can't start as configured: its voter's directory has another cluster id, or a majority of the
+    /// configured voters has another list of voters for the bootstrap. Null while neither is known.
     /// </summary>
-    /// <param name="hasWaited">True when all have had time to start: then it is enough that more of those that run have
-    /// another list than have this one.</param>
+    /// <param name="hasWaited">True once all voters have had time to start. No majority is needed then, only more
+    /// running voters with another list than with this process's list.</param>
     public string? FindMisconfiguration(bool hasWaited)
     {
         if (_voter?.OtherCluster is { } other)
@@ -200,7 +200,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
             : "";
         var voters = KnownTable?.Voters.Values.ToLookup(static voter => voter.Name, StringComparer.OrdinalIgnoreCase);
 
-        // Links outlive the votes of their voters.
+        // A link remains after its voter has been replaced; such links are left out.
         var links = Links.All.Where(link => voters?.Contains(link.Name) ?? true).ToList();
         var emptied = links
             .Where(link => link.Peer is { } peer && voters?[link.Name].All(voter => voter.Store != peer.Store) is true)
@@ -226,8 +226,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Address of a silo that has this silo's name, is another one, and is not dead in the table: a voter that lost its
-    /// directory must not take the vote of one that runs. Null if there is none.
+    /// Address of another silo that has this silo's name and is not dead in the table; null if there is none. A voter
+    /// with an empty directory must not take the vote of a running voter.
     /// </summary>
     public string? FindDuplicate() =>
         _last
@@ -257,7 +257,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
             }
             finally
             {
-                // Also when the store can't be closed: the links would go on dialing.
+                // Runs even if the store can't be closed: the links would otherwise go on dialing.
                 await Links.DisposeAsync().ConfigureAwait(false);
             }
         }
@@ -272,7 +272,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
         _voter = await opener(this, cancellationToken).ConfigureAwait(false);
         try
         {
-            // Not before the voter is set: the handshake answers with its identity.
+            // Listens only after _voter is set: the handshake answers with the voter's identity.
             _voter.Listen();
         }
         catch
@@ -283,8 +283,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Reads the table from other voters while this one has no place in the group: it has their addresses, and shows
-    /// whether another silo of the same name runs.
+    /// Reads the table from other voters until this voter votes and knows a leader. The table has their addresses, and
+    /// shows whether another silo of the same name runs.
     /// </summary>
     private async Task FollowUntilVotesAsync(ILocalVoter voter)
     {
@@ -292,13 +292,13 @@ internal sealed class ClusteringNode : IAsyncDisposable
         {
             try
             {
-                // One that has worked with no group yet: all voters may have been created anew meanwhile.
+                // Uses a new client, which is not tied to a group yet: all voters may have been created anew meanwhile.
                 var client = new TableClient(Servers, Time);
                 Learn(await client.ReadAsync(isLinearizable: true, _stopping.Token).ConfigureAwait(false));
             }
             catch (Exception failure) when (failure is TableUnavailableException or WireFormatException)
             {
-                // Asked again. The voter says meanwhile that it waits for the table.
+                // The next round reads again. Meanwhile the voter reports that it waits for the table.
             }
 
             // Ends early, and without an exception, when the node stops.
@@ -318,8 +318,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
         _voter = null;
     }
 
-    // The own voter first: it answers without a connection. A voter that is frozen, or has no power, would take the
-    // whole time of an attempt, so those that are not heard are asked only where there is no other.
+    // The local voter comes first: it answers without a connection. A voter that is frozen or has no power would use up
+    // a whole attempt, so voters that don't answer heartbeats are asked only if there is no other.
     private List<ITableServer> Servers()
     {
         var servers = new List<ITableServer>();

@@ -7,7 +7,9 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>What a process needs to reach the voters; made from validated options.</summary>
 internal sealed record ClusteringNodeSettings
 {
-    /// <summary>Name of this process: a voter's, or any for others.</summary>
+    /// <summary>
+    /// Name of this process. A voter has its name from the list of voters; other processes may have any.
+    /// </summary>
     public required string Name { get; init; }
 
     /// <summary>The cluster's id.</summary>
@@ -22,7 +24,7 @@ internal sealed record ClusteringNodeSettings
     /// <summary>Address of the silo in this process; empty in a process without one.</summary>
     public string OwnSilo { get; init; } = "";
 
-    /// <summary>The secret that both ends of a connection prove to have.</summary>
+    /// <summary>The shared secret. Both ends of a connection prove that they know it.</summary>
     public string Secret { get; init; } = "";
 
     /// <summary>How long an operation of the table may take.</summary>
@@ -45,7 +47,7 @@ internal sealed record ClusteringNodeSettings
         string ownSilo
     )
     {
-        // The silo's own spelling of its name is the right one, also where a variable in capitals names it.
+        // Prefers the silo's own spelling of its name: an environment variable may name the voter in capitals.
         var own = isSilo ? OwnKey(options, name) : null;
         var voters = options.Voters.Select(voter => voter.Key == own ? KeyValuePair.Create(name, voter.Value) : voter);
         return new ClusteringNodeSettings
@@ -61,7 +63,7 @@ internal sealed record ClusteringNodeSettings
         };
     }
 
-    /// <summary>The key under which a silo is one of the voters; null if it is none.</summary>
+    /// <summary>The silo's key in the list of voters; null if the silo is not a voter.</summary>
     public static string? OwnKey(RaftClusteringOptions options, string name) =>
         options.Voters.Keys.FirstOrDefault(voter => string.Equals(voter, name, StringComparison.OrdinalIgnoreCase));
 

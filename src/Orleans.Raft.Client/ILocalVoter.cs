@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The voter that runs in this process, as the client of the table sees it. The silo's package has the implementation;
-/// a client has none, and needs no storage engine.
+/// The voter that runs in this process, as the table's client sees it. The silo's package implements it; a client has
+/// no voter, and so needs no storage engine.
 /// </summary>
 internal interface ILocalVoter : ITableServer, IAsyncDisposable
 {
@@ -12,7 +12,9 @@ internal interface ILocalVoter : ITableServer, IAsyncDisposable
     /// <summary>Why the voter takes no part in the group; empty while it does.</summary>
     string Trouble { get; }
 
-    /// <summary>How the voter's directory belongs to another cluster id; null while that has not shown.</summary>
+    /// <summary>
+    /// The error if the voter's directory belongs to another cluster id; null unless that was detected.
+    /// </summary>
     string? OtherCluster { get; }
 
     /// <summary>Whether the voter has a replica of the table and knows a leader.</summary>

@@ -12,8 +12,8 @@ namespace Orleans.Hosting;
 public static class RaftClusteringClientBuilderExtensions
 {
     /// <summary>
-    /// Finds gateways through the voters that <see cref="RaftClusteringOptions.Voters"/> names, and through those they
-    /// name.
+    /// Finds gateways through the voters that <see cref="RaftClusteringOptions.Voters"/> names, and through further
+    /// voters that the membership table names.
     /// </summary>
     /// <param name="builder">The client.</param>
     /// <param name="configure">Sets the options.</param>
@@ -25,8 +25,8 @@ public static class RaftClusteringClientBuilderExtensions
     }
 
     /// <summary>
-    /// Finds gateways through the voters that <see cref="RaftClusteringOptions.Voters"/> names, and through those they
-    /// name.
+    /// Finds gateways through the voters that <see cref="RaftClusteringOptions.Voters"/> names, and through further
+    /// voters that the membership table names.
     /// </summary>
     /// <param name="builder">The client.</param>
     /// <param name="configure">Sets the options, for instance from services.</param>

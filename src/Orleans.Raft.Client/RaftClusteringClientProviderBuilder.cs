@@ -8,8 +8,8 @@ using Orleans.Raft.Storage.Clustering;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// A client's clustering from configuration: <c>Orleans:Clustering:ProviderType = Raft</c>, further keys as the options
-/// are named.
+/// Sets up a client's clustering from configuration: <c>Orleans:Clustering:ProviderType = Raft</c>. The other keys have
+/// the names of the options.
 /// </summary>
 internal sealed class RaftClusteringClientProviderBuilder : IProviderBuilder<IClientBuilder>
 {

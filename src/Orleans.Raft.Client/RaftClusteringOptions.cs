@@ -21,10 +21,10 @@ public sealed class RaftClusteringOptions
     public string? SiloName { get; set; }
 
     /// <summary>
-    /// The voters: name → <c>host:port</c>. One, three or five; the port is clustering's own, beside silo and gateway
-    /// ports. The same names must be given on all silos; they count at the bootstrap of the cluster, and are later one
-    /// of the ways in which a voter is found. Names that differ in letter case only are the same voter, since keys of a
-    /// configuration have no case.
+    /// The voters: name → <c>host:port</c>. One, three or five; the port is for clustering alone, in addition to the
+    /// silo and gateway ports. All silos must list the same names. The list decides the voters when the cluster is
+    /// bootstrapped; later it is only one source of their addresses. Names that differ in letter case only are the same
+    /// voter, since configuration keys are case-insensitive.
     /// </summary>
     /// <value>Default: empty, which is refused.</value>
     public IDictionary<string, string> Voters { get; set; } =
@@ -39,8 +39,8 @@ public sealed class RaftClusteringOptions
     /// <summary>
     /// Address (and port, if it differs) to listen on, for instance <c>0.0.0.0</c> or <c>10.0.0.5:11000</c>.
     /// </summary>
-    /// <value>Default: loopback if the voter's own host in <see cref="Voters"/> is loopback, else all
-    /// addresses.</value>
+    /// <value>Default: loopback if the voter's own host in <see cref="Voters"/> is loopback; else all IPv6 addresses if
+    /// that host is an IPv6 address; else all IPv4 addresses.</value>
     public string? BindAddress { get; set; }
 
     /// <summary>
@@ -59,8 +59,8 @@ public sealed class RaftClusteringOptions
     public TimeSpan HeartbeatInterval { get; set; } = DefaultHeartbeatInterval;
 
     /// <summary>
-    /// Time without a leader after which a voter asks for votes, at least; up to twice that. At least five heartbeats,
-    /// at most 1 min.
+    /// Time without a leader after which a voter asks for votes; the actual wait is up to twice as long. At least five
+    /// heartbeats, at most 1 min.
     /// </summary>
     /// <value>Default: 1 s.</value>
     public TimeSpan ElectionTimeout { get; set; } = DefaultElectionTimeout;

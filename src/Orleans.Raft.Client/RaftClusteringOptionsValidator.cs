@@ -108,7 +108,8 @@ internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions optio
         }
     }
 
-    // .NET is asked, since it may find a private key in a store, too. It checks the options before it reads.
+    // Lets .NET check the options, since it may also find the private key in a certificate store. SslStream checks them
+    // before it reads, so an IOException from the empty stream means that they are valid.
     private static string? FindFault(SslServerAuthenticationOptions tls)
     {
         try

@@ -8,10 +8,11 @@ namespace Orleans.Raft.Storage.Clustering;
 internal static class RaftClusteringSection
 {
     /// <summary>
-    /// Sets the options that the section names. .NET's own binder is no choice: TLS options cannot come from text, and
-    /// the error about a misspelled time must name its key.
+    /// Sets the options that the section names. .NET's binder does not fit: TLS options cannot come from text, and the
+    /// error about a misspelled time must name its key.
     /// </summary>
-    /// <exception cref="OrleansConfigurationException">A time is no time, or a voter is no text.</exception>
+    /// <exception cref="OrleansConfigurationException">A time can't be parsed, or a voter is an object instead of a
+    /// string.</exception>
     public static void Bind(IConfigurationSection section, RaftClusteringOptions options)
     {
         options.SiloName = section[nameof(options.SiloName)] ?? options.SiloName;
@@ -32,7 +33,7 @@ internal static class RaftClusteringSection
                 );
             }
 
-            // The keys of a list are its items' places. An item without a name has its place as its name.
+            // The keys of an array are its indexes. An item without a name gets its index as its name.
             if (voter.Key.All(char.IsAsciiDigit) && voter.Value is { } item && item.Contains('='))
             {
                 AddVoters(item, options);
@@ -43,7 +44,7 @@ internal static class RaftClusteringSection
             }
         }
 
-        // One environment variable holds all of them as n1=host:port,n2=host:port.
+        // A single value, as from an environment variable, may hold all voters: n1=host:port,n2=host:port.
         AddVoters(voters.Value ?? "", options);
     }
 

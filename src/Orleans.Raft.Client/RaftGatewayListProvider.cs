@@ -17,10 +17,10 @@ internal sealed class RaftGatewayListProvider(ClusteringNode node, IOptions<Gate
     private readonly GatewayOptions _options = options.Value;
 
     /// <summary>
-    /// For how long a client avoids a gateway that announced its stop, or could not be reached, though the table shows
-    /// it as active. In a rolling restart the last silo to stop would otherwise be the only gateway left, since the
-    /// others did so before it: the client would go on calling through it, and what is under way when it closes gets no
-    /// answer before the response timeout.
+    /// How long a client avoids a gateway that announced its stop or could not be reached, although the table shows the
+    /// gateway as active. Short because of rolling restarts: the client would otherwise still avoid all restarted silos
+    /// and keep calling through the last silo to stop. Calls that are under way when that silo closes get no answer
+    /// before the response timeout.
     /// </summary>
     public TimeSpan MaxStaleness =>
         _options.GatewayListRefreshPeriod < LongestAvoidance ? _options.GatewayListRefreshPeriod : LongestAvoidance;

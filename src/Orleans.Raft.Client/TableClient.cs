@@ -5,13 +5,13 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Reads and changes the membership table through any voter, this process's own first. A change has a nonce, so that it
-/// is done once however often it is sent.
+/// Reads and changes the membership table through any voter, preferably the one in this process. Each change has a
+/// nonce, so that it is applied once however often it is sent.
 /// </summary>
 internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, TimeProvider time)
 {
-    // After as many attempts a read takes any voter's table, a writer's read does not wait for its turn, and a busy
-    // voter is left for the next.
+    // After this many attempts a local read accepts any voter's table, a writer's read no longer waits for its turn,
+    // and the client moves on from a busy voter to the next.
     private const int StrictAttempts = 8;
     private static readonly TimeSpan TryTime = TimeSpan.FromSeconds(2.5);
     private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(20);
@@ -74,8 +74,9 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         };
     }
 
-    /// <summary>Sends a request to one voter after the other until one has done it.</summary>
-    /// <exception cref="TableUnavailableException">None has in time, or one refuses it for good.</exception>
+    /// <summary>Sends a request to one voter after the other until a voter has carried it out.</summary>
+    /// <exception cref="TableUnavailableException">No voter has done so in time, or a voter refuses the request for
+    /// good.</exception>
     public Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
         SendAsync(kind, _ => body, cancellationToken);
 
@@ -130,7 +131,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         }
     }
 
-    // The one that answered last; else one after the other, the silent ones last.
+    // Chooses the wanted voter if it is available; else the voters in turn, the silent ones last.
     private ITableServer? Choose(string wanted, int attempt)
     {
         var all = servers();
@@ -158,7 +159,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         }
         catch (OperationCanceledException)
         {
-            // The next operation may have less time than one try takes; it must not spend that on the same server.
+            // The next operation may have less time than one attempt takes, and must not spend it on this server.
             _silent[server.Name] = time.GetTimestamp();
             _preferred = _preferred == server.Name ? "" : _preferred;
             return cancellationToken.IsCancellationRequested

@@ -39,18 +39,20 @@ internal sealed record SiloRow
 
     public ImmutableArray<Suspicion> Suspicions { get; init; } = [];
 
-    /// <summary>Index of the entry that wrote the row; times of being alive don't change it.</summary>
+    /// <summary>
+    /// Index of the entry that wrote the row; updates of <see cref="AliveTime"/> alone don't change it.
+    /// </summary>
     public long ETag { get; init; }
 
-    /// <summary>Names the change that wrote the row; empty for those of release 0397ad7.</summary>
+    /// <summary>Nonce of the change that wrote the row; empty for changes of release 0397ad7.</summary>
     public Guid Change { get; init; }
 
     /// <summary>Latest time at which anything was known of the silo, as Orleans reckons it for clean-up.</summary>
     public long LastKnown => Suspicions.Select(static vote => vote.Time).Append(StartTime).Append(AliveTime).Max();
 
     /// <summary>
-    /// The row of a silo whose process is over. One with a lease, which its fault zone says, is only marked: calls of it
-    /// may still be served (docs/safety.md#single-activation).
+    /// The row after the silo's process has ended. A silo with a lease (its fault zone is not 0) is only marked, not
+    /// declared dead: it may still be serving calls (docs/safety.md#single-activation).
     /// </summary>
     public SiloRow Ended(long etag) =>
         FaultZone == 0

@@ -17,7 +17,7 @@ internal enum TableCommandKind
     /// <summary>Replaces a row if its ETag and the table's are as expected.</summary>
     Update = 3,
 
-    /// <summary>Raises times of being alive.</summary>
+    /// <summary>Raises the silos' <c>IAmAlive</c> times.</summary>
     Alive = 4,
 
     /// <summary>Deletes rows of dead silos that were last heard of before a time.</summary>
@@ -40,7 +40,7 @@ internal sealed record TableCommand
 
     public long Sequence { get; init; }
 
-    /// <summary>Lowest sequence of the session that is still unanswered: what is below may be forgotten.</summary>
+    /// <summary>The session's lowest unanswered sequence number: answers below it may be forgotten.</summary>
     public long LowWater { get; init; }
 
     public SiloRow? Row { get; init; }
@@ -59,7 +59,7 @@ internal sealed record TableCommand
     /// <summary>For clean-up, in ticks of UTC.</summary>
     public long Before { get; init; }
 
-    /// <summary>Names the change: it is done once, however often it is sent.</summary>
+    /// <summary>Identifies the change, so that it is applied once however often it is sent.</summary>
     public Guid Nonce { get; init; }
 
     public VoterBinding? Voter { get; init; }
@@ -68,12 +68,12 @@ internal sealed record TableCommand
     public string OwnSilo { get; init; } = "";
 
     /// <summary>
-    /// Group whose table the caller has read: ETags and sessions are positions in its log. Empty where it has read
-    /// none.
+    /// The group whose table the caller has read: ETags and sessions are positions in that group's log. Empty if the
+    /// caller has read no table.
     /// </summary>
     public Guid Group { get; init; }
 
-    /// <summary>The cluster's id at a voter's start; empty in those of release 0397ad7.</summary>
+    /// <summary>The cluster's id, in a voter's start; empty in starts that release 0397ad7 wrote.</summary>
     public string Cluster { get; init; } = "";
 
     public byte[] Encode() =>
@@ -97,7 +97,7 @@ internal sealed record TableCommand
         }.ToByteArray();
 
     /// <summary>Reads a command; from untrusted bytes too.</summary>
-    /// <exception cref="WireFormatException">The bytes are no command of a known kind.</exception>
+    /// <exception cref="WireFormatException">The bytes are not a command of a known kind.</exception>
     public static TableCommand Decode(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.Command, TableCommand>(input, Of);
 

@@ -10,7 +10,7 @@ internal enum TableResult
     /// <summary>Done.</summary>
     Done = 1,
 
-    /// <summary>An ETag differed, or the row was there or wasn't.</summary>
+    /// <summary>An ETag differed, an insert found the row, or an update did not find it.</summary>
     Conflict = 2,
 
     /// <summary>The session is unknown, or the answer forgotten: whether it was applied earlier is unknown.</summary>
@@ -27,7 +27,7 @@ internal readonly record struct TableOutcome(TableResult Result, long Value = 0)
 {
     public byte[] Encode() => new Schema.Outcome { Result = (uint)Result, Value = (ulong)Value }.ToByteArray();
 
-    /// <exception cref="WireFormatException">The bytes are no outcome.</exception>
+    /// <exception cref="WireFormatException">The bytes are not an outcome.</exception>
     public static TableOutcome Decode(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.Outcome, TableOutcome>(input, static read =>
             new((TableResult)read.Result.ToCount((int)TableResult.OtherGroup), read.Value.ToNumber())

@@ -27,12 +27,12 @@ internal sealed record TableView(
         ImmutableSortedDictionary<long, VoterBinding>.Empty
     );
 
-    /// <summary>The group whose table it is; empty where that is not said.</summary>
+    /// <summary>The group that holds the table; empty if unknown.</summary>
     public Guid Group { get; init; }
 
     public byte[] Encode() => ToSchema().ToByteArray();
 
-    /// <exception cref="WireFormatException">The bytes are no table, or of a later format.</exception>
+    /// <exception cref="WireFormatException">The bytes are not a table, or have a later format.</exception>
     public static TableView Decode(ReadOnlyMemory<byte> input) => SchemaBytes.Read<Schema.State, TableView>(input, Of);
 
     internal Schema.State ToSchema() =>

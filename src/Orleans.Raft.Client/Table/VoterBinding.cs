@@ -6,8 +6,8 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Which store a replica of the group is bound to for good (docs/safety.md#bootstrap, #openings), and what its latest
-/// start announced.
+/// The store to which a replica of the group is bound for good (docs/safety.md#bootstrap, #openings), and what the
+/// voter announced at its latest start.
 /// </summary>
 internal sealed record VoterBinding
 {
@@ -16,7 +16,9 @@ internal sealed record VoterBinding
     /// <summary>Name of the silo.</summary>
     public string Name { get; init; } = "";
 
-    /// <summary>The name that the group has for the silo: names in configurations have no letter case.</summary>
+    /// <summary>
+    /// The silo's name within the group: lower case, since names in configurations are case-insensitive.
+    /// </summary>
     public string Key => Name.ToLowerInvariant();
 
     public Guid Store { get; init; }
@@ -27,18 +29,18 @@ internal sealed record VoterBinding
     /// <summary>Random number of that start's opening; empty before the first.</summary>
     public Guid Process { get; init; }
 
-    /// <summary>The address that it announced: a hint.</summary>
+    /// <summary>The address that the voter announced; only a hint.</summary>
     public string Address { get; init; } = "";
 
     /// <summary>
-    /// Address of the silo in which that start was; empty if there was none. A hint: voters of earlier versions don't
-    /// keep it, so no command's outcome may depend on it.
+    /// Address of the silo that hosted that start; empty if there was none. Only a hint: voters of earlier versions
+    /// don't keep it, so no command's outcome may depend on it.
     /// </summary>
     public string OwnSilo { get; init; } = "";
 
     public byte[] Encode() => ToSchema().ToByteArray();
 
-    /// <exception cref="WireFormatException">The bytes are no binding.</exception>
+    /// <exception cref="WireFormatException">The bytes are not a binding.</exception>
     public static VoterBinding Decode(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.Voter, VoterBinding>(input, Of);
 
@@ -67,8 +69,9 @@ internal sealed record VoterBinding
         };
 
     /// <summary>
-    /// True for an opening that is neither this one nor a later one: its directory was restored or copied. An equal
-    /// count is not enough, since a restored directory counts up to the same number (docs/safety.md#openings).
+    /// True if the given opening is neither the recorded one nor a later one: its directory was restored or copied.
+    /// Equal counters don't prove the same opening, since a restored directory counts up to the same number
+    /// (docs/safety.md#openings).
     /// </summary>
     public bool IsAheadOf(long openCounter, Guid incarnation) =>
         openCounter < OpenCounter || (openCounter == OpenCounter && incarnation != Process && Process != Guid.Empty);

@@ -10,7 +10,7 @@ internal enum AnswerStatus
     /// <summary>Done; the body holds what was asked for.</summary>
     Ok = 1,
 
-    /// <summary>Ask the leader, if one is named; else later.</summary>
+    /// <summary>Ask the leader if the answer names one; else ask again later.</summary>
     NotLeader = 2,
 
     /// <summary>Too much is waiting, or leadership is changing: ask again.</summary>
@@ -53,7 +53,7 @@ internal sealed record Answer(AnswerStatus Status)
             Text = Shortened(Text),
         }.ToByteArray();
 
-    /// <exception cref="WireFormatException">The bytes are no answer.</exception>
+    /// <exception cref="WireFormatException">The bytes are not an answer.</exception>
     public static Answer Decode(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.Answer, Answer>(input, static read => new((AnswerStatus)read.Status.ToCount())
             {
@@ -66,6 +66,6 @@ internal sealed record Answer(AnswerStatus Status)
     public override string ToString() =>
         $"{Status}{(Leader.Length > 0 ? $", leader {Leader}" : "")}{(Text.Length > 0 ? $": {Text}" : "")}";
 
-    // Readers take texts of at most 1,024 bytes; 300 characters are fewer in any alphabet.
+    // Readers accept texts of at most 1,024 bytes; 300 characters stay below that in any alphabet.
     internal static string Shortened(string text) => text.Length <= 300 ? text : text[..300];
 }

@@ -19,14 +19,14 @@ internal sealed class ClientConnection(FrameStream stream, PeerIdentity peer, Ti
     /// <summary>False while the answer to a heartbeat is overdue.</summary>
     public bool IsHeard => time.GetElapsedTime(Volatile.Read(ref _heard)) < TransportLimits.HeartbeatOverdue;
 
-    /// <summary>Sends a frame, or drops it when too much waits.</summary>
+    /// <summary>Sends a frame, or drops it when the queue is full.</summary>
     public bool TrySend(in Frame frame) => _frames.TrySend(frame);
 
-    /// <summary>Ends the connection once what waits has been sent.</summary>
+    /// <summary>Ends the connection once the queued frames have been sent.</summary>
     public void Close() => _frames.Close();
 
     /// <summary>Asks and waits for the answer.</summary>
-    /// <exception cref="TransportException">The connection ended before the answer, or too much waits.</exception>
+    /// <exception cref="TransportException">The connection ended before the answer, or its queue is full.</exception>
     public async Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken)
     {
         var id = Interlocked.Increment(ref _lastId);
@@ -34,7 +34,7 @@ internal sealed class ClientConnection(FrameStream stream, PeerIdentity peer, Ti
         _waiting[id] = answered;
         try
         {
-            // The end of the connection fails the requests that wait by then; a later one has to check the flag.
+            // RunAsync fails only the requests that are registered when it ends; a later request must check the flag.
             if (_hasEnded || !_frames.TrySend(new Frame(kind, id, body)))
             {
                 throw new TransportException($"The connection to {Peer.Silo} has ended or is clogged.");

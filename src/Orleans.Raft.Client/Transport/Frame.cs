@@ -10,7 +10,7 @@ internal enum FrameKind
     /// <summary>A heartbeat of the side that dialed.</summary>
     Heartbeat = 1,
 
-    /// <summary>Its answer.</summary>
+    /// <summary>The answer to a heartbeat.</summary>
     HeartbeatAnswer = 2,
 
     /// <summary>A batch of the group's channel, for the voter at the other end.</summary>
@@ -22,20 +22,20 @@ internal enum FrameKind
     /// <summary>A change of the table.</summary>
     Submit = 10,
 
-    /// <summary>The table, as <see cref="ReadMode"/> says.</summary>
+    /// <summary>A read of the table; the body starts with a <see cref="ReadMode"/>.</summary>
     Read = 11,
 
     /// <summary>Replace a voter.</summary>
     Replace = 14,
 
-    /// <summary>A request between voters, beside their channel.</summary>
+    /// <summary>A request between voters that does not go through their channel.</summary>
     Peer = 15,
 }
 
 /// <summary>One frame after the handshake.</summary>
 /// <param name="Kind">Decides what the body is.</param>
-/// <param name="Id">Ties an answer to its request; of the side that dialed.</param>
-/// <param name="Body">As the kind says.</param>
+/// <param name="Id">Ties an answer to its request; the side that dialed assigns it.</param>
+/// <param name="Body">The payload; its format depends on the kind.</param>
 internal readonly record struct Frame(FrameKind Kind, long Id, ReadOnlyMemory<byte> Body)
 {
     public byte[] Encode() =>
@@ -46,7 +46,7 @@ internal readonly record struct Frame(FrameKind Kind, long Id, ReadOnlyMemory<by
             Body = UnsafeByteOperations.UnsafeWrap(Body),
         }.ToByteArray();
 
-    /// <exception cref="WireFormatException">The bytes are no frame.</exception>
+    /// <exception cref="WireFormatException">The bytes are not a frame.</exception>
     public static Frame Decode(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.Frame, Frame>(input, static read =>
             new((FrameKind)read.Kind.ToCount(), read.Id.ToNumber(), read.Body.Memory)

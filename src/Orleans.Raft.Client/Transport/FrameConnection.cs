@@ -3,9 +3,9 @@ using System.Threading.Channels;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Either end of a connection after its handshake. The queue of outgoing frames is bounded in frames and bytes. A frame
-/// that finds it full is dropped: Raft repeats lost messages, and callers repeat requests. A write or a silence that
-/// takes too long ends the connection.
+/// Either end of a connection after its handshake. The queue of outgoing frames is bounded in frames and bytes. When
+/// the queue is full, new frames are dropped: Raft repeats lost messages, and callers repeat requests. The connection
+/// ends when a write takes too long or the peer is silent for too long.
 /// </summary>
 internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
 {
@@ -15,7 +15,7 @@ internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
     private long _bytes;
     private int _frames;
 
-    /// <summary>Queues a frame, or drops it and returns false: full, or the connection has ended.</summary>
+    /// <summary>Queues a frame. Drops it and returns false if the queue is full or the connection has ended.</summary>
     public bool TrySend(in Frame frame)
     {
         if (
@@ -32,12 +32,12 @@ internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
         return _queue.Writer.TryWrite(bytes);
     }
 
-    /// <summary>Takes no more frames, and ends the connection once those that wait have been sent.</summary>
+    /// <summary>Accepts no more frames, and ends the connection once the queued frames have been sent.</summary>
     public void Close() => _queue.Writer.TryComplete();
 
     /// <summary>Sends and receives until either end closes the connection; throws where it fails.</summary>
     /// <param name="onFrame">Takes each frame, with a token that is cancelled when the connection ends.</param>
-    /// <param name="silent">What the error says of an end that sends nothing.</param>
+    /// <param name="silent">Start of the error message for a peer that sends nothing.</param>
     /// <param name="cancellationToken">Ends the connection.</param>
     public async Task RunAsync(
         Action<Frame, CancellationToken> onFrame,
@@ -51,7 +51,7 @@ internal sealed class FrameConnection(FrameStream stream, TimeProvider time)
         await ending.CancelAsync().ConfigureAwait(false);
         Close();
 
-        // The half that ended second ended because of the first.
+        // Only the first half's outcome counts: the second half ended as a consequence.
         await Task.WhenAll(halves).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await first.ConfigureAwait(false);
     }

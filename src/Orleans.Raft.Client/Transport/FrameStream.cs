@@ -28,7 +28,7 @@ internal sealed class FrameStream(Stream stream)
         var length = got == HeaderBytes ? BinaryPrimitives.ReadUInt32LittleEndian(_header) : 0;
         if (maxBytes == TransportLimits.MaxHandshakeBytes && length > maxBytes && _header is [0x16, 0x03, ..])
         {
-            // So begins the first record of TLS.
+            // These bytes begin the first record of a TLS handshake.
             throw new TransportException(
                 "The other end speaks TLS, and this voter has no ServerTls: set that, or remove ClientTls there."
             );

@@ -12,9 +12,9 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <param name="Silo">Name of the silo or client.</param>
 /// <param name="Store">Store of a voter; empty for others.</param>
 /// <param name="OpenCounter">Which opening of the store.</param>
-/// <param name="Incarnation">Group it belongs to; empty while it knows none.</param>
-/// <param name="Process">Random, made at that opening: a directory restored from before it counts up to the same
-/// number, and has another value here.</param>
+/// <param name="Incarnation">The group that the end belongs to; empty while it knows none.</param>
+/// <param name="Process">Random value that is created at that opening. A directory restored from an earlier backup
+/// reaches the same counter again, but with another value here.</param>
 /// <param name="Address">Where a voter can be reached, by its own configuration; empty for others.</param>
 /// <param name="IsSilo">False for a client, which names no voters.</param>
 internal sealed record PeerIdentity(
@@ -35,9 +35,9 @@ internal sealed record PeerIdentity(
 }
 
 /// <summary>
-/// Both ends prove that they have the secret by a keyed hash over both nonces and their identities; the secret itself
-/// is not sent. The server sends a challenge, the client its identity, and the server its own, or the reason of a
-/// refusal. A client without the secret gets no reason.
+/// Both ends prove that they know the secret by a keyed hash over both nonces and their identities; the secret itself
+/// is not sent. The server sends a challenge, the client answers with its identity, and the server sends its own
+/// identity or the reason for a refusal. A client without the secret gets no reason.
 /// </summary>
 /// <param name="cluster">The cluster's id.</param>
 /// <param name="secret">What both ends must know.</param>
@@ -46,7 +46,7 @@ internal sealed record PeerIdentity(
 /// whose list may be incomplete.</param>
 internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity> self, string voters = "")
 {
-    /// <summary>The most frequent cause where something else than a voter answers.</summary>
+    /// <summary>Hint at the most frequent cause when something other than a voter answers.</summary>
     public const string PortHint =
         "Voters needs the port that a voter has for clustering, which is neither its silo port nor its gateway port.";
 
@@ -56,10 +56,14 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
 
     private readonly byte[] _key = SHA256.HashData(Encoding.UTF8.GetBytes("Orleans.Raft clustering 1\n" + secret));
 
-    /// <summary>The version that this end speaks. An earlier one only before a voter converts its data.</summary>
+    /// <summary>
+    /// The protocol version of this end. A voter uses an earlier version only before it converts its data.
+    /// </summary>
     public int Protocol { get; init; } = TransportLimits.Protocol;
 
-    /// <summary>The side that dialed. <paramref name="expected"/> is the voter that must answer.</summary>
+    /// <summary>
+    /// Runs the handshake as the dialing side. <paramref name="expected"/> is the voter that must answer.
+    /// </summary>
     /// <exception cref="TransportException">The other end is not that voter, does not know the secret, or
     /// refuses.</exception>
     /// <exception cref="SocketException">The voter takes no connections yet.</exception>
@@ -114,9 +118,9 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             );
     }
 
-    /// <summary>The side that was dialed.</summary>
+    /// <summary>Runs the handshake as the accepting side.</summary>
     /// <param name="stream">The connection.</param>
-    /// <param name="admit">Null to let the peer in, else why not.</param>
+    /// <param name="admit">Returns null to accept the peer, else the reason for refusing it.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="TransportException">The other end does not know the secret, or was refused.</exception>
     public async Task<PeerIdentity> AcceptAsync(
@@ -228,7 +232,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
                 + "make Voters equal everywhere"
             : null;
 
-    // Names of voters are keys of configurations, which have no letter case.
+    // Names of voters are configuration keys, which are case-insensitive.
     private static bool IsSame(string name, string other) =>
         string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
 

@@ -7,14 +7,14 @@ namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
 /// This process's connection to one voter, which is dialed again whenever it ends. Each connection belongs to one run
-/// of both processes: frames that waited on it are not sent on the next (docs/safety.md#incarnations).
+/// of both processes: frames that were queued on one connection are not sent on the next (docs/safety.md#incarnations).
 /// </summary>
 /// <param name="name">The voter that must answer.</param>
 /// <param name="handshake">Opens each connection.</param>
 /// <param name="addresses">Addresses of a voter as <c>host:port</c>; called before each dialing.</param>
 /// <param name="tls">For TLS, or none.</param>
 /// <param name="time">For waits.</param>
-/// <param name="logger">For failures, each once.</param>
+/// <param name="logger">Logs each failure once.</param>
 internal sealed partial class Link(
     string name,
     Handshake handshake,
@@ -30,7 +30,7 @@ internal sealed partial class Link(
     private Task _running = Task.CompletedTask;
     private string? _nextAddress;
 
-    // Written by the task that dials, and after its end by the disposal; read from any thread.
+    // Written by the dialing task, and by DisposeAsync after that task has ended; read from any thread.
     private volatile TaskCompletionSource<ClientConnection> _connecting = NewAttempt();
     private volatile TaskCompletionSource _dialNow = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile TransportException[] _failures = [];
@@ -38,22 +38,22 @@ internal sealed partial class Link(
     /// <inheritdoc/>
     public string Name { get; } = name;
 
-    /// <summary>Whether a failed attempt is repeated now; asked after each pause.</summary>
+    /// <summary>Whether to dial again after a failed attempt; called after each pause.</summary>
     public Func<bool> IsNeeded { get; init; } = static () => true;
 
-    /// <summary>Identity of the voter while a connection stands; null without one.</summary>
+    /// <summary>Identity of the voter while the link is connected; else null.</summary>
     public PeerIdentity? Peer => Current?.Peer;
 
-    /// <summary>Whether a connection stands, and the voter answers its heartbeats.</summary>
+    /// <summary>Whether the link is connected and the voter answers heartbeats.</summary>
     public bool IsHeard => Current is { IsHeard: true };
 
-    /// <summary>Why it could not be reached the last time; empty while a connection stands.</summary>
+    /// <summary>Why the voter could not be reached the last time; empty while the link is connected.</summary>
     public string Trouble { get; private set; } = "not dialed yet";
 
     /// <summary>How the lists of voters of both ends differ before the bootstrap; null where they don't.</summary>
     public string? Difference => Describe(TransportFailure.OtherVoters);
 
-    /// <summary>Why the voter refuses this process; null while it does not, or does not answer.</summary>
+    /// <summary>Why the voter refuses this process; null if the voter accepts it or does not answer.</summary>
     public string? Refusal => Describe(TransportFailure.Refusal);
 
     private ClientConnection? Current =>
@@ -71,17 +71,19 @@ internal sealed partial class Link(
         return Describe(TransportFailure.OtherProtocol);
     }
 
-    /// <summary>Dials at once if no connection stands.</summary>
+    /// <summary>Dials at once unless the link is connected.</summary>
     public void DialNow() => _dialNow.TrySetResult();
 
-    /// <summary>Ends the connection that stands; the next dialing tries this address first.</summary>
+    /// <summary>Ends the current connection; the next attempt tries this address first.</summary>
     public void MoveTo(string address)
     {
         Volatile.Write(ref _nextAddress, address);
         Current?.Close();
     }
 
-    /// <summary>Sends a message of the group if a connection stands; else it is lost, as on any network.</summary>
+    /// <summary>
+    /// Sends a message of the group if the link is connected; else the message is lost, as on any network.
+    /// </summary>
     public bool TrySend(ReadOnlyMemory<byte> body) => Current?.TrySend(new Frame(FrameKind.Message, 0, body)) ?? false;
 
     /// <inheritdoc/>
@@ -131,7 +133,9 @@ internal sealed partial class Link(
         }
     }
 
-    /// <summary>Tries the addresses in turn; stays until the connection has ended. False when there was none.</summary>
+    /// <summary>
+    /// Tries the addresses in turn, and runs the connection until it ends. False if no address connected.
+    /// </summary>
     private async Task<bool> ConnectAnyAsync()
     {
         var troubles = new List<string>();
@@ -152,8 +156,8 @@ internal sealed partial class Link(
             }
             catch (Exception failure)
             {
-                // Of any kind: the user's own code checks certificates, and an exception that ended the loop would end
-                // the link for good without a sign.
+                // Catches every exception: the user's own code checks certificates, and an exception that left the loop
+                // would silently end the link for good.
                 troubles.Add($"{address}: {failure.Message}");
                 failures.Add(failure);
                 isTrouble |= failure is not SocketException && Current is null;
@@ -184,7 +188,7 @@ internal sealed partial class Link(
 
         _connecting.SetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
 
-        // A voter that was away, and now answers but can't be talked to, is news.
+        // Logs anew when a voter that was away now answers, but fails the handshake.
         var what = isTrouble ? "trouble" : "away";
         if (
             !_stopping.IsCancellationRequested
@@ -246,7 +250,7 @@ internal sealed partial class Link(
         }
     }
 
-    /// <summary>The user's options for one host; the object itself may be in use on another connection.</summary>
+    /// <summary>Copies the user's options for one host: another connection may be using the original.</summary>
     internal static SslClientAuthenticationOptions OptionsFor(SslClientAuthenticationOptions given, string host)
     {
         var options = new SslClientAuthenticationOptions

@@ -4,14 +4,14 @@ namespace Orleans.Raft.Storage.Clustering;
 internal enum ReadMode : byte
 {
     /// <summary>
-    /// Everything that was acknowledged before. The address of a silo may follow that reads in order to write: the
-    /// leader's voter answers it in turn with others.
+    /// Everything that was acknowledged before the read. A silo that reads in order to write appends its address; the
+    /// leader then answers when it is that silo's turn.
     /// </summary>
     Linearizable = 0,
 
     /// <summary>
-    /// What this voter has applied, without asking a majority; refused while it knows no leader, since then its table
-    /// may be old.
+    /// What this voter has applied, without asking a majority. Refused while the voter knows no leader or lags, since
+    /// its table may then be old.
     /// </summary>
     Local = 1,
 

@@ -25,7 +25,9 @@ internal sealed class TransportException(string message, TransportFailure kind =
 {
     public TransportFailure Kind { get; } = kind;
 
-    /// <summary>A failed TLS handshake with its cause, which .NET often has in an inner exception only.</summary>
+    /// <summary>
+    /// Describes a failed TLS handshake with its cause, which .NET often puts in an inner exception only.
+    /// </summary>
     public static TransportException OfTls(Exception failure, string hint)
     {
         var cause = failure.GetBaseException();

@@ -16,37 +16,41 @@ internal static class TransportLimits
     /// <summary>Longest message after it: a snapshot of a table of many thousand rows.</summary>
     public const int MaxFrameBytes = 32 * 1024 * 1024;
 
-    /// <summary>Connections that have not finished the handshake; with one more the oldest is closed.</summary>
+    /// <summary>Most connections in the handshake at a time; a further connection closes the oldest.</summary>
     public const int MaxPendingHandshakes = 64;
 
-    /// <summary>All connections; one more is closed at once.</summary>
+    /// <summary>Most connections in all; a further connection is closed at once.</summary>
     public const int MaxConnections = 1024;
 
     /// <summary>
-    /// Connections from which on clients are refused. The rest is for voters and silos, which would otherwise lose the
-    /// group and the table.
+    /// Clients are refused beyond this many connections. The rest is reserved for voters and silos, which would
+    /// otherwise lose contact with the group and the table.
     /// </summary>
     public const int MaxClientConnections = MaxConnections - (2 * MaxPendingHandshakes);
 
-    /// <summary>Requests of one connection that are being answered; one more is answered as busy.</summary>
+    /// <summary>Most requests in progress on one connection; a further request is answered as busy.</summary>
     public const int MaxRequestsPerConnection = 32;
 
-    /// <summary>Frames that wait to be sent on one connection; one more is dropped.</summary>
+    /// <summary>Most frames queued on one connection; a further frame is dropped.</summary>
     public const int MaxQueuedFrames = 1024;
 
-    /// <summary>Bytes that wait to be sent on one connection; a frame that finds as many is dropped.</summary>
+    /// <summary>Most bytes queued on one connection; once they are reached, further frames are dropped.</summary>
     public const long MaxQueuedBytes = 16 * 1024 * 1024;
 
-    /// <summary>For the whole handshake, TLS included.</summary>
+    /// <summary>
+    /// Time limit of a handshake. The listener includes TLS in it; the dialing side allows as much again for TLS.
+    /// </summary>
     public static readonly TimeSpan HandshakeTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>For a TCP connection.</summary>
+    /// <summary>Time limit for establishing a TCP connection.</summary>
     public static readonly TimeSpan ConnectTime = TimeSpan.FromSeconds(2);
 
     /// <summary>Time between two heartbeats of the side that dialed.</summary>
     public static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>A voter that has sent nothing for so long is not asked for the table while another can be.</summary>
+    /// <summary>
+    /// A voter that has been silent this long is asked for the table only if no other voter is available.
+    /// </summary>
     public static readonly TimeSpan HeartbeatOverdue = HeartbeatInterval * 1.25;
 
     /// <summary>A connection on which no whole frame has arrived for so long is closed.</summary>
@@ -55,7 +59,7 @@ internal static class TransportLimits
     /// <summary>A write that takes longer closes the connection.</summary>
     public static readonly TimeSpan WriteTime = TimeSpan.FromSeconds(6);
 
-    /// <summary>Wait after the first failed dialing; doubles with each.</summary>
+    /// <summary>Wait after the first failed attempt to dial; doubles with each further failure.</summary>
     public static readonly TimeSpan FirstBackOff = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Longest wait before dialing again.</summary>

@@ -26,14 +26,14 @@ internal static class VoterAddress
     /// <summary>Reads an address to listen on, with a port of its own or the given one.</summary>
     public static bool TryParseBind(string bind, int port, out IPEndPoint address)
     {
-        // A number alone would be an address, too: 11311 is 0.0.44.47.
+        // Refuses a plain number, which would parse as an address: 11311 is 0.0.44.47.
         address = null!;
         if (bind.AsSpan().IndexOfAny('.', ':') < 0)
         {
             return false;
         }
 
-        // With its port first: IPAddress reads [::1]:11311, too, and drops the port.
+        // Tries IPEndPoint first: IPAddress also accepts [::1]:11311, and drops the port.
         if (IPEndPoint.TryParse(bind, out var parsed) && parsed.Port > 0)
         {
             address = parsed;

@@ -7,8 +7,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The voters as this process reaches them: a link to each. Addresses come from the configuration, from the voters
-/// themselves, and from the table. Names have no letter case.
+/// This process's links, one to each voter. Addresses come from the configuration, from the voters themselves, and from
+/// the table. Names are case-insensitive.
 /// </summary>
 /// <param name="self">Name of this process's voter, which gets no link; empty in a client.</param>
 /// <param name="handshake">Opens each connection.</param>
@@ -16,7 +16,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <param name="table">The table as this process knows it; null while it knows none.</param>
 /// <param name="tls">TLS of the connections; null for none.</param>
 /// <param name="time">For pauses and limits.</param>
-/// <param name="logger">For connections that come and fail.</param>
+/// <param name="logger">Logs connections and their failures.</param>
 internal sealed class VoterDirectory(
     string self,
     Handshake handshake,
@@ -43,7 +43,9 @@ internal sealed class VoterDirectory(
         }
     }
 
-    /// <summary>Dials each configured voter once. Describes one that speaks another protocol; null if none does.</summary>
+    /// <summary>
+    /// Dials each configured voter once. Describes a voter with another protocol; null if there is none.
+    /// </summary>
     public async Task<string?> FindOtherProtocolAsync()
     {
         var probes = configured
@@ -117,8 +119,9 @@ internal sealed class VoterDirectory(
         }
     }
 
-    // While all voters of the table are connected, any other link leads to one that was replaced, and does not dial.
-    // Otherwise the table may be old, or all voters were created anew, and any known name may be the way to them.
+    // While all voters of the known table are connected, any other link is taken to lead to a replaced voter, and does
+    // not dial. Otherwise all links dial: the table may be old, or all voters may have been created anew, and any known
+    // name may lead to the present voters.
     private bool IsAnyVoterMissing() =>
         table() is not { } known
         || known.Voters.Values.Any(voter => !IsSelf(voter.Name) && LinkTo(voter.Name)?.Peer is null);
