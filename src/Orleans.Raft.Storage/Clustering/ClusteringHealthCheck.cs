@@ -3,8 +3,8 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Whether this silo's own voter takes part. The silo works through the others while it does not, so nothing else shows
-/// that the membership table is one loss nearer to having no majority.
+/// Whether this silo's own voter takes part. While it does not, the silo works through the other voters, so only this
+/// check shows that the membership table is one failure closer to losing its majority.
 /// </summary>
 internal sealed class ClusteringHealthCheck(ClusteringNode node) : IHealthCheck
 {

@@ -15,7 +15,8 @@ internal sealed class ClusteringLifecycle(ClusteringNode node) : ILifecycleParti
             await node.DisposeAsync().ConfigureAwait(false)
         );
 
-        // A start that fails midway never reaches the last stage, and stops from where it was.
+        // Subscribes at two stages: a start that fails midway never reaches the last stage, and stops from the stage
+        // that it has reached.
         foreach (var stage in (int[])[ServiceLifecycleStage.Last, ServiceLifecycleStage.RuntimeGrainServices])
         {
             lifecycle.Subscribe(nameof(ClusteringLifecycle), stage, static _ => Task.CompletedTask, BeginStop);

@@ -8,9 +8,9 @@ namespace Orleans.Hosting;
 public static class RaftClusteringHealthChecksBuilderExtensions
 {
     /// <summary>
-    /// Adds the check <c>raft-clustering</c>, tagged <c>ready</c>. It is degraded while this silo is a clustering voter
-    /// and does not vote: its directory was lost, it has stopped, or it knows no leader. The silo serves all the same;
-    /// the description says what to do, and until that is done no other voter should be taken down.
+    /// Adds the check <c>raft-clustering</c>, tagged <c>ready</c>. The check is degraded while this silo is a
+    /// clustering voter and does not vote: the voter has lost its directory, has stopped, or knows no leader. The silo
+    /// still serves. The description says what to do; until that is done, no other voter should be taken down.
     /// </summary>
     /// <param name="builder">The health checks of a host whose silo has <c>UseRaftClustering</c>.</param>
     public static IHealthChecksBuilder AddRaftClustering(this IHealthChecksBuilder builder)

@@ -8,8 +8,8 @@ using Orleans.Raft.Storage.Clustering;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// A silo's clustering from configuration: <c>Orleans:Clustering:ProviderType = Raft</c>, further keys as the options are
-/// named. The client's is <see cref="RaftClusteringClientProviderBuilder"/>.
+/// Sets up a silo's clustering from configuration: <c>Orleans:Clustering:ProviderType = Raft</c>. The other keys have
+/// the names of the options. Clients use <see cref="RaftClusteringClientProviderBuilder"/>.
 /// </summary>
 internal sealed class RaftClusteringProviderBuilder : IProviderBuilder<ISiloBuilder>
 {

@@ -2,7 +2,7 @@ using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Clustering;
 
-/// <summary>Errors of the control group: for its callers each means that the table can't be had now.</summary>
+/// <summary>Errors of the control group. To callers they all mean that the table is unavailable for now.</summary>
 internal sealed class TableErrors : IGroupErrors
 {
     /// <inheritdoc/>

@@ -8,18 +8,19 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// A voter: this silo's replica of the control group that holds the membership table, over TCP and in a directory of
-/// its own, since it must run before Orleans does. Serves the silos and clients that ask for the table.
+/// A voter: this silo's replica of the control group that holds the membership table. It uses TCP and a separate
+/// directory, since it must run before Orleans does. Serves the silos and clients that ask for the table.
 /// </summary>
 internal sealed partial class Voter : ILocalVoter, ITransportHandler
 {
-    // Batches that wait to be taken; more are lost, as on any network.
+    // Most batches queued for the channels; further batches are dropped, as on any network.
     private const int MaxQueued = 4096;
 
-    // Entries that a table may be behind which is given without asking a majority.
+    // Most entries by which the table may lag for a read that asks no majority.
     private const int MaxLag = 8;
 
-    // From a silo's read to its write: a round trip, and a fsync. A silo that stops waits for two seconds in all.
+    // Covers the time from a silo's read to its write: a round trip and an fsync. Kept short, since a stopping silo
+    // waits for two seconds in all.
     private static readonly TimeSpan WriterTurn = TimeSpan.FromSeconds(0.5);
     private static readonly TimeSpan BetweenSteps = TimeSpan.FromMilliseconds(100);
 
@@ -144,7 +145,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         IStateStore? states = null;
         try
         {
-            // The earlier release can't read a converted directory: its cluster would have lost this vote for good.
+            // Checks before converting: the earlier release can't read a converted directory, so a cluster that still
+            // runs that release would lose this vote for good.
             if (
                 store.Groups.Contains(EarlierTable.LogGroup)
                 && await EarlierSilos.FindAsync(settings, node, cancellationToken).ConfigureAwait(false) is { } other
@@ -180,7 +182,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     /// <inheritdoc/>
     public void Start()
     {
-        // The saved state may name voters that the configuration does not, and no entry is applied without them.
+        // The saved state may name voters that the configuration lacks, and without links to them no entry commits.
         _voters.Learn(Table?.Voters.Values ?? []);
         _silo.StartReplicas(_channels);
         _silo.Start();
@@ -200,7 +202,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         }
         finally
         {
-            // The port is free again also when the store can't be closed.
+            // Frees the port even if the store can't be closed.
             await _listener.DisposeAsync().ConfigureAwait(false);
         }
 
@@ -233,7 +235,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             && live.OpenCounter < peer.OpenCounter
         )
         {
-            // After a power cut this ends with the old connection, some seconds later; the newcomer asks again.
+            // After a power cut the old connection times out within seconds; the new process dials until then.
             return $"opening {live.OpenCounter} of store {peer.Store:N} still answers at its address, this is "
                 + $"{peer.OpenCounter}: its directory was copied, or it has only just ended.";
         }
@@ -259,10 +261,12 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             throw new TransportException($"{peer} has no store, and sends a message of the group.");
         }
 
-        // Two processes have one name. Handshakes of the one would break the channel to the other.
+        // Two processes have the same name. Drops the batch of the process that the link does not lead to: its
+        // handshakes would break the channel to the other.
         if (_voters.LinkTo(peer.Silo) is { Peer: { } live } link && live.Store != peer.Store)
         {
-            // The link has reached the other process while the voter was away, and would stay there.
+            // If the sender has the bound store, the link reached the wrong process while the voter was away, and would
+            // never leave it by itself.
             var bound = _silo.Catalog.Current?.BindingOf(peer.Silo.ToLowerInvariant());
             if (bound?.Store == peer.Store && peer.Address != live.Address)
             {
@@ -350,7 +354,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
         if (body.Length is > 1 and <= SchemaBytes.MaxTextBytes)
         {
-            // All that write take turns at one voter: the leader's.
+            // All writers take their turns at the same voter: the leader.
             if (FindLeader(group) is { } elsewhere)
             {
                 return elsewhere;
@@ -360,12 +364,12 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             await _turns.WaitAsync(writer, cancellationToken).ConfigureAwait(false);
         }
 
-        // A voter that has no replica any more, or none yet, asks those that have one.
+        // On a voter without a replica, the group's client asks the voters that have one.
         var read = await group.Client.ReadAsync(TableMachine.TableQuery, cancellationToken).ConfigureAwait(false);
         return Answer.Ok(read);
     }
 
-    // Where the leader is, if that is not here.
+    // Null if this voter leads; else the answer that redirects to the leader, or says that there is none.
     private Answer? FindLeader(GroupRuntime group)
     {
         if (IsLeader)
@@ -401,8 +405,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         return Answer.Ok(await group.Client.ProposeAsync(proposal, cancellationToken).ConfigureAwait(false));
     }
 
-    // One step of replacing a voter. The client asks again until it is done. The leader does it: it is the one that the
-    // newcomer has to find, and does once it is called.
+    // One step of replacing a voter; the client asks again until the replacement is done. Runs on the leader: the
+    // newcomer has to find the leader, and does so when the leader dials it.
     private async Task<Answer> ReplaceAsync(VoterBinding request, CancellationToken cancellationToken)
     {
         var catalog = await _silo.Control.ReadAsync(cancellationToken).ConfigureAwait(false);
@@ -472,7 +476,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             : Answer.Busy("the group has not answered in time");
     }
 
-    // Records in the table where this voter is, and in which silo: the silos of its earlier processes are dead.
+    // Records this voter's address and silo in the table, which ends the rows of the voter's earlier processes.
     private async Task AnnounceAsync()
     {
         var start = new TableCommand
@@ -499,7 +503,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         }
         catch (OperationCanceledException)
         {
-            // Stopped before; its next process says it for both.
+            // The voter stopped before the start was recorded; its next start makes up for that.
         }
     }
 
@@ -514,8 +518,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
             if (_silo.Progress.Refusal is not null)
             {
-                // The table judges by the counter alone. It would take an earlier copy that was started often enough
-                // for the voter's latest opening, end the original's silo, and refuse the original from then on.
+                // A refused directory records no start. The table judges by the counter alone: it would take an earlier
+                // copy that was started often enough for the voter's latest opening, end the original's silo, and
+                // refuse the original from then on.
                 return true;
             }
 
@@ -525,7 +530,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         }
         catch (TableUnavailableException)
         {
-            // No majority has answered; said again in a moment.
+            // No majority has answered; the caller tries again shortly.
             return false;
         }
     }

@@ -6,8 +6,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The links between voters as the control group needs them: the voters are the cluster's members, and the links carry
-/// its channels. The group has all names in small letters.
+/// Adapts the links between voters for the control group: the voters are the cluster's members, and the links carry its
+/// channels. The group has all names in lower case.
 /// </summary>
 internal sealed class VoterMembers(ClusteringNode node) : IClusterMembers, IChannelTransport, IPeers
 {
@@ -36,14 +36,14 @@ internal sealed class VoterMembers(ClusteringNode node) : IClusterMembers, IChan
     /// <inheritdoc/>
     public bool IsGone(string silo) => !IsActive(silo);
 
-    // The cluster layer asks this for silos without Raft only, and each link leads to a voter.
+    // The cluster layer calls this only for silos without Raft, and every voter has Raft.
     /// <inheritdoc/>
     public Task<bool> IsInServiceAsync(string address) => Task.FromResult(false);
 
     /// <inheritdoc/>
     public void Heard(string silo, string? address)
     {
-        // The handshake has brought the address before.
+        // Nothing to do: the handshake has already supplied the address.
     }
 
     /// <inheritdoc/>

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>What a voter needs beside the settings of its process: address, directory, and the group's times.</summary>
 internal sealed record VoterSettings
 {
-    // A tick is half a heartbeat interval, so that elections are spread in steps finer than it.
+    // A tick is half a heartbeat interval, so that election timeouts are spread in finer steps than heartbeats.
     public const int HeartbeatTicks = 2;
 
     /// <summary>The process that the voter runs in.</summary>
@@ -44,10 +44,12 @@ internal sealed record VoterSettings
     /// <summary>Entries that are kept for voters that are a little behind.</summary>
     public int TailEntries { get; init; } = 100;
 
-    /// <summary>How long silos of release 0397ad7 are listened for: twice their longest pause in dialing.</summary>
+    /// <summary>
+    /// How long to listen for silos of release 0397ad7: twice their longest pause between attempts to dial.
+    /// </summary>
     public TimeSpan EarlierSilosTime { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>The settings of a silo's voter; null where the options name the silo as no voter.</summary>
+    /// <summary>The settings of a silo's voter; null if the options don't list the silo as a voter.</summary>
     /// <param name="options">Validated options.</param>
     /// <param name="process">Settings of the silo's process.</param>
     /// <param name="serviceId">The service that the data belongs to.</param>
@@ -85,7 +87,7 @@ internal sealed record VoterSettings
     }
 
     /// <summary>Starts a listener at the voter's address.</summary>
-    /// <exception cref="InvalidOperationException">The address cannot be had.</exception>
+    /// <exception cref="InvalidOperationException">The address can't be bound.</exception>
     public void StartListening(Listener listener)
     {
         try
@@ -102,7 +104,9 @@ internal sealed record VoterSettings
         }
     }
 
-    /// <summary>The address to listen on, of a voter that has <paramref name="own"/> in the list of voters.</summary>
+    /// <summary>
+    /// The address to listen on, for a voter whose address in the list of voters is <paramref name="own"/>.
+    /// </summary>
     public static IPEndPoint Bind(RaftClusteringOptions options, string own)
     {
         VoterAddress.TryParse(own, out var host, out var port);

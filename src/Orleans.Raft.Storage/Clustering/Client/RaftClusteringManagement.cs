@@ -31,7 +31,7 @@ internal sealed partial class RaftClusteringManagement(ClusteringNode node, ILog
             throw new ArgumentException($"'{newAddress}' is no address; expected host:port.", nameof(newAddress));
         }
 
-        // While a replacement of the same name is under way there are two: the older one goes.
+        // During a replacement under the same name two voters have that name; the older one is to be replaced.
         var view = await ReadAsync(cancellationToken).ConfigureAwait(false);
         var old = view.Voters.Values.FirstOrDefault(voter =>
             string.Equals(voter.Name, name, StringComparison.OrdinalIgnoreCase)

@@ -7,8 +7,8 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>Orleans' membership table, kept in the clustering group.</summary>
 /// <param name="node">Knows the voters.</param>
 /// <param name="ownSilo">Address of this silo.</param>
-/// <param name="membership">Orleans' own options, in which a silo that is alone ends its gossip.</param>
-/// <param name="logger">For what is waited for.</param>
+/// <param name="membership">Orleans' own options; a stopping silo without a majority turns gossip off in them.</param>
+/// <param name="logger">Logs what the silo waits for.</param>
 internal sealed partial class RaftMembershipTable(
     ClusteringNode node,
     string ownSilo,
@@ -30,9 +30,9 @@ internal sealed partial class RaftMembershipTable(
     private volatile bool _isActive;
 
     /// <summary>
-    /// Waits until the group exists and answers. It has no limit of its own: the first start of a cluster waits for all
-    /// voters, later ones for a majority (docs/safety.md#bootstrap, #concurrent-start); now and then a line says for
-    /// whom.
+    /// Waits until the group exists and answers, without a time limit: the first start of a cluster waits for all
+    /// voters, later starts for a majority (docs/safety.md#bootstrap, #concurrent-start). Logs now and then which
+    /// voters are missing.
     /// </summary>
     /// <exception cref="OrleansConfigurationException">The group does not exist yet, and most of the voters are
     /// configured with another list of voters; or the own voter's directory has another cluster id.</exception>
@@ -83,9 +83,9 @@ internal sealed partial class RaftMembershipTable(
     }
 
     /// <summary>
-    /// Voters that have just started declare rows of their earlier runs dead. The first read waits a moment for that,
-    /// so that the start does not try to reach silos that are gone. The moment begins with the first answer: before it
-    /// there was no leader to take the entry.
+    /// A voter that has just started declares the rows of its earlier runs dead. The first read waits up to
+    /// <see cref="StartsKnownAfter"/> for that, so that the starting silo does not try to reach silos that are gone.
+    /// The wait begins with the first answer: before that there was no leader to accept the voter's entry.
     /// </summary>
     private async Task ReadKnowingStartsAsync(CancellationToken cancellationToken)
     {
@@ -141,9 +141,9 @@ internal sealed partial class RaftMembershipTable(
         CancellationToken cancellationToken
     )
     {
-        // The others evict a silo that has been joining for longer than MaxJoinAttemptTime. Orleans counts it from
-        // before the wait for the voters, which has no limit. The entry itself is changed, since Orleans judges by it
-        // here, too.
+        // Other silos evict a silo that has been joining for longer than MaxJoinAttemptTime. Orleans takes StartTime
+        // before the wait for the voters, which has no limit, so StartTime is reset here. The caller's entry itself is
+        // changed, since Orleans in this silo judges by that entry, too.
         if (entry.Status is SiloStatus.Created or SiloStatus.Joining && entry.SiloAddress.ToParsableString() == ownSilo)
         {
             entry.StartTime = node.Time.GetUtcNow().UtcDateTime;
@@ -211,7 +211,7 @@ internal sealed partial class RaftMembershipTable(
             node.Learn(view);
             if (_isAlone && _last is { } alone && alone.Version > view.Version)
             {
-                // The versions that this silo has used alone are skipped: its next write is none of them.
+                // Skips the versions that this silo used locally while it was alone: its next write must not reuse one.
                 view = view with { Version = alone.Version };
             }
 
@@ -223,8 +223,8 @@ internal sealed partial class RaftMembershipTable(
         {
             BecomeAlone(failure.Message);
 
-            // Orleans may have heard by gossip of what came after the last read. It would pass over an older version,
-            // and go on activating grains.
+            // Takes the local voter's table if it is newer than the last read. Orleans may have learned a newer version
+            // by gossip; it would ignore an older version, and go on activating grains.
             _last = node.Voter?.Table is { } own && own.Version > _last.Version ? own : _last;
             return _last;
         }
@@ -253,13 +253,13 @@ internal sealed partial class RaftMembershipTable(
     private Task<TableResult> SubmitAsync(TableCommand command, CancellationToken cancellationToken) =>
         node.RunAsync(token => node.Client.ChangeAsync(command, token), TimeWhenStopping, cancellationToken);
 
-    // Orleans reads the table before it writes the own row, which it does while the silo starts or stops. The first
-    // time it only looks. A silo that was alone has no time to wait for a turn.
+    // Orleans reads the table before each write of the silo's own row, and writes that row while the silo starts or
+    // stops. No write follows Orleans' first read. A silo that was alone has no time to wait for a turn.
     private bool IsAboutToWrite => _hasLooked && !_isAlone && (!_isActive || node.IsStopping);
 
-    // For the other silos this one will have crashed; they find out by probing, as they would anyway
-    // (docs/safety.md#last-silo). So they must not hear of it by gossip: Orleans takes a version for the same rows
-    // everywhere, and the table will give this one to others.
+    // Records the silo's end locally only. To the other silos it will have crashed, which they detect by probing
+    // (docs/safety.md#last-silo). Gossip must not spread this change: Orleans assumes that a version means the same
+    // rows everywhere, and the real table will use this version for other rows.
     private bool AcceptAlone(TableCommand command)
     {
         membership.UseLivenessGossip = false;
@@ -287,8 +287,8 @@ internal sealed partial class RaftMembershipTable(
         }
     }
 
-    // A silo that got no answer asks again: the voters may only have been electing, and its row has to be marked dead.
-    // For a moment each time, until the group has a leader again; then for as long as before.
+    // A silo that got no answer keeps asking: the voters may only have been electing, and its row has to be marked
+    // dead. Each attempt gets the short limit until the local voter knows a leader again, then the normal limit.
     private TimeSpan TimeWhenStopping =>
         _isAlone && node.Voter is not { HasLeader: true } ? StillAloneAfter : AloneAfter;
 

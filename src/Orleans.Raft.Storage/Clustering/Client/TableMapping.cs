@@ -21,7 +21,9 @@ internal static class TableMapping
             Suspicions = [.. (entry.SuspectTimes ?? []).Select(ToSuspicion)],
         };
 
-    /// <summary>The command that writes a row, if the table, and for an update the row, still has its ETag.</summary>
+    /// <summary>
+    /// The command that writes a row if the table's ETag, and for an update the row's ETag, is unchanged.
+    /// </summary>
     public static TableCommand ToCommand(
         TableCommandKind kind,
         MembershipEntry entry,
@@ -76,11 +78,11 @@ internal static class TableMapping
         }
     }
 
-    /// <summary>An ETag that is not one of ours fits nothing.</summary>
+    /// <summary>Parses an ETag. An ETag that this table did not issue becomes 0, which matches nothing.</summary>
     public static long ETag(string? etag) =>
         long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out var index) ? index : 0;
 
-    /// <summary>Orleans takes times without a kind for UTC.</summary>
+    /// <summary>Ticks of UTC. Like Orleans, treats a time of unspecified kind as UTC.</summary>
     public static long Ticks(DateTime time) =>
         time.Kind is DateTimeKind.Local ? time.ToUniversalTime().Ticks : time.Ticks;
 

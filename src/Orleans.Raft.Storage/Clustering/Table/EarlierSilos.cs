@@ -4,8 +4,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Finds silos of release 0397ad7 that still run, before a voter converts its directory. Voters are dialed. Other silos
-/// have no port for that, but dial every voter, and say who they are to one that speaks their protocol.
+/// Finds silos of release 0397ad7 that still run, before a voter converts its directory. Other voters are dialed. Silos
+/// that don't vote have no port to dial, but they dial every voter, and identify themselves to a listener that speaks
+/// their protocol.
 /// </summary>
 internal sealed class EarlierSilos : ITransportHandler
 {

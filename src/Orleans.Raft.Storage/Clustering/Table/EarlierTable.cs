@@ -7,10 +7,10 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Opens the directory of a voter as release 0397ad7 has left it: the log and the snapshots of the membership table
-/// were two groups of their own there. What it holds becomes the log and the state of a control group, position by
-/// position, so that every voter comes to the same without asking another. All of it is one write: a crash leaves the
-/// old or the new.
+/// Converts a voter's directory of release 0397ad7, in which the log and the snapshots of the membership table were two
+/// separate groups. They become the log and the state of a control group. Each entry keeps its position, so that all
+/// voters get the same result without asking each other. The conversion takes effect with one write: a crash leaves
+/// either the old or the new format.
 /// </summary>
 internal static class EarlierTable
 {
@@ -20,7 +20,7 @@ internal static class EarlierTable
     /// <summary>The group whose last entry was the saved state.</summary>
     public static readonly RaftGroupId StateGroup = new("clustering-state", 0);
 
-    /// <summary>Converts the directory, if it is one of these.</summary>
+    /// <summary>Converts the directory if it has that release's format.</summary>
     /// <param name="store">The voter's log.</param>
     /// <param name="states">Its saved states.</param>
     /// <param name="cluster">The cluster's id.</param>
@@ -43,8 +43,8 @@ internal static class EarlierTable
         var note = Schema.VoterMetadata.Parser.ParseFrom(former.Metadata.Span);
         var control = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken).ConfigureAwait(false);
 
-        // A voter that was added and has received nothing yet joins anew, with the place that it was given. It may have
-        // voted all the same, so every voter keeps its term and vote.
+        // A voter that was added and has no saved state yet joins anew, with the place that it was given. Even such a
+        // voter may have voted, so every voter keeps its term and vote.
         if (ReadState(saved.Reader) is { } state)
         {
             var catalog = CatalogOf(state.Table, former.Reader.InitialState.ConfState);
@@ -92,7 +92,7 @@ internal static class EarlierTable
             catalog.PlacementOf(CatalogGroups.MetaId)!.Replicas
         )
         {
-            // These directories don't note their introductions.
+            // Directories of that release don't record their introductions.
             Introduced = null,
         };
 
@@ -115,8 +115,8 @@ internal static class EarlierTable
         await states.FlushAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    // What a nonce does today it did not do there, and voters that have saved their states since would not agree with
-    // those that read the log.
+    // Clears the nonce: the present release recognizes repeated changes by it, and that release did not. Voters that
+    // replay the log would otherwise disagree with voters that have saved the result.
     private static Entry Convert(Entry entry)
     {
         if (entry is not { Type: EntryType.EntryNormal, Data.IsEmpty: false })
@@ -141,7 +141,7 @@ internal static class EarlierTable
         batch.Append(control, Read(LogGroup, former, former.FirstIndex).ConvertAll(Convert));
     }
 
-    // An entry that is left out would be a decision that this voter has acknowledged and forgets.
+    // Reads all entries or throws: leaving one out would make this voter forget a decision that it has acknowledged.
     private static List<Entry> Read(RaftGroupId group, ILogReader log, long first)
     {
         var entries = new List<Entry>();

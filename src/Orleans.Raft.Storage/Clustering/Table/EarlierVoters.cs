@@ -6,14 +6,16 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The voters of release 0397ad7 as a catalog. Each voter has saved its state at another entry and reads the later
-/// changes from its log, so both ways lead through one function (docs/safety.md#earlier-directories).
+/// Builds a catalog from the voters of release 0397ad7. Each voter has saved its state at a different entry and reads
+/// later changes from its log. All must get the same catalog, so saved states and changes both go through
+/// <see cref="Of"/> (docs/safety.md#earlier-directories).
 /// </summary>
 internal static class EarlierVoters
 {
     /// <summary>
-    /// True until the first silo introduces itself, which comes after all entries of the earlier release. From then on
-    /// the configuration follows the catalog.
+    /// Whether the catalog is still derived from the group's configuration. True until the first silo introduces
+    /// itself, which happens after all entries of the earlier release; from then on the configuration follows the
+    /// catalog.
     /// </summary>
     public static bool FollowsConfiguration(Catalog catalog) => catalog.Silos.All(static silo => silo.OpenCounter == 0);
 
@@ -21,7 +23,9 @@ internal static class EarlierVoters
     public static PlacedReplica Place(VoterBinding voter) =>
         new(voter.Replica, voter.Key, voter.Store, IsLeaving: false);
 
-    /// <summary>The catalog after a change in the log, which has the binding of a new voter as its context.</summary>
+    /// <summary>
+    /// The catalog after a configuration change. The change's context holds the binding of a new voter.
+    /// </summary>
     public static Catalog Change(Catalog catalog, long index, ConfChangeV2 change, ConfState members)
     {
         var placement = catalog.PlacementOf(CatalogGroups.MetaId)!;
@@ -44,10 +48,10 @@ internal static class EarlierVoters
 
     /// <summary>The catalog of a configuration.</summary>
     /// <param name="cluster">The group's incarnation.</param>
-    /// <param name="index">Entry as of which it is.</param>
+    /// <param name="index">Index of the entry that the catalog reflects.</param>
     /// <param name="replicas">The replicas in the order of their numbers; removed ones may be among them.</param>
     /// <param name="members">The configuration.</param>
-    /// <param name="removed">Numbers that are over.</param>
+    /// <param name="removed">Numbers of removed replicas, which are never used again.</param>
     public static Catalog Of(
         Guid cluster,
         long index,
@@ -58,8 +62,9 @@ internal static class EarlierVoters
     {
         var present = replicas.ExceptBy(removed, static replica => replica.Replica).ToArray();
 
-        // A newcomer without a vote leaves: which voter it was to replace is not stored, and that one may be back on its
-        // own directory. A voter that is being replaced keeps its replica: the outgoing half may need its vote.
+        // A learner is marked as leaving: the log does not say which voter it was to replace, and that voter may be
+        // back on its own directory. An outgoing voter is marked, too, but keeps its replica: the outgoing half may
+        // need its vote.
         var leaving = members.Learners.Union(members.VotersOutgoing.Except(members.Voters)).ToArray();
         var placement = new GroupPlacement(
             CatalogGroups.MetaId,
@@ -68,7 +73,8 @@ internal static class EarlierVoters
             [.. removed.Order()]
         );
 
-        // Without openings: starts in the log don't change the catalog. The table has them, and voters admit by it.
+        // The bindings have no open counters, since starts in the log don't change the catalog. The table has the
+        // counters, and voters check connections against the table.
         var silos = placement
             .Replicas.GroupBy(static replica => replica.Silo)
             .Select(static same => same.FirstOrDefault(static replica => !replica.IsLeaving) ?? same.Last())

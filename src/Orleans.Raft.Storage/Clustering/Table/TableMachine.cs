@@ -9,19 +9,19 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// State of the control group that holds the membership table: the catalog, which says whose store votes, and the
-/// table. Commands and queries of the table are marked by their first byte; the others are the catalog's.
+/// State of the control group that holds the membership table: the catalog, which says which stores vote, and the
+/// table. The first byte marks commands and queries of the table; all others go to the catalog.
 /// </summary>
 internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMachine
 {
-    // Tag of a field that no message of the catalog has, with bytes as its value.
+    // The protobuf tag of a bytes field that no message of the catalog has.
     private const byte Mark = (15 << 3) | 2;
 
     private readonly MetaMachine _catalog;
     private readonly string _cluster;
     private TableState _table = new();
 
-    // What the last start on each store said of its voter. A name has two stores while one replaces the other.
+    // What the last start on each store announced. During a replacement one name has two stores.
     private readonly SortedDictionary<Guid, VoterBinding> _starts = [];
 
     /// <summary>Creates an empty table.</summary>
@@ -34,7 +34,9 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
         Publish();
     }
 
-    /// <summary>Runs on the replica's scheduler after a change of the table, with the silo whose row it was.</summary>
+    /// <summary>
+    /// Raised on the replica's scheduler after a command of the table, with the silo of its row, if any.
+    /// </summary>
     public event Action<string>? Changed;
 
     /// <summary>The query for the table.</summary>
@@ -46,7 +48,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     /// <summary>Set when the stored table has turned out to be another cluster's; read from any thread.</summary>
     public string? OtherCluster { get; private set; }
 
-    /// <summary>A command of the table as the group takes it.</summary>
+    /// <summary>Marks a command of the table, so that it can be proposed to the group.</summary>
     public static byte[] Wrap(ReadOnlySpan<byte> command) => [Mark, .. command];
 
     /// <inheritdoc/>
@@ -105,8 +107,8 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     }
 
     /// <summary>
-    /// Changes of voters that release 0397ad7 has put into the log: they brought the new voter's binding with them, and
-    /// nothing else says that a voter has gone. Today the catalog says both before.
+    /// Applies changes of voters that release 0397ad7 has put into the log. Such a change carries the new voter's
+    /// binding, and is the only record that a voter has left. The present release writes both to the catalog first.
     /// </summary>
     public void OnConfigured(CommandPosition position, ConfChangeV2 change, ConfState members)
     {
@@ -120,8 +122,8 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
         }
     }
 
-    // Commands are decoded before they are proposed, so this one is of a later release. Passing over it would leave
-    // this voter with another table than those that understand it (docs/safety.md#feature-levels).
+    // Commands are decoded before they are proposed, so an unreadable command comes from a later release. Skipping it
+    // would leave this voter with a different table than the voters that understand it (docs/safety.md#feature-levels).
     private static TableCommand Decode(CommandPosition position, ReadOnlyMemory<byte> command)
     {
         try
@@ -160,12 +162,12 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
     {
         if (command.Cluster.Length > 0)
         {
-            // Until a state is saved, only the starts say whose table this is.
+            // Until a state is saved, only the start commands record which cluster the table belongs to.
             RequireCluster(command.Cluster);
         }
 
-        // Release 0397ad7, whose commands have no nonce here, judged a start by its replica and not by its name. Voters
-        // that apply its log again must agree with those that have saved the result.
+        // Release 0397ad7, whose converted commands have no nonce, judged a start by its replica number instead of its
+        // name. Voters that replay its log must agree with voters that have saved the result.
         var (start, isEarlier) = (command.Voter!, command.Nonce == Guid.Empty);
         var former = _starts.GetValueOrDefault(start.Store);
         var isBound = isEarlier
@@ -179,7 +181,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
         start = start with { Name = isEarlier ? former!.Name : start.Name, OwnSilo = command.OwnSilo };
         if (command.OwnSilo.Length > 0 && start.OpenCounter > (former?.OpenCounter ?? 0))
         {
-            // That release ended the silo of the last start by a command of its own.
+            // Release 0397ad7 ended the silo of the previous start with a separate command.
             var lastSilo = isEarlier ? "" : (former ?? StartOf(start.Key))?.OwnSilo ?? "";
             _table.EndEarlierSilos(position.Index, start.Name, command.OwnSilo, lastSilo);
         }
@@ -199,7 +201,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
         View = _table.View with { Group = known.Cluster, Voters = TableView.Empty.Voters.SetItems(voters) };
     }
 
-    // Of a start with another store only name and address apply.
+    // If the known start is of another store, only its name and address are used.
     private VoterBinding VoterOf(PlacedReplica placed)
     {
         var start = _starts.GetValueOrDefault(placed.Store) ?? StartOf(placed.Silo) ?? new() { Name = placed.Silo };

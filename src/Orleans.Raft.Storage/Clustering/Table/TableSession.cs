@@ -24,7 +24,7 @@ internal sealed class TableSession(long id)
     /// <summary>Sequences below are forgotten.</summary>
     public long LowWater { get; private set; }
 
-    /// <summary>The remembered answer, or that it is forgotten; false when the command is new.</summary>
+    /// <summary>Gets the remembered answer, or Expired if it was forgotten. False if the command is new.</summary>
     public bool TryAnswer(long sequence, out TableOutcome outcome)
     {
         outcome = new TableOutcome(TableResult.Expired);

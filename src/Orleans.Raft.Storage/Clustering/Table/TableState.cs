@@ -4,18 +4,18 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The membership table as replicated state: rows, and what is left of the sessions of release 0397ad7. Every replica
-/// applies the same entries and comes to the same bytes; no clock, no chance. Used by one thread; what
-/// <see cref="View"/> returns may be read by any.
+/// The membership table as replicated state: the rows, and the remaining sessions of release 0397ad7. Every replica
+/// applies the same entries and gets the same bytes; nothing depends on a clock or on randomness. Used by one thread;
+/// any thread may read what <see cref="View"/> returns.
 /// </summary>
 internal sealed class TableState
 {
-    // Sessions of commands that release 0397ad7 has put into the log. They decide what such a command does when the log
-    // is applied again; commands since then have the group's own sessions.
+    // Sessions of commands that release 0397ad7 has put into the log. They decide the outcome of such a command when
+    // the log is replayed. Later commands use the group's own sessions.
     private readonly SortedDictionary<long, TableSession> _sessions = [];
     private const int MaxSessions = 1000;
 
-    // Names the command that emptied the table last.
+    // Nonce of the last command that emptied the table.
     private Guid _deletion;
 
     /// <summary>The table now, without its voters.</summary>
@@ -31,7 +31,7 @@ internal sealed class TableState
     }
 
     /// <summary>Reads a state.</summary>
-    /// <exception cref="FormatException">It is no state.</exception>
+    /// <exception cref="FormatException">The message is not a valid state.</exception>
     public static TableState Of(Schema.State read)
     {
         var state = new TableState
@@ -73,13 +73,13 @@ internal sealed class TableState
     }
 
     /// <summary>
-    /// A voter has started anew: the silos that earlier processes of it have left in the table are dead.
+    /// Ends the rows that earlier processes of a restarted voter have left in the table (<see cref="SiloRow.Ended"/>).
     /// </summary>
-    /// <param name="index">Index of the entry that says it.</param>
-    /// <param name="name">Name of the voter and, mostly, of its silos. Orleans draws others for silos without
-    /// one.</param>
-    /// <param name="ownSilo">The silo that it is in now.</param>
-    /// <param name="lastSilo">The silo in which it was before; empty if that is not known.</param>
+    /// <param name="index">Index of the entry that records the start.</param>
+    /// <param name="name">Name of the voter, and usually of its silos. Orleans gives a random name to a silo that has
+    /// none.</param>
+    /// <param name="ownSilo">Address of the voter's present silo.</param>
+    /// <param name="lastSilo">Address of the voter's previous silo; empty if unknown.</param>
     public void EndEarlierSilos(long index, string name, string ownSilo, string lastSilo)
     {
         var over = View
@@ -123,14 +123,14 @@ internal sealed class TableState
         var isExpected = command.Kind is TableCommandKind.Insert ? present is null : present?.ETag == command.RowETag;
         if (!isExpected || command.VersionETag != View.VersionETag)
         {
-            // A silo that got no answer sends its change again, perhaps through another voter. It is done if the row
-            // is still as this very change has written it.
+            // A silo that got no answer sends its change again, perhaps through another voter. The repeat counts as
+            // done if this same change was the last to write the row.
             var isRepeat = command.Nonce != Guid.Empty && present?.Change == command.Nonce;
             return new TableOutcome(isRepeat ? TableResult.Done : TableResult.Conflict);
         }
 
-        // Another silo's vote carries the time it read with; a later one may have been logged meanwhile
-        // (docs/safety.md#alive-times).
+        // A silo that votes against another writes back the alive time that it has read; a later time may have been
+        // logged meanwhile (docs/safety.md#alive-times).
         var aliveTime = Math.Max(row.AliveTime, present?.AliveTime ?? 0);
         var rows = View.Rows.SetItem(
             row.Silo,
@@ -178,7 +178,7 @@ internal sealed class TableState
 
         _deletion = nonce;
 
-        // The version goes on: a silo that still runs must not mistake the empty table for an older one.
+        // The version keeps rising: a running silo must not mistake the empty table for an older one.
         View = View with { Version = unchecked(View.Version + 1), VersionETag = index, Rows = TableView.Empty.Rows };
         return new TableOutcome(TableResult.Done);
     }

@@ -1,8 +1,8 @@
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Gives silos turns to change the table: a silo reads it and then writes against what it has read, and of many that do
-/// so at once only one would succeed. A turn ends with the write, or after a while.
+/// Gives silos turns to change the table. A silo's write is conditional on what it has read, so of many silos that read
+/// at the same time only one would succeed. A turn ends with the write, or after a time limit.
 /// </summary>
 /// <param name="turn">Longest turn.</param>
 /// <param name="time">Measures it.</param>
@@ -14,8 +14,8 @@ internal sealed class WriterTurns(TimeSpan turn, TimeProvider time)
     private long _begun;
 
     /// <summary>
-    /// Completes when it is the silo's turn. After two turns of waiting it may read all the same: the worst that can
-    /// come of it is a conflict.
+    /// Completes when it is the silo's turn, or after waiting for the length of two turns. Reading out of turn causes
+    /// at worst a conflict.
     /// </summary>
     public async Task WaitAsync(string silo, CancellationToken cancellationToken)
     {

@@ -3,10 +3,12 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>What a voter does with what arrives.</summary>
 internal interface ITransportHandler
 {
-    /// <summary>Null to let a peer in that knows the secret, else why not.</summary>
+    /// <summary>
+    /// Judges a peer that knows the secret. Returns null to accept it, else the reason for refusing it.
+    /// </summary>
     string? Admit(PeerIdentity peer);
 
-    /// <summary>A message of the group. Never waits: what cannot be taken is dropped.</summary>
+    /// <summary>Receives a message of the group. Never waits: drops the message if it can't be queued.</summary>
     void OnBatch(PeerIdentity peer, ReadOnlyMemory<byte> body);
 
     /// <summary>A request; answers in bounded time.</summary>

@@ -34,7 +34,7 @@ internal sealed partial class Listener(
     public int ConnectionCount => _connections.Count;
 
     /// <summary>Starts to listen.</summary>
-    /// <exception cref="SocketException">The address cannot be had.</exception>
+    /// <exception cref="SocketException">The address can't be bound.</exception>
     public void Start(IPEndPoint address)
     {
         _socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
@@ -114,12 +114,12 @@ internal sealed partial class Listener(
         }
         catch (Exception) when (_stopping.IsCancellationRequested)
         {
-            // Closed from this side: no reason for a line.
+            // This side closed the connection: nothing to log.
         }
         catch (Exception failure)
         {
-            // Of any kind: certificates are judged by code that is not ours, and what closes a connection is worth its
-            // line.
+            // Catches every exception: the user's code checks certificates, and every reason for closing a connection
+            // is worth logging.
             hadRoom &= peer is not null || _pending.Remove(pending);
             LogClosed(remote, peer?.ToString() ?? "a stranger", hadRoom ? failure.Message : NoRoom);
         }

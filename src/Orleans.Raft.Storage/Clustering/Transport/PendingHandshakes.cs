@@ -3,16 +3,16 @@ using System.Net.Sockets;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Connections that are not through the handshake, oldest first. When there are too many the oldest goes, not the
-/// newcomer: a peer is through in milliseconds, so connections that are held open without a handshake push out only
-/// each other.
+/// Connections that have not finished the handshake, oldest first. When there are too many, the oldest is closed
+/// instead of the new one: a real peer finishes in milliseconds, so connections that are held open without a handshake
+/// displace only each other.
 /// </summary>
 internal sealed class PendingHandshakes
 {
     private readonly Lock _gate = new();
     private readonly LinkedList<Socket> _pending = new();
 
-    /// <summary>Takes a connection in; closes the oldest one if that makes too many.</summary>
+    /// <summary>Adds a connection; closes the oldest one if the list is full.</summary>
     public LinkedListNode<Socket> Add(Socket connection)
     {
         Socket? oldest = null;
@@ -33,7 +33,7 @@ internal sealed class PendingHandshakes
     }
 
     /// <summary>
-    /// Takes a connection out, because its handshake or itself has ended; false if it had to make room before.
+    /// Removes a connection that has finished its handshake or has ended; false if it was already closed to make room.
     /// </summary>
     public bool Remove(LinkedListNode<Socket> pending)
     {

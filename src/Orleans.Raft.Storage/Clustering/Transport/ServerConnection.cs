@@ -3,8 +3,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// One accepted connection, from its handshake until it ends. Whatever arrives, it costs bounded memory and time
-/// and ends with one exception, whose message is the one log line.
+/// One accepted connection, from its handshake until it ends. Any input costs bounded memory and time. A failure ends
+/// the connection with a single exception, whose message is logged once.
 /// </summary>
 internal sealed class ServerConnection(
     FrameStream stream,
@@ -20,7 +20,7 @@ internal sealed class ServerConnection(
     public Task ServeAsync(CancellationToken cancellationToken) =>
         _frames.RunAsync(OnFrame, "No whole frame arrived", cancellationToken);
 
-    // Never waits: behind a request may be the very message of the group that lets the requests before it be answered.
+    // Never waits: the next frame may be the Raft message that earlier requests need for their answers.
     private void OnFrame(Frame frame, CancellationToken cancellationToken)
     {
         switch (frame.Kind)
