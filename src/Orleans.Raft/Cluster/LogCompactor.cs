@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster;
 /// Saves the states of a silo's replicas and cuts their logs: one flush of the state store for all groups that need it.
 /// </summary>
 /// <param name="settings">This silo.</param>
-/// <param name="shared">What its replicas have in common; gets the share of each log.</param>
+/// <param name="shared">What the replicas have in common; receives the size limit of each log.</param>
 /// <param name="groups">The silo's groups.</param>
 internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettings shared, GroupRegistry groups)
 {
@@ -29,16 +29,15 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
     /// <summary>One round.</summary>
     public async Task RunOnceAsync(CancellationToken stopping)
     {
-        // What one log may take is little; what thousands may is a disk, or all memory. Never so little that a follower
-        // that is a moment behind would need a snapshot.
+        // Divides one budget among the logs, since thousands of small logs can fill a disk or all memory. The minimum
+        // keeps a follower that is briefly behind from needing a snapshot.
         shared.MaxLogBytes = Math.Max(
             settings.LeastCompactionBytes,
             settings.CompactionBytes / Math.Max(16, groups.Replicas.Count())
         );
 
-        // A sleeping replica's log does not grow; what was left of it by a flush that failed is tried again now and
-        // then. And all others would wait for a replica that hangs, as long as a request may take, and for each of
-        // many.
+        // A sleeping replica's log does not grow, so only every 15th round checks it, in case an earlier flush failed.
+        // Hanging replicas are left out: each would delay all others by a request timeout.
         var looksAtAll = _rounds++ % 15 == 0;
         var damaged = shared.Store.GetStatus().DamagedGroups;
         var due = groups
@@ -51,8 +50,8 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
         await SaveAndCutAsync(due, damaged, stopping);
         foreach (var group in damaged)
         {
-            // An entry that can't be read may be why the replica has faulted. It would keep on the disk whatever all
-            // groups write from then on.
+            // The unreadable entry may be why the replica has faulted. Unless it is cut, that entry keeps everything
+            // that all groups write later on the disk.
             if (groups.ReplicaOf(group) is not { Fault: not null } faulted)
             {
                 continue;
@@ -61,7 +60,7 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
             await faulted.CutFaultedAsync(stopping);
             if (shared.Store.GetStatus().DamagedGroups.Contains(group) && _reported.Add((group, faulted.Id.Value)))
             {
-                // What it has yet to apply is not cut: it may be the last copy.
+                // Entries that the replica has not applied are not cut: they may be the last copy.
                 LogKeepsLog(settings.Logger, group, faulted.Id.Value, settings.Silo);
             }
         }
@@ -85,7 +84,7 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
             }
             catch (TimeoutException)
             {
-                // It has faulted meanwhile or is very busy; the next round tries again.
+                // The replica has faulted meanwhile or is very busy; the next round tries again.
             }
         }
 

@@ -6,12 +6,12 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// All that a silo has of Raft: groups and replicas over its stores, channels to the other silos, and its part in the
-/// cluster's decisions. Puts the parts together and runs them, from the opening of the stores to their end.
+/// A silo's Raft parts: groups and replicas over its stores, channels to the other silos, and its share in the
+/// cluster's decisions. Puts the parts together and runs them, from opening the stores to closing them.
 /// </summary>
 internal sealed partial class RaftSilo
 {
-    // How long what goes on in the background may take to end when the silo closes, and how long replicas may.
+    // How long CloseAsync waits for background work, and for replicas, to end.
     private static readonly TimeSpan BackgroundLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReplicaLimit = TimeSpan.FromSeconds(10);
 
@@ -109,7 +109,7 @@ internal sealed partial class RaftSilo
     /// <summary>Its channels.</summary>
     public ChannelHub Channels { get; }
 
-    /// <summary>Hands what arrives on them to the groups.</summary>
+    /// <summary>Hands what arrives on the channels to the groups.</summary>
     public ChannelRouter Router { get; }
 
     /// <summary>Sends requests to other silos.</summary>
@@ -118,7 +118,7 @@ internal sealed partial class RaftSilo
     /// <summary>What is decided, as known here.</summary>
     public CatalogView Catalog { get; }
 
-    /// <summary>Decides.</summary>
+    /// <summary>Reads and changes the catalog.</summary>
     public ControlGroup Control { get; }
 
     /// <summary>Writes down what operators ask for.</summary>
@@ -142,7 +142,7 @@ internal sealed partial class RaftSilo
     /// <summary>Makes replicas.</summary>
     public ReplicaFactory Replicas { get; }
 
-    /// <summary>Take leadership over.</summary>
+    /// <summary>Hands leadership to other silos.</summary>
     public Successors Successors { get; }
 
     /// <summary>Hands over and drains when the silo stops.</summary>
@@ -162,7 +162,7 @@ internal sealed partial class RaftSilo
 
     /// <summary>
     /// Opens the groups that the store has. Their replicas take no part before <see cref="StartReplicas"/>. Returns
-    /// why they must not be opened, or null.
+    /// null, or the reason why the groups must not be opened.
     /// </summary>
     public async Task<string?> OpenAsync(CancellationToken cancellationToken)
     {
@@ -183,8 +183,8 @@ internal sealed partial class RaftSilo
     }
 
     /// <summary>
-    /// Lets the replicas run, beside the channels: on the channels' scheduler a state machine that does not return
-    /// would keep the whole silo from hearing the others.
+    /// Lets the replicas run on the thread pool. On the channels' scheduler, a state machine that does not return would
+    /// keep the whole silo from receiving messages.
     /// </summary>
     /// <param name="scheduler">Runs the channels, one piece of work at a time.</param>
     public void StartReplicas(IReplicaScheduler scheduler)
@@ -251,12 +251,12 @@ internal sealed partial class RaftSilo
         await WithinAsync(Task.WhenAll(CancelAsync(), _background), BackgroundLimit);
         if (_ticker is not null)
         {
-            // A tick under way could undo what comes next: that clients have given up for good.
+            // Waits for a running tick, which could otherwise undo the clients' final GiveUp below.
             await _ticker.DisposeAsync();
         }
 
-        // Where the start failed before the replicas ran: a replica with a waiting request would wait for its scheduler
-        // for ever, and this method for the replica.
+        // Needed if the start failed before the replicas ran: a replica with a pending request would wait for its
+        // scheduler for ever, and this method would wait for the replica.
         _unstarted.GoOnWith(PoolScheduler.Instance);
         foreach (var group in Groups.All)
         {
@@ -274,7 +274,7 @@ internal sealed partial class RaftSilo
         }
         finally
         {
-            // A state store that can't be closed is no reason to leave the log without its closing mark.
+            // The log gets its closing mark even if the state store can't be closed.
             await _store.DisposeAsync();
             LogClosed(_settings.Logger, _settings.Silo);
         }
@@ -308,8 +308,8 @@ internal sealed partial class RaftSilo
         }
         catch (Exception exception)
         {
-            // Groups that are open go on; new ones will not come. Shown in status and log, since only a restart
-            // helps.
+            // Open groups keep working, but no new groups are opened. Only a restart helps, so status and log show the
+            // failure.
             Progress.WaitsFor = Progress.Failure = $"it has stopped following the catalog: {exception.Message}";
             LogFollowingFailed(_settings.Logger, _settings.Silo, exception);
         }
@@ -433,7 +433,7 @@ internal sealed partial class RaftSilo
             GatherReads = true,
             ReadRequestsConfirm = true,
 
-            // The catalog is read by all silos as they apply it.
+            // The meta group announces commits at once: silos act on the catalog when their replica applies it.
             DeferCommitNews = !string.Equals(family, CatalogGroups.MetaId.Name, StringComparison.Ordinal),
         };
 
@@ -452,7 +452,7 @@ internal sealed partial class RaftSilo
             Metrics = _settings.Metrics,
         };
 
-    // Drivers of backing storages are cancelled, too, and may do anything then: wait for their database, or throw.
+    // Cancelling also runs callbacks of backing storages' drivers, which may wait for their database, or throw.
     private async Task CancelAsync()
     {
         try

@@ -26,7 +26,7 @@ internal sealed record RaftSiloSettings
     public IReadOnlyList<string> InitialSilos { get; init; } = [];
 
     /// <summary>
-    /// Silos of which those with Raft storage are the initial ones where <see cref="InitialSilos"/> is empty.
+    /// If <see cref="InitialSilos"/> is empty, those of these silos that have Raft storage are the initial silos.
     /// </summary>
     public IReadOnlyCollection<string> Voters { get; init; } = [];
 
@@ -35,7 +35,7 @@ internal sealed record RaftSiloSettings
         new Dictionary<string, FamilySettings>();
 
     /// <summary>
-    /// Makes the control group's state machine around the catalog, which it has to answer an empty query with.
+    /// Wraps the catalog in the control group's state machine, which must answer an empty query with the catalog.
     /// </summary>
     public Func<MetaMachine, IStateMachine> ControlMachine { get; init; } = static catalog => catalog;
 
@@ -43,7 +43,7 @@ internal sealed record RaftSiloSettings
     public required IGroupErrors Errors { get; init; }
 
     /// <summary>
-    /// Timeouts, limits and the read mode of a family's nodes. The rest is alike for all groups, whatever is set here.
+    /// Timeouts, limits and the read mode of a family's nodes. The silo overrides the switches that all groups share.
     /// </summary>
     public required Func<string, RaftConfig> Node { get; init; }
 
@@ -65,24 +65,22 @@ internal sealed record RaftSiloSettings
     /// <summary>How long a silo with an empty directory runs before the replicas that it lost are replaced.</summary>
     public required TimeSpan ReplacementDelay { get; init; }
 
-    /// <summary>
-    /// How often a silo looks whether it should lead a group; null where leaders stay where they are.
-    /// </summary>
+    /// <summary>How often a silo checks whether it should lead a group; null turns balancing off.</summary>
     public TimeSpan? LeaderBalancingInterval { get; init; }
 
     /// <summary>
-    /// After a start any replica of a group may campaign first, in turn; else the one that was created first, and the
-    /// others only when it does not.
+    /// If true, any replica of a group may campaign first after a start, in turn. If false, the replica that was
+    /// created first campaigns, and the others only if it does not.
     /// </summary>
     public bool AnyLeadsFirst { get; init; }
 
-    /// <summary>What helps where a majority of the control group's directories is lost for good.</summary>
+    /// <summary>The advice for operators when a majority of the control group's directories is lost for good.</summary>
     public string LastResort { get; init; } = "recover from one survivor (docs/operations.md, recover --from-survivor)";
 
     /// <summary>Ticks without work after which a group sleeps; 0 for never.</summary>
     public int SleepAfterTicks { get; init; }
 
-    /// <summary>Commands, and likewise reads, to one group that may wait.</summary>
+    /// <summary>Most commands that may wait for one group; the same limit applies to reads.</summary>
     public int MaxWaiting { get; init; } = 10_000;
 
     /// <summary>Bytes that a command, a query or an answer may have.</summary>
@@ -98,27 +96,27 @@ internal sealed record RaftSiloSettings
     public required int WindowBytes { get; init; }
 
     /// <summary>
-    /// Whether states are saved and logs cut: not where states are kept in memory and logs on disk, since the states
-    /// are then rebuilt from their logs at every start.
+    /// Whether states are saved and logs are cut. False if states are kept in memory and logs on disk, since every
+    /// start then rebuilds the states from the logs.
     /// </summary>
     public bool Compacts { get; init; } = true;
 
-    /// <summary>Saved entries from which on a log is cut.</summary>
+    /// <summary>A log is due to be cut once a cut would drop this many entries.</summary>
     public long CompactionEntries { get; init; } = 10_000;
 
-    /// <summary>Saved entries that are kept all the same.</summary>
+    /// <summary>Entries that a cut keeps although the saved state covers them.</summary>
     public long TailEntries { get; init; } = 1_000;
 
     /// <summary>Bytes that all logs may take together before they are cut.</summary>
     public long CompactionBytes { get; init; } = 4L << 30;
 
-    /// <summary>Bytes that each log may take however many there are.</summary>
+    /// <summary>Bytes that each log may take, however many logs share <see cref="CompactionBytes"/>.</summary>
     public long LeastCompactionBytes { get; init; } = 16 << 20;
 
     /// <summary>Measures time.</summary>
     public required TimeProvider Time { get; init; }
 
-    /// <summary>The silo's monotonic time; one for all parts, which compare what they measure.</summary>
+    /// <summary>The silo's monotonic clock. All parts share it, since they compare their readings.</summary>
     public IReplicaClock Clock => field ??= new SystemClock(Time);
 
     /// <summary>Takes figures.</summary>

@@ -20,8 +20,8 @@ internal static partial class RoundLoop
     }
 
     /// <summary>
-    /// Runs a round each time that a wait ends with true. An exception ends only the round that throws it: else the silo
-    /// would go on without the loop, and nothing would show it.
+    /// Runs a round each time that <paramref name="wait"/> returns true. An exception ends only its own round:
+    /// otherwise the silo would silently go on without the loop.
     /// </summary>
     public static async Task RunAsync(
         Func<CancellationToken, ValueTask<bool>> wait,
@@ -46,7 +46,7 @@ internal static partial class RoundLoop
         }
         catch (Exception) when (stopping.IsCancellationRequested)
         {
-            // The silo stops, and what a round needs may have gone before it.
+            // The silo is stopping, and parts that a round needs may already be closed.
         }
     }
 

@@ -5,8 +5,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Brings a silo to the catalog's desired state: with each change, and once a second, since a change may also be needed
-/// here that no other silo knows of.
+/// Brings a silo to the catalog's desired state. Runs after each change of the catalog, and also once a second, since
+/// this silo may have work to do without such a change.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="record">Its record.</param>
@@ -43,8 +43,8 @@ internal sealed partial class CatalogFollower(
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
-        // A silo without a replica of the control group has to fetch the catalog; one that holds one fetches it too,
-        // now and then, since it may have been removed without hearing of it.
+        // A silo without a replica of the control group fetches the catalog in every round. A silo with a replica
+        // fetches it in every fifth round, since the replica may have been removed without learning of it.
         if (!catalog.IsFollowed || _rounds++ % 5 == 0)
         {
             await catalog.FetchAsync(record.Value.Genesis);

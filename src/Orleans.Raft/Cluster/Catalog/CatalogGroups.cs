@@ -5,7 +5,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
-/// <summary>The groups of a cluster, as the catalog's few numbers spell them out.</summary>
+/// <summary>Derives the groups of a cluster, and their placements, from the catalog.</summary>
 internal static class CatalogGroups
 {
     /// <summary>The meta group, whose first members are the founders.</summary>
@@ -32,7 +32,7 @@ internal static class CatalogGroups
     public const int DefaultReplicationFactor = 3;
 
     /// <summary>
-    /// A family as it is made now: on all silos in service, with fewer replicas where there are fewer.
+    /// Completes a planned family: spreads it over all silos in service, with at most one replica of a group on each.
     /// </summary>
     public static CatalogFamily Create(Catalog catalog, CatalogFamily planned)
     {
@@ -41,8 +41,9 @@ internal static class CatalogGroups
     }
 
     /// <summary>
-    /// Silos that keep a group of a new family from having a leader. Without one its replicas can't be replaced either:
-    /// those on silos that don't know the family yet never ran, and are lost with what a silo keeps in memory.
+    /// Silos that would keep a group of a new family from electing a leader, because they don't know the family yet.
+    /// Without a leader the group's replicas can't be replaced either. Replicas on such silos never ran, and are lost
+    /// if the silo keeps its data in memory and stops.
     /// </summary>
     public static ImmutableArray<string> FindLeaderless(CatalogFamily family, Func<string, bool> knows) =>
         [
@@ -93,8 +94,8 @@ internal static class CatalogGroups
             return placement;
         }
 
-        // No replica was ever moved: every store is still the one that the group began on, else it had been written
-        // down.
+        // The catalog stores a placement once a replica moves or a store is replaced. Without one, the group is still
+        // on its first stores.
         if (group == MetaId)
         {
             var founders = catalog.Silos.Where(silo => !silo.Replica.IsNone).ToArray();
@@ -115,7 +116,7 @@ internal static class CatalogGroups
         PlacementOf(catalog, group)!
             .Replicas.Where(replica => BindingOf(catalog, replica.Silo)?.Store == replica.Store);
 
-    /// <summary>Commands that a group passes over, or for which that is requested.</summary>
+    /// <summary>Commands that a group skips, or has been asked to skip.</summary>
     public static ImmutableArray<SkippedCommand> SkippedBy(this Catalog catalog, RaftGroupId group) =>
         [.. catalog.Skipped.Where(skipped => skipped.Group == group)];
 

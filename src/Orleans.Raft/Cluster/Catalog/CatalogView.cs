@@ -4,13 +4,13 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// The catalog as a silo knows it: as its own replica of the control group has it after whole entries, or as fetched
-/// from another silo, whichever is newer. The own replica may lag, or have been removed.
+/// The catalog as a silo knows it: from its own replica of the control group (after whole entries only), or fetched
+/// from another silo, whichever is newer. The silo's own replica may lag, or may have been removed.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="members">Knows where other silos are.</param>
 /// <param name="peers">Sends them requests.</param>
-/// <param name="progress">Takes why no catalog can be had.</param>
+/// <param name="progress">Receives the reason when the catalog can't be fetched.</param>
 internal sealed class CatalogView(
     RaftSiloSettings settings,
     IClusterMembers members,
@@ -20,9 +20,9 @@ internal sealed class CatalogView(
 {
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(1);
 
-    // Requests without an answer yet. A silo that does not answer in time gets no second request: it would send the
-    // whole catalog again, and where that always takes longer than the timeout it would never arrive. By name and
-    // address, since a restarted silo knows nothing of the request to its former process.
+    // Requests without an answer yet. A silo that answers late gets no second request: it would send the whole catalog
+    // again, and a catalog that always takes longer than the timeout would never arrive. Keyed by name and address,
+    // since a restarted silo knows nothing of the request to its former process.
     private readonly Dictionary<(string Silo, string Address), Task<PeerAnswer?>> _asked = [];
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile Catalog? _own;
@@ -34,7 +34,9 @@ internal sealed class CatalogView(
     /// <summary>True while the silo's own replica of the control group follows the catalog.</summary>
     public bool IsFollowed => _own is not null;
 
-    /// <summary>The next change; taken before the present catalog is looked at, no change is missed.</summary>
+    /// <summary>
+    /// Completes on the next change. Call it before reading <see cref="Current"/>, to miss no change.
+    /// </summary>
     public Task NextChange()
     {
         var next = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -49,7 +51,7 @@ internal sealed class CatalogView(
         Volatile.Read(ref _changed).TrySetResult();
     }
 
-    /// <summary>The silo's own replica is no more; what it knew still counts.</summary>
+    /// <summary>Called when the silo's own replica was removed. Keeps the newest catalog that is known.</summary>
     public void Unfollow()
     {
         _fetched = Current;
@@ -65,7 +67,7 @@ internal sealed class CatalogView(
         }
     }
 
-    /// <summary>What this silo answers to another one that knows the catalog up to a version.</summary>
+    /// <summary>The answer to a silo that has <paramref name="knownVersion"/> of the catalog.</summary>
     public CatalogAnswer Answer(long knownVersion) =>
         new()
         {
@@ -77,8 +79,8 @@ internal sealed class CatalogView(
         };
 
     /// <summary>
-    /// Fetches the catalog from other silos, one after the other, until one has reached the control group. Any silo
-    /// that membership shows may know the way (docs/safety.md#finding-groups): the initial ones may all be gone.
+    /// Fetches the catalog from one silo after the other, until a silo answers that has reached the control group. Asks
+    /// all silos that membership shows, since the initial silos may all be gone (docs/safety.md#finding-groups).
     /// </summary>
     public async Task FetchAsync(Genesis genesis)
     {

@@ -7,14 +7,14 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// This silo's part in passing over commands on which a state machine throws (docs/safety.md#skipped-commands). A
-/// promise is written beside the log before it is given, and a decision before the replica goes past the entry.
+/// This silo's part in skipping commands on which a state machine throws (docs/safety.md#skipped-commands). The silo
+/// stores a promise beside the log before it sends the promise, and a decision before the replica goes past the entry.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its log.</param>
 /// <param name="groups">Its groups.</param>
 /// <param name="keeper">Notes promises, and starts replicas anew.</param>
-/// <param name="control">Decides.</param>
+/// <param name="control">Records the answers in the catalog.</param>
 /// <param name="progress">Shows whether the silo's store is refused.</param>
 internal sealed partial class CommandSkipper(
     RaftSiloSettings settings,
@@ -27,12 +27,12 @@ internal sealed partial class CommandSkipper(
 {
     private readonly ILogger _logger = settings.Logger;
 
-    /// <summary>Answers requests to pass over a command, and has replicas pass over what is decided.</summary>
+    /// <summary>Answers requests to skip a command, and makes replicas skip the commands that are decided.</summary>
     public async Task FollowAsync(Catalog known, CancellationToken cancellationToken)
     {
         if (progress.Refusal is not null)
         {
-            // Its replicas were stopped because they may lack what they acknowledged; none of them starts anew.
+            // The store is refused: its replicas may lack what they acknowledged, and must not be restarted.
             return;
         }
 
@@ -53,7 +53,7 @@ internal sealed partial class CommandSkipper(
                 continue;
             }
 
-            // Looked at once a second, and nearly always there is nothing to pass over in any of thousands of groups.
+            // Shortcut: this runs once a second for up to thousands of groups, which rarely have anything to skip.
             if (!known.Skipped.IsEmpty || !group.Skipped.IsEmpty || replica.HasWithdrawnPromise(known))
             {
                 await FollowAsync(known, group, replica, cancellationToken);
@@ -78,7 +78,7 @@ internal sealed partial class CommandSkipper(
             await AnswerAsync(known, group, replica, request, cancellationToken);
         }
 
-        // A note that the catalog no longer has was withdrawn, unless the catalog is from before it.
+        // A noted request that the catalog lacks was withdrawn, unless the catalog is older than the request.
         var notes = group
             .Skipped.Select(note =>
                 note.IsDecided
@@ -118,7 +118,7 @@ internal sealed partial class CommandSkipper(
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
-            // Neither a promise nor a refusal; requested again with the next round.
+            // Counts as neither a promise nor a refusal; the next round asks again.
             LogRequestFailed(request.Group, replica.Id, exception.Message);
             return;
         }
@@ -135,11 +135,11 @@ internal sealed partial class CommandSkipper(
         await control.TryProposeAsync(command, cancellationToken);
     }
 
-    // A state machine that threw may have changed a part of what it wanted to: another one starts from what is stored,
-    // as after a restart of the silo.
+    // A state machine that threw may have made only part of its changes. So a new instance starts from the stored
+    // state, as after a restart of the silo.
     private async Task RestartAsync(GroupRuntime group, Replica former, CancellationToken cancellationToken)
     {
-        // It may hang, and the other groups must not wait for it. With each look at the catalog it is tried again.
+        // The old replica may hang, and the other groups must not wait for it. Each round tries again.
         var ending = former.EndAsync();
         if (await Task.WhenAny(ending, Task.Delay(PeerClient.Timeout, settings.Time, cancellationToken)) != ending)
         {

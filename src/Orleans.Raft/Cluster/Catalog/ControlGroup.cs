@@ -9,14 +9,14 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="groups">The silo's groups.</param>
 /// <param name="finder">Waits for the group.</param>
-/// <param name="progress">Takes why the group did not answer.</param>
+/// <param name="progress">Receives the reason when the group does not answer.</param>
 /// <param name="errors">Makes the errors of operators' requests.</param>
 internal sealed class ControlGroup(GroupRegistry groups, GroupFinder finder, SiloProgress progress, IGroupErrors errors)
 {
     /// <summary>True while this silo knows a leader of the group.</summary>
     public bool HasLeader => groups.TryFind(CatalogGroups.MetaId, out var group) && !group.Client.Leader.IsNone;
 
-    /// <summary>Proposes a command. Not decided where no majority has answered in time.</summary>
+    /// <summary>Proposes a command. <c>IsDecided</c> is false if no majority has answered in time.</summary>
     public async Task<(bool IsDecided, string? Refusal)> TryProposeAsync(
         MetaCommand command,
         CancellationToken stopping

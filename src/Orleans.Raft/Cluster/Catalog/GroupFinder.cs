@@ -6,8 +6,9 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Finds groups for callers. Handles of groups are used before the silo is open and before a family is created, so
-/// callers wait, within their request's budget, for what may yet come; what will never come is an error at once.
+/// Finds groups for callers. Handles of groups are used before the silo is open and before a family is created. So a
+/// caller waits, within its request's timeout, for a group that may yet appear, and gets an error at once for a group
+/// that never will.
 /// </summary>
 /// <param name="settings">The silo, with the families that it has registered.</param>
 /// <param name="groups">The silo's groups.</param>
@@ -19,7 +20,7 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
     /// <summary>Families that the cluster has, as far as this silo knows.</summary>
     public IEnumerable<CatalogFamily> Created => _created.Values;
 
-    /// <summary>A family was created. False if it is known already.</summary>
+    /// <summary>Records that a family was created. False if the family is known already.</summary>
     public bool Add(CatalogFamily family) => _created.TryAdd(family.Name, family);
 
     /// <summary>Finds a family that the cluster has.</summary>
@@ -55,7 +56,7 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
     // Null while the group may yet come.
     private GroupRuntime? ThrowIfNever(RaftGroupId id)
     {
-        // A family is known before all of its groups are open: those are waited for.
+        // A family is known before all of its groups are open; the caller waits for those groups.
         if (TryGet(id.Name, out var family))
         {
             return id.Index < family.Groups

@@ -8,8 +8,8 @@ namespace Orleans.Raft.Cluster;
 /// time.</content>
 internal sealed partial class MetaMachine
 {
-    // What the former store held is lost or unreliable: each of its replicas is replaced by a new one under a
-    // number that no replica has had.
+    // The former store's data is lost or unreliable: each of its replicas is replaced by a new replica with an unused
+    // number.
     private Catalog Replace(SiloBinding silo)
     {
         var placements = _catalog.Placements.ToBuilder();
@@ -57,8 +57,8 @@ internal sealed partial class MetaMachine
             silos = SetRetired(silos, command.Admit, isRetired: false, isGone: false);
         }
 
-        // Requests that were planned by the same catalog each count on the other's silo. A family that is created
-        // without a silo in service would have no replicas, for good.
+        // Two removals that were planned from the same catalog each assume that the other silo stays. A family that is
+        // created without a silo in service would never have replicas.
         if (
             _catalog.FeatureLevel >= FeatureLevels.LastSiloStays
             && _catalog.BindingOf(command.Retire) is { IsRetired: false }
@@ -157,7 +157,7 @@ internal sealed partial class MetaMachine
         var place = silo.Length == 0 ? -1 : _catalog.PlaceOf(silo);
         if (place < 0 || (isGone && silos[place].IsRetired))
         {
-            // A silo that was removed stays removed, gone or not.
+            // A silo that an operator removed is not marked as gone: that would let it admit itself again.
             return silos;
         }
 

@@ -4,8 +4,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <content>
-/// Passing over a command on which a state machine throws. It is decided once every replica that could ever run has
-/// promised not to apply it, so that no two replicas differ and nothing is passed over that a replica has answered
+/// Skipping a command on which a state machine throws. The skip is decided once every replica that could ever run has
+/// promised not to apply the command. So no two replicas differ, and no command is skipped that a replica has answered
 /// (docs/safety.md#skipped-commands).
 /// </content>
 internal sealed partial class MetaMachine
@@ -18,7 +18,7 @@ internal sealed partial class MetaMachine
             return known is null ? Request(position, request) : Agree(position, known, ReplicaId.None);
         }
 
-        // An answer to a request that was withdrawn is none to the next one.
+        // An answer to a withdrawn request does not count for a later request.
         if (known is not { IsDecided: false } || known.RequestIndex != request.RequestIndex)
         {
             return null;
@@ -55,7 +55,7 @@ internal sealed partial class MetaMachine
         return null;
     }
 
-    // Evaluated also without a new promise: a replica that has not promised may have gone meanwhile.
+    // Also runs without a new promise: a replica that has not promised may have left meanwhile.
     private string? Agree(CommandPosition position, SkippedCommand known, ReplicaId replica)
     {
         var agreed = replica.IsNone || known.Agreed.Contains(replica) ? known.Agreed : known.Agreed.Add(replica);

@@ -35,8 +35,8 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
         }
         catch (WireFormatException exception)
         {
-            // Nothing can pass over a command of this group. Were it thrown on, the group would stop on every silo, for
-            // good; and all replicas find the same bytes.
+            // Refuses instead of throwing: commands of this group can't be skipped, so an exception would stop the
+            // group on every silo for good. All replicas read the same bytes, and refuse alike.
             return Refusal(exception.Message);
         }
 
@@ -69,7 +69,9 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
         Change(MetaCodec.ReadCatalog(snapshot.ToArray()) with { Cluster = _catalog.Cluster });
     }
 
-    /// <summary>Replaces the catalog; also for a machine around this one that reads it off older formats.</summary>
+    /// <summary>
+    /// Replaces the catalog. Also called by a wrapping state machine that derives it from older formats.
+    /// </summary>
     public void Change(Catalog catalog)
     {
         _catalog = catalog;
@@ -78,7 +80,7 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
 
     private static byte[] Refusal(string reason) => Encoding.UTF8.GetBytes('\0' + reason);
 
-    // The first to create a family decides its numbers; what others have configured differently is theirs to report.
+    // The first command for a family decides its numbers. A silo that is configured differently logs the difference.
     private void Create(CommandPosition position, CatalogFamily family)
     {
         if (_catalog.Families.Any(known => known.Name == family.Name))
@@ -88,7 +90,7 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
 
         var created = CatalogGroups.Create(_catalog, family) with { Incarnation = position.Index };
 
-        // Silos that don't know the rule have another version of the protocol, and take no part.
+        // The level can rise at once: silos that don't know the rule have another protocol version, and take no part.
         var level = created.SlotRule is SlotRule.State ? 0 : FeatureLevels.SlotsOfGrains;
         Change(
             _catalog with
@@ -100,7 +102,7 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
         );
     }
 
-    // A counter that does not rise is a directory that went back in time, or two processes on one
+    // An open counter that does not rise means a restored directory, or two processes on one store
     // (docs/safety.md#openings).
     private string? Announce(CommandPosition position, SiloBinding silo, Guid former)
     {
@@ -141,8 +143,8 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
         return null;
     }
 
-    // Never lowered: what was written at a level stays in the logs. A silo that knows less comes too late, and its
-    // replicas stop where they meet it.
+    // Raises the level to the lowest among the silos in service. Never lowers it: what was written at a level stays in
+    // the logs. If a silo with older binaries joins later, its replicas stop at the first format that they can't read.
     private static Catalog Raised(Catalog catalog)
     {
         var known = catalog

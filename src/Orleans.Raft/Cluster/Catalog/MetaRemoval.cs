@@ -3,9 +3,10 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Removes the silo's replica of the meta group and keeps the silo's own record, which is beside its log and goes with
-/// it. A silo without the record counts as fresh: it may found a second cluster, and takes its directory for an earlier
-/// copy. So the record waits under another name meanwhile, and what was interrupted is ended at the next start.
+/// Removes the silo's replica of the meta group but keeps the silo's record, which is stored beside that log and would
+/// be deleted with it. A silo without the record counts as fresh: it may found a second cluster, and takes its
+/// directory for an earlier copy. So the record is kept under another group id meanwhile, and the next start completes
+/// an interrupted removal.
 /// </summary>
 internal static class MetaRemoval
 {
@@ -26,7 +27,8 @@ internal static class MetaRemoval
     }
 
     /// <summary>
-    /// Ends a removal that was begun, if there is one. Rows that are left are deleted like all that belong to no log.
+    /// Completes a removal that was begun, if there is one. Leftover rows are deleted later, like all rows without a
+    /// log.
     /// </summary>
     public static async Task EndAsync(ILogStore store)
     {

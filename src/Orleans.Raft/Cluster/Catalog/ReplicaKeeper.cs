@@ -7,8 +7,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Makes and erases this silo's replicas by the catalog, never because a message arrived
-/// (docs/safety.md#replica-numbers), and opens at the start those that the store has.
+/// Creates and erases this silo's replicas as the catalog says, never because a message arrived
+/// (docs/safety.md#replica-numbers). At the start it opens the replicas that the store has.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its log.</param>
@@ -36,10 +36,10 @@ internal sealed partial class ReplicaKeeper(
     // Placements that this silo has followed.
     private readonly Dictionary<RaftGroupId, GroupPlacement> _followed = [];
 
-    // Removed replicas that take long to end. Until then their groups get no other one here.
+    // Removed replicas that are slow to end. Until one has ended, its group gets no new replica on this silo.
     private readonly Dictionary<RaftGroupId, Task> _erasing = [];
 
-    // Families whose settings were compared with what was created, and whose logs were reported to grow for ever.
+    // Families whose settings were compared with the catalog's, and families that were reported to lack snapshots.
     private readonly HashSet<string> _compared = new(StringComparer.Ordinal);
     private readonly HashSet<string> _uncut = new(StringComparer.Ordinal);
 
@@ -64,8 +64,8 @@ internal sealed partial class ReplicaKeeper(
             var log = await store.OpenAsync(id, cancellationToken);
             if (log.Metadata.IsEmpty)
             {
-                // Opened once and never written: a crash came between. The catalog will say again that it is to be
-                // made.
+                // A crash came between the log's opening and its first write. Following the catalog creates the replica
+                // again.
                 continue;
             }
 
@@ -170,8 +170,8 @@ internal sealed partial class ReplicaKeeper(
         var machine = new MetaMachine(record.Value.Genesis);
         var replica = factory.Start(group, record.Log, settings.ControlMachine(machine), record.Value.Replica);
 
-        // Looked at between two pieces of the replica's work, never inside an entry. The commands of one entry give the
-        // catalog one version: a silo that has it with some of them would not ask for the rest.
+        // Reads the catalog between two work items of the replica, never inside an entry. All commands of an entry give
+        // the catalog the same version: a silo that fetched it after only some of them would not ask for the rest.
         Action look = () => catalog.Follow(machine.Catalog);
         machine.Changed += _ => replica.Post(new ReplicaWork(ReplicaWorkKind.Action, Payload: look));
         look();
@@ -190,7 +190,7 @@ internal sealed partial class ReplicaKeeper(
         groups.Add([group]);
     }
 
-    // Groups of which this silo holds no replica are used all the same.
+    // The silo also needs clients for the groups of which it holds no replica.
     private void AddClients(CatalogFamily family, Func<RaftGroupId, GroupDescriptor> describe) =>
         groups.Add([
             .. Enumerable
@@ -200,7 +200,8 @@ internal sealed partial class ReplicaKeeper(
                 .Select(id => factory.NewGroup(describe(id))),
         ]);
 
-    // Rows of snapshots that never became current, and of states that they replaced (docs/safety.md#snapshots).
+    // Deletes rows of snapshots that never became current, and of states that a snapshot replaced
+    // (docs/safety.md#snapshots).
     private async Task DeleteOrphansAsync(HashSet<long> generations)
     {
         try
@@ -212,8 +213,8 @@ internal sealed partial class ReplicaKeeper(
         }
         catch (IOException exception) when (exception is not LogStoreException)
         {
-            // They only take room, whether the disk gives something else or nothing. A replica whose own rows are
-            // damaged finds out when it reads them.
+            // Orphaned rows only take up space, so a failed or corrupt read does no harm here. A replica whose own rows
+            // are damaged notices when it reads them.
             RoundLoop.LogFailed(settings.Logger, settings.Silo, "deleting rows that no group has any more", exception);
         }
     }
@@ -239,8 +240,8 @@ internal sealed partial class ReplicaKeeper(
 
             if (wasMade)
             {
-                // It existed and is not there any more: made anew, it would lack its votes
-                // (docs/safety.md#openings).
+                // The replica existed here and its log is gone. If it were created again, it would have forgotten its
+                // votes (docs/safety.md#openings).
                 LogReplicaLost(placement.Group, settings.Silo);
                 continue;
             }
@@ -264,7 +265,7 @@ internal sealed partial class ReplicaKeeper(
         AddClients(family, id => CatalogGroups.Describe(known.PlacementOf(id)!, family.Incarnation));
     }
 
-    // Only a number that is over for good ends a replica here: a catalog that does not name it may just be old.
+    // Erases a replica only if the catalog lists its number as removed: a catalog that merely lacks it may be old.
     private async Task EraseRemovedAsync(GroupRuntime group, GroupPlacement placement)
     {
         if (group.Replica is not { } replica || !placement.Removed.Contains(replica.Id))
@@ -316,7 +317,8 @@ internal sealed partial class ReplicaKeeper(
 
         if (id == CatalogGroups.MetaId)
         {
-            // A first replica comes with the record; a later one that has never run has no vote that could be needed.
+            // A founder's replica is created with the record. A later replica that is already leaving is not created:
+            // it never ran, so its vote can't be needed.
             if (!own.IsLeaving && !record.Value.Genesis.Silos.Any(binding => binding.Replica == own.Replica))
             {
                 await record.AddReplicaAsync(own.Replica);
@@ -333,7 +335,8 @@ internal sealed partial class ReplicaKeeper(
             var log = await store.OpenAsync(id, cancellationToken);
             if (log.Metadata.IsEmpty)
             {
-                // Else it was made before, and does not run because its family is not registered here.
+                // A log with metadata was created before; its replica does not run because the family is not registered
+                // here.
                 var first = new WriteBatch();
                 AddFirst(first, log, known, family, placement, own.Replica);
                 await store.WriteAsync(first);
@@ -362,8 +365,9 @@ internal sealed partial class ReplicaKeeper(
         batch.SetMetadata(log, MetaCodec.Encode(note));
     }
 
-    // One that is to leave counts, too: it leaves only through a leader, which may need its vote, and no command is
-    // passed over without its promise. One that was erased here does not, though an older catalog names it.
+    // A leaving replica counts, too: only a leader can remove it, electing that leader may need its vote, and no
+    // command is skipped without its promise. A replica that was erased here does not count, even if an older catalog
+    // names it.
     private PlacedReplica? FindOwn(Catalog known, RaftGroupId group) =>
         progress.Refusal is null
         && known.MayRun(group).LastOrDefault(replica => replica.Silo == settings.Silo) is { } own

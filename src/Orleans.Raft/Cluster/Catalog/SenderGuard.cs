@@ -4,9 +4,9 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Decides whose items this silo accepts. A sender is checked for its identity, not for its membership: a replica that
-/// this silo does not know yet may well lead (docs/safety.md#replica-numbers). But a silo that lost its store, or got
-/// an old one back, sends for none of its former replicas (docs/safety.md#bootstrap, #openings).
+/// Decides which senders' items this silo accepts. It checks the sender's identity, not its membership: the leader may
+/// be a replica that this silo does not know yet (docs/safety.md#replica-numbers). But a silo that lost its store, or
+/// was given an old copy, may not send for any of its former replicas (docs/safety.md#bootstrap, #openings).
 /// </summary>
 internal static class SenderGuard
 {
@@ -55,8 +55,8 @@ internal static class SenderGuard
             return $"whose store has been opened since its incarnation {item.FromIncarnation}";
         }
 
-        // The counter of a directory that was put back from its last copy but one is that of the incarnation that the
-        // cluster knows.
+        // A directory restored from a copy taken just before the last opening starts with the very counter that the
+        // cluster knows. Only the process number differs.
         return binding.Process != default && binding.Process != source.Process
             ? $"whose opening {binding.OpenCounter} was announced by another process: its directory was copied, or an "
                 + $"earlier copy was put back"
@@ -64,8 +64,9 @@ internal static class SenderGuard
     }
 
     /// <summary>
-    /// True for an earlier copy of a silo's directory that was started often enough to pass by its counter: it lacks
-    /// the note of the last introduction. What older binaries introduced is not noted in any directory.
+    /// True for an earlier copy of a silo's directory that was started often enough to have a higher counter. Such a
+    /// copy lacks the note of the last introduction. Always false after an introduction by older binaries, which write
+    /// no note.
     /// </summary>
     public static bool IsEarlierCopy(SiloBinding binding, StoreIdentity incarnation, long? introduced) =>
         incarnation.StoreId == binding.Store

@@ -9,9 +9,9 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Decides whether a silo without a history may take part in the bootstrap of a cluster (docs/safety.md#bootstrap,
-/// #one-cluster). Exactly one thing is created from configuration, once: the genesis, by the first of the initial
-/// silos, after every one of them has answered in one round that it is fresh and plans the same, and with them all
-/// others that membership shows. A majority is enough to run, never to begin.
+/// #one-cluster). Only the genesis is created from configuration, and only once. The first initial silo creates it
+/// after all initial silos, and all other silos in membership, have answered in one round that they are fresh and have
+/// the same plan. A majority is enough to run a cluster, but never to create one.
 /// </summary>
 internal sealed class Bootstrapper
 {
@@ -41,7 +41,7 @@ internal sealed class Bootstrapper
         Plan = Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(plan)).AsSpan(0, 16));
     }
 
-    /// <summary>Hash of the cluster that this silo is configured to make.</summary>
+    /// <summary>Hash of the configuration with which this silo would create the cluster.</summary>
     public string Plan { get; }
 
     /// <summary>What this silo answers others.</summary>
@@ -64,8 +64,8 @@ internal sealed class Bootstrapper
         new() { Silo = silo, Protocol = ChannelCodec.ProtocolVersion };
 
     /// <summary>
-    /// Why this silo must not start among these, which may run since an earlier release; null if it may. One answer is
-    /// enough: those that run have one version.
+    /// Why this silo must not start among the given silos, which may run an earlier release; null if it may. The first
+    /// answer decides: all running silos have the same protocol version.
     /// </summary>
     public async Task<string?> FindOtherProtocolAsync(IEnumerable<string> silos)
     {
@@ -81,7 +81,8 @@ internal sealed class Bootstrapper
     }
 
     /// <summary>
-    /// The same of all silos in membership, those that are joining included: silos of two releases may start together.
+    /// The same check against all silos in membership, including joining ones: silos of two releases may start
+    /// together.
     /// </summary>
     public async Task<string?> FindOtherProtocolAsync() =>
         DescribeOtherProtocol(await AskAllAsync([], _members.Others));
@@ -115,8 +116,9 @@ internal sealed class Bootstrapper
     }
 
     /// <summary>
-    /// The genesis of another cluster that keeps a silo of this one out; null if there is none. The cluster that runs
-    /// is right; before one does, the one that more silos belong to. Where neither is more, an operator has to decide.
+    /// The genesis of another cluster that keeps this silo out; null if there is none. Counts the other silos that
+    /// answer, and only the active ones if there are any. Another cluster wins if it has more of them than this silo's
+    /// cluster. So in a tie both sides are kept out, and an operator has to decide.
     /// </summary>
     /// <param name="mine">What this silo belongs to.</param>
     public async Task<Genesis?> FindOtherClusterAsync(Genesis mine)
@@ -137,8 +139,8 @@ internal sealed class Bootstrapper
     }
 
     /// <summary>
-    /// True if the cluster began with other silos than a silo is configured with now. Their order does not matter any
-    /// more.
+    /// True if the cluster's founders differ from the configured initial silos. After the bootstrap their order does
+    /// not matter.
     /// </summary>
     public static bool IsOther(Genesis genesis, IEnumerable<string> initialSilos)
     {
@@ -154,9 +156,8 @@ internal sealed class Bootstrapper
             .Select(other => ProtocolVersions.Describe(other.Silo, other.Answer!.Protocol))
             .FirstOrDefault();
 
-    // Rows of membership are written one after the other, and a silo that writes one has read all before it. So of two
-    // silos that could each found a cluster, by lists without a common name or by one name that was given twice, the
-    // later one sees the earlier.
+    // Two silos could each found a cluster, with disjoint lists or with the same name. Membership rows are written one
+    // after the other, and each writer has read all earlier rows, so the later silo sees the earlier one.
     private BootstrapOutcome? FindObstacle(IReadOnlyCollection<string>? others) =>
         others is null ? BootstrapOutcome.Wait("this silo is not in membership yet")
         : _members.Duplicate is { } other
@@ -166,7 +167,7 @@ internal sealed class Bootstrapper
             )
         : null;
 
-    // All that may know of a genesis: the silos that are to found the cluster, and those that are in it already.
+    // Asks all silos that may know a genesis: the initial silos, and the silos in membership.
     private async Task<SiloAnswer[]> AskAllAsync(ImmutableArray<string> initial, IReadOnlyCollection<string>? others)
     {
         var asked = initial.Concat(others ?? []).Distinct(StringComparer.Ordinal).Where(name => name != _silo);
@@ -185,8 +186,8 @@ internal sealed class Bootstrapper
         return new SiloAnswer(silo, answer?.Bootstrap, answer is not null, address);
     }
 
-    // A silo that stops has no endpoint any more, and may hold a genesis all the same. One that is still in service
-    // after its answer never had one: the endpoint is the last to go.
+    // A missing endpoint alone proves nothing: a stopping silo has none either, and may hold a genesis. The endpoint
+    // closes last, so a silo that is still in service after its answer never had one.
     private async Task<HashSet<string>> FindWithoutRaftAsync(SiloAnswer[] answers)
     {
         var without = new HashSet<string>(StringComparer.Ordinal);
@@ -201,7 +202,7 @@ internal sealed class Bootstrapper
         return without;
     }
 
-    // The silo's own spelling of its name is the right one, also where a variable in capitals names the voter.
+    // Prefers the silo's own spelling of its name: an environment variable may name the voter in capitals.
     private string Spell(string voter, IReadOnlyCollection<string>? others) =>
         (others ?? []).Append(_silo).FirstOrDefault(silo => silo.Equals(voter, StringComparison.OrdinalIgnoreCase))
         ?? voter;

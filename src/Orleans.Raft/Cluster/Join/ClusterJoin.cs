@@ -6,15 +6,15 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Finds the cluster to which a silo belongs, or begins it, and refuses silos that must not take part: the second one
-/// of a name, and one whose data is of another cluster.
+/// Finds or creates the cluster to which a silo belongs. Refuses a silo that must not take part: one whose name is in
+/// use, or whose data belongs to another cluster.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its store.</param>
 /// <param name="record">Its record, which names the cluster.</param>
 /// <param name="members">Knows the other silos.</param>
 /// <param name="peers">Sends them requests.</param>
-/// <param name="progress">Takes what is waited for.</param>
+/// <param name="progress">Receives what the silo waits for.</param>
 internal sealed partial class ClusterJoin(
     RaftSiloSettings settings,
     ILogStore store,
@@ -31,7 +31,7 @@ internal sealed partial class ClusterJoin(
     /// <summary>What this silo answers others that look for the cluster.</summary>
     public BootstrapAnswer Answer() => _bootstrapper.Answer(record.Genesis, settings.Families.Keys);
 
-    /// <summary>Waits until the silo belongs to a cluster, which is on its disk then.</summary>
+    /// <summary>Waits until the silo belongs to a cluster and has stored that on its disk.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
         var lines = new StartLogPolicy();
@@ -40,7 +40,7 @@ internal sealed partial class ClusterJoin(
             var outcome = await _bootstrapper.AskRoundAsync();
             if (outcome.Genesis is { } genesis)
             {
-                // Synced before this silo sends it to another one, and before it votes.
+                // Syncs the genesis before this silo sends it to another silo, and before this silo votes.
                 await record.CreateAsync(genesis, stopping);
                 if (record.Value.Replica.IsNone)
                 {
@@ -63,10 +63,10 @@ internal sealed partial class ClusterJoin(
     }
 
     /// <summary>
-    /// Why this silo has to go because another one of its name was there first; null if none was. It goes before it
-    /// has sent anything. On a copied directory its opening is the later one and what it holds the older: the cluster
-    /// would take it for the silo's next incarnation. On an empty one it would draw grains that it can't serve, and the
-    /// messages that are meant for the first.
+    /// Why this silo must stop because another silo of its name was there first; null if there is none. The silo stops
+    /// before it has sent anything. On a copied directory it would have a later opening but older data, and the cluster
+    /// would take it for the silo's next incarnation. On an empty directory it would attract grains that it can't
+    /// serve, and messages that are meant for the first silo.
     /// </summary>
     public async Task<string?> FindDuplicateAsync()
     {
@@ -107,7 +107,7 @@ internal sealed partial class ClusterJoin(
     /// </summary>
     public async Task<string?> FindOtherClusterAsync()
     {
-        // Side by side: each waits for the silos that do not answer.
+        // Runs both checks concurrently, since each waits for silos that do not answer.
         var release = _bootstrapper.FindOtherProtocolAsync();
         return record.Genesis is { } mine && await _bootstrapper.FindOtherClusterAsync(mine) is { } theirs
             ? $"The silo {settings.Silo} belongs to the Raft cluster {mine.Incarnation}, and silos of this "
@@ -122,7 +122,7 @@ internal sealed partial class ClusterJoin(
     {
         if (settings.InitialSilos.Count == 0 && settings.Voters.Count > 0)
         {
-            // Voters come and go, and nothing else was configured.
+            // Nothing to compare: no initial silos are configured, and the list of voters may change.
             return;
         }
 

@@ -1,14 +1,14 @@
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// The silos that hold the membership table, where the silos themselves do. Those of them that have Raft storage begin
-/// the cluster if no initial silos are configured.
+/// The voters of the membership table, if the silos hold that table themselves. The voters that have Raft storage
+/// bootstrap the cluster if no initial silos are configured.
 /// </summary>
 /// <param name="Names">Their names as configured; letter case may differ from the silos' own spelling.</param>
 /// <param name="OwnName">This silo's name in clustering, where it was given one for that purpose.</param>
 internal sealed record ClusteringVoters(IReadOnlyCollection<string> Names, string? OwnName = null)
 {
-    /// <summary>The voters, this silo among them under the name that Orleans has for it.</summary>
+    /// <summary>The voters' names, with this silo's name in clustering replaced by its name in Orleans.</summary>
     public IReadOnlyCollection<string> SeenBy(string silo) =>
         [.. Names.Select(name => name.Equals(OwnName, StringComparison.OrdinalIgnoreCase) ? silo : name)];
 }

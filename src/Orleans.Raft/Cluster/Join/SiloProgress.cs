@@ -4,29 +4,29 @@ namespace Orleans.Raft.Cluster;
 internal sealed class SiloProgress
 {
     /// <summary>
-    /// What the silo waits for, as last noted. After the silo has joined, a note concerns other silos.
+    /// What the silo waits for, as last noted. Once this silo has joined, the note is about other silos.
     /// </summary>
     public string WaitsFor { get; set; } = "its endpoint is not open yet";
 
-    /// <summary>Why the silo's store does not belong to the cluster any more; null while it does.</summary>
+    /// <summary>Why the silo's store no longer belongs to the cluster; null while it belongs.</summary>
     public string? Refusal { get; set; }
 
-    /// <summary>Why the silo makes and erases no replicas any more until its restart; null while it does.</summary>
+    /// <summary>Why the silo has stopped creating and erasing replicas until its restart; null if it has not.</summary>
     public string? Failure { get; set; }
 
     /// <summary>The silo has introduced itself and has made every replica that the catalog gives it.</summary>
     public bool IsSettled { get; set; }
 
     /// <summary>
-    /// The control group has been reached since this silo's start. Before, what is not in the catalog may exist all the
-    /// same.
+    /// The control group has been reached since this silo's start. Until then, a family may exist although the known
+    /// catalog lacks it.
     /// </summary>
     public bool HasCatalog { get; set; }
 
     /// <summary>
     /// What keeps the silo from being ready; null if nothing does. A silo that lost its directory knows the catalog
-    /// long before it is given replicas again. Were it taken for ready, the next one would be taken down, and with it
-    /// a majority.
+    /// long before it has replicas again. If it counted as ready, a rolling restart would stop the next silo, and
+    /// groups would lose their majority.
     /// </summary>
     public string? Waiting => Refusal ?? Failure ?? (IsSettled ? null : WaitsFor);
 }

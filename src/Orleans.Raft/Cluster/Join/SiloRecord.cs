@@ -6,8 +6,8 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// What a silo keeps beside the control group's log, with or without a replica of that group: which cluster it belongs
-/// to, where the control group is, and when the silo last introduced itself. Everything is on the disk before it
-/// counts.
+/// to, where the control group is, and when the silo last introduced itself. A change takes effect only once it is on
+/// disk.
 /// </summary>
 /// <param name="silo">This silo's name.</param>
 /// <param name="store">The silo's store.</param>
@@ -42,8 +42,8 @@ internal sealed class SiloRecord(string silo, ILogStore store)
     }
 
     /// <summary>
-    /// The silo belongs to a cluster from now on. It holds a first replica of the control group if the genesis names
-    /// its store, and that replica was never removed.
+    /// Records that the silo belongs to a cluster. The silo holds a first replica of the control group if the genesis
+    /// names its store, and that replica was never removed.
     /// </summary>
     public async Task CreateAsync(Genesis genesis, CancellationToken cancellationToken)
     {
@@ -54,8 +54,8 @@ internal sealed class SiloRecord(string silo, ILogStore store)
         var isHolder = binding is not null && !removed.Contains(binding.Replica);
         _log = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken);
 
-        // A store that has had a replica of the group has introduced itself. The opening in which it did was noted in
-        // the record that a crash took with the replica.
+        // A store that once had a replica of the group has introduced itself. In which opening is unknown (null): that
+        // was noted in the record, which a crash lost together with the replica.
         var record = new MetaRecord(
             genesis,
             [],

@@ -12,11 +12,11 @@ namespace Orleans.Raft.Cluster;
 /// <param name="store">Its store.</param>
 /// <param name="record">Its record, which notes the introduction.</param>
 /// <param name="catalog">What is decided.</param>
-/// <param name="control">Decides.</param>
+/// <param name="control">Judges the introduction.</param>
 /// <param name="groups">The silo's groups.</param>
 /// <param name="members">Knows other silos of this silo's name.</param>
 /// <param name="peers">Sends requests to the silos that hold the control group.</param>
-/// <param name="progress">Takes what is waited for.</param>
+/// <param name="progress">Receives what the silo waits for.</param>
 internal sealed partial class StoreIntroduction(
     RaftSiloSettings settings,
     ILogStore store,
@@ -42,9 +42,9 @@ internal sealed partial class StoreIntroduction(
     public bool HadReplicas { get; set; }
 
     /// <summary>
-    /// Introduces the store, unless that is done. A counter that is not new means that the directory went back in time.
-    /// Runs as early as possible: an earlier copy of the directory is not detected for what an incarnation acknowledges
-    /// before its introduction.
+    /// Introduces the store, unless that is done. A counter that the catalog has seen before means a restored
+    /// directory. Runs as early as possible: an earlier copy of the directory goes undetected until its introduction,
+    /// and may acknowledge entries until then.
     /// </summary>
     public async Task RunAsync(Catalog known, CancellationToken stopping)
     {
@@ -53,8 +53,8 @@ internal sealed partial class StoreIntroduction(
             return;
         }
 
-        // A store that has replicas was the silo's own once. If it no longer is, it must not push its successor out;
-        // the control group will say so, which knows more than the catalog at hand may.
+        // A store that has replicas once belonged to this silo. If another store has replaced it, it must not displace
+        // that successor. The control group decides that, since the local catalog may be old.
         var binding = known.BindingOf(settings.Silo);
         var isOther = IsOther(binding);
         if ((binding is null || isOther) && (FindReasonToWait(binding) ?? FindOtherSpelling(known)) is { } reason)
@@ -113,8 +113,9 @@ internal sealed partial class StoreIntroduction(
     }
 
     /// <summary>
-    /// The others took this silo out of service because it was gone. Not sent with the introduction: the catalog at
-    /// hand may be one from before. It may also be one from before an operator removed the silo, so the group decides.
+    /// Takes this silo back into service if the others retired it because it was gone. Separate from the introduction,
+    /// whose catalog may be older than the retirement. The local catalog may also be older than an operator's removal
+    /// of the silo, so the control group decides.
     /// </summary>
     public Task ReadmitAsync(Catalog known, CancellationToken stopping) =>
         progress.Refusal is null && known.BindingOf(settings.Silo) is { IsGone: true }
@@ -122,8 +123,8 @@ internal sealed partial class StoreIntroduction(
             : Task.CompletedTask;
 
     /// <summary>
-    /// Looks whether another process has taken the name or the store over since this one introduced itself: a copied
-    /// directory, or a replacement.
+    /// Checks whether another process has taken over the name or the store since this process introduced itself: with a
+    /// copied directory, or as a replacement.
     /// </summary>
     public void Check(Catalog known)
     {
@@ -132,7 +133,7 @@ internal sealed partial class StoreIntroduction(
             return;
         }
 
-        // Catalogs from before the introduction say nothing of what came after it.
+        // A catalog from before this process's introduction can't show a takeover.
         _hasSeenItself |= binding.Process == settings.Process;
         if (!_hasSeenItself || binding.Process == settings.Process)
         {
@@ -154,16 +155,16 @@ internal sealed partial class StoreIntroduction(
     }
 
     /// <summary>
-    /// The replicas that the catalog at hand gives this silo have been made. Those are all once the catalog has the
-    /// silo's introduction.
+    /// Called when the replicas that the local catalog gives this silo have been created. The silo is settled once that
+    /// catalog contains its introduction.
     /// </summary>
     public void OnFollowed() => progress.IsSettled |= _hasSeenItself;
 
     private bool IsOther(SiloBinding? binding) =>
         !HadReplicas && binding is not null && binding.Store != store.Identity.StoreId;
 
-    // An earlier copy that was started often enough has a counter that is new. What it can't have is the note of the
-    // last introduction.
+    // An earlier copy that was started often enough has a new counter, too. But it lacks the note of the last
+    // introduction.
     private async Task<bool> MayIntroduceAsync(CancellationToken stopping)
     {
         var incarnation = store.Identity;
@@ -180,8 +181,8 @@ internal sealed partial class StoreIntroduction(
         var binding = current.BindingOf(settings.Silo);
         if (IsOther(binding))
         {
-            // The catalog at hand was from before the binding. The directory is new, not refused: it is looked at once
-            // more.
+            // The local catalog was older than the binding. The directory is new, and must not be refused: the next
+            // round judges it by the current catalog.
             catalog.Take(current);
             return false;
         }
@@ -215,7 +216,8 @@ internal sealed partial class StoreIntroduction(
                 + $"(RaftOptions.ReplacementDelay)"
         : null;
 
-    // As a new silo it would be ready without a replica, and a rolling restart would go on with the next one.
+    // A misspelled silo would count as new and be ready without replicas, so a rolling restart would stop the next
+    // silo.
     private string? FindOtherSpelling(Catalog known) =>
         known.BindingOf(settings.Silo) is null
         && known.Silos.FirstOrDefault(other =>

@@ -5,9 +5,10 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Watches a disk that may hang, fill up or fail. While it hangs this silo's leaders can still send, but neither
-/// acknowledge nor apply; while it is full they take no commands. So they hand over, before their followers or callers
-/// have waited for long. When it has failed, every replica of the silo stops for good, and its leaders say so first.
+/// Watches a disk that may hang, fill up or fail. While the disk hangs, this silo's leaders can still send, but can
+/// neither acknowledge nor apply; while it is full, they accept no commands. In both cases they hand leadership over
+/// before followers or callers have waited for long. When the disk has failed, every replica of the silo stops for
+/// good, and leaders announce that first.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="store">The log on the disk.</param>
@@ -33,7 +34,8 @@ internal sealed partial class DiskWatch(
     public string? Failure => store.GetStatus().Failure?.Message ?? _failure;
 
     /// <summary>
-    /// True while a write takes half an election timeout: after all of it the followers would elect another leader.
+    /// True while a write has been pending for half an election timeout. After a whole timeout the followers would
+    /// elect another leader.
     /// </summary>
     public bool IsStalled => store.GetStatus().OldestPendingAge >= settings.ElectionTimeout / 2;
 

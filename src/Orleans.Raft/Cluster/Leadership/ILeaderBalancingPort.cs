@@ -4,8 +4,8 @@ namespace Orleans.Raft.Cluster;
 internal interface ILeaderBalancingPort
 {
     /// <summary>
-    /// Which state the silo is in as far as leading is concerned: null while it had better lead nothing more; another
-    /// value when its plan is another one.
+    /// Identifies the silo's present plan: a new object whenever the plan changes. Null while the silo should not take
+    /// on more leadership.
     /// </summary>
     object? Plan { get; }
 
@@ -17,6 +17,6 @@ internal interface ILeaderBalancingPort
     /// </summary>
     Task<string?> ClaimAsync(RaftGroupId group, CancellationToken cancellationToken);
 
-    /// <summary>A claim has ended.</summary>
+    /// <summary>Reports the outcome of a claim.</summary>
     void Claimed(RaftGroupId group, string? failure);
 }

@@ -3,15 +3,15 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Brings the groups of which a silo is the first choice back to it, one after the other, once the silo has been well
-/// for a while. Only a group's first choice requests leadership, and only while it does not lead, so a group is moved
-/// once, at most, for each failure. Leadership that the silo gave away (its disk hung, or an operator moved it) or
-/// requested in vain is left where it is for a while, twice as long each time.
+/// Moves the leadership of a silo's preferred groups back to the silo, one group at a time, once the silo has been
+/// healthy for a while. Only a group's first choice requests leadership, and only while it does not lead, so a group
+/// moves at most once for each failure. After the silo gave leadership away (its disk hung, or an operator moved it) or
+/// requested it in vain, the balancer leaves that group alone for a while, twice as long each time.
 /// </summary>
 internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock clock, TimeSpan interval)
 {
-    // Pause after leadership was given away or requested in vain: long enough for a disk to recover, short enough for a
-    // promise of a minute.
+    // Pause after leadership was given away or requested in vain: long enough for a disk to recover, short enough for
+    // leadership to return within a minute at the default interval.
     private const int HoldIntervals = 6;
     private const int MaxDoublings = 6;
 
@@ -29,7 +29,7 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
             return;
         }
 
-        // Looked at from the start, so that what was given away meanwhile is noticed.
+        // FindNext runs even before the interval is over, so that it notices leadership given away meanwhile.
         while (FindNext() is { } group && clock.Now - _since >= interval && ReferenceEquals(plan, port.Plan))
         {
             var failure = await port.ClaimAsync(group, cancellationToken).ConfigureAwait(false);

@@ -3,9 +3,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// The preferred leader of each group: a function of the catalog only, so that all silos with the same
-/// catalog come to the same plan, whichever of them run. Shares differ by one at most wherever the placement of the
-/// replicas allows it.
+/// The preferred leader of each group. Depends only on the catalog, not on which silos run, so all silos with the same
+/// catalog get the same plan. The silos' shares differ by at most one, as far as the placement of the replicas allows.
 /// </summary>
 internal static class LeaderPlan
 {
@@ -20,8 +19,8 @@ internal static class LeaderPlan
     }
 
     /// <summary>
-    /// One of each group's holders, so that no silo could give one of its groups away, directly or round some corners,
-    /// and be better balanced.
+    /// Picks one holder for each group, so that no transfer of a group, and no chain of transfers, would improve the
+    /// balance.
     /// </summary>
     /// <param name="holders">Silos that hold a group, the preferred one first.</param>
     public static string?[] Assign(IReadOnlyList<IReadOnlyList<string>> holders)
@@ -38,8 +37,8 @@ internal static class LeaderPlan
             load[silo]++;
         }
 
-        // Most of it is done by single steps. The rest goes along paths: s1 gives one to s2 and s2 another one to s3,
-        // because s1 and s3 share no group.
+        // Direct transfers do most of the balancing. Chains do the rest: if s1 and s3 share no group, s1 gives a group
+        // to s2, and s2 gives another group to s3.
         for (var i = 0; i < chosen.Length; i++)
         {
             if (chosen[i] is { } from && holders[i].MinBy(silo => load[silo]) is { } to && load[from] - load[to] >= 2)
@@ -73,7 +72,8 @@ internal static class LeaderPlan
         {
             if (load[silo] <= load[from] - 2)
             {
-                // Backwards along the path: each gives the group by which the next one was reached.
+                // Walks the path backwards: each silo gives away the group through which the search reached the next
+                // silo.
                 for (var to = silo; cameBy[to] is var group and >= 0; )
                 {
                     var giver = chosen[group]!;
@@ -99,8 +99,8 @@ internal static class LeaderPlan
         return false;
     }
 
-    // In the order of the group's first replicas, so that a silo whose replica was replaced by a new one keeps its
-    // share; those that came later at the end.
+    // Ordered like the group's first replicas, so that a silo keeps its share when its replica is replaced. Silos that
+    // came later are at the end.
     private static string[] HoldersOf(Catalog catalog, GroupPlacement placement)
     {
         var first = catalog.Families.FirstOrDefault(family => family.Name == placement.Group.Name)?.Silos ?? [];

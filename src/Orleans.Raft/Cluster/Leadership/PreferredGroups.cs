@@ -6,8 +6,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// The groups of which the catalog makes this silo the first choice, as <see cref="LeaderBalancer"/> needs them: their
-/// state, and asking the present leaders for leadership.
+/// Gives <see cref="LeaderBalancer"/> the state of the groups whose first choice is this silo, and asks their present
+/// leaders for leadership.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="catalog">What is decided.</param>
@@ -44,7 +44,7 @@ internal sealed partial class PreferredGroups(
                     .Select(choice => choice.Key)
                     .ToHashSet();
 
-                // A catalog that was only fetched anew changes nothing.
+                // Keeps the old set if the groups are the same, so that the balancer sees no new plan.
                 _plan = new PlanOf(current, _plan?.Groups.SetEquals(preferred) == true ? _plan.Groups : preferred);
             }
 
@@ -81,7 +81,7 @@ internal sealed partial class PreferredGroups(
             return "its leader is not known any more";
         }
 
-        // The leader knows how far this replica is: of what it has not sent yet, this replica knows nothing.
+        // Asks the leader how far this replica lags: the replica knows nothing of entries that were not sent yet.
         var reports = await peers.ReportAsync([leader], group);
         if (
             reports.SelectMany(report => report.Replicas).FirstOrDefault() is not { Role: (int)RaftRole.Leader } leading
@@ -115,7 +115,7 @@ internal sealed partial class PreferredGroups(
         LogLeaderClaimed(settings.Logger, group, settings.Silo, failure ?? "leads now");
     }
 
-    // Null while none is known, or this silo leads.
+    // The leader's silo; null if no leader is known, or this silo leads.
     private string? LeaderOf(GroupRuntime group, Replica replica) =>
         group.Descriptor.SiloOf(replica.Leader) is { } leader && leader != settings.Silo ? leader : null;
 

@@ -3,9 +3,9 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// The order in which a silo's replicas stop (docs/safety.md#stopping): leadership goes first, while the silo is still
-/// in service. Then its grains go; the replicas take their last writes. Then the replicas serve the grains of other
-/// silos that stop at the same time, for a bounded while.
+/// The order in which a silo's replicas stop (docs/safety.md#stopping). First the silo hands leadership over, while it
+/// is still in service. Then its grains deactivate, and the replicas serve their last writes. Then the replicas serve
+/// the grains of other silos that stop at the same time, for a limited time.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="groups">Its groups.</param>
@@ -20,7 +20,7 @@ internal sealed class SiloExit(
     Successors successors
 )
 {
-    // How long replicas without users of their own go on for other silos that stop.
+    // How long replicas keep running for other stopping silos after this silo's grains are gone.
     private static readonly TimeSpan MaxDrainTime = TimeSpan.FromSeconds(10);
 
     /// <summary>Hands all leadership over.</summary>
@@ -28,15 +28,15 @@ internal sealed class SiloExit(
     {
         channels.Phase = SiloPhase.Stopping;
 
-        // Looked at again and again: a successor may have ended unnoticed, and leadership may still be on its way here,
-        // by an election or by a transfer that began before. A bound, not a promise: what has not gone by then is
-        // elected away.
+        // Checks repeatedly: a successor may have ended unnoticed, and this silo may still become a leader, by an
+        // election or by an earlier transfer. The wait is limited; groups that it still leads afterwards elect a new
+        // leader.
         return WaitWhileAsync(HandOverAll, settings.ElectionTimeout, cancellationToken);
     }
 
     /// <summary>
-    /// This silo's grains are gone. A silo that stops, too, may need this one's replicas for a majority until its own
-    /// grains are gone.
+    /// Called when this silo's grains are gone. Waits while another stopping silo, which still has grains, needs this
+    /// silo's replicas for a majority.
     /// </summary>
     public Task DrainAsync(CancellationToken cancellationToken)
     {
@@ -45,8 +45,8 @@ internal sealed class SiloExit(
     }
 
     /// <summary>
-    /// While this silo stops, calls of a group that can have no majority any more fail at once instead of after their
-    /// whole budget. Called with each tick.
+    /// While this silo stops, fails calls at once if their group can no longer have a majority, instead of letting them
+    /// time out. Called with each tick.
     /// </summary>
     public void FailCallsWithoutMajority()
     {
@@ -57,8 +57,8 @@ internal sealed class SiloExit(
 
         foreach (var group in groups.All)
         {
-            // The catalog names as members replicas that do not vote any more, or not yet: after a recovery all whose
-            // silos have not come back.
+            // Also asks the replica: the catalog lists members that no longer vote, or don't vote yet. After a recovery
+            // these are all replicas whose silos have not come back.
             var mayDecide =
                 group.Descriptor.MayDecide(peer => !IsGone(peer))
                 || group.Replica is { Fault: null } replica && replica.MayDecide(peer => !IsGone(peer));
@@ -69,8 +69,8 @@ internal sealed class SiloExit(
     }
 
     /// <summary>
-    /// Whether another silo's grains may still write to the group, which has no majority without this silo. Of a silo
-    /// that has just stopped answering both is assumed: that it has such grains, and that it does not vote any more.
+    /// Whether another stopping silo's grains may still write to the group, and the group has no majority without this
+    /// silo. A silo that has just stopped answering is assumed both to have such grains and to vote no more.
     /// </summary>
     public bool IsNeeded(GroupRuntime group) =>
         group.Replica is { Fault: null } replica
@@ -84,8 +84,8 @@ internal sealed class SiloExit(
         );
 
     /// <summary>
-    /// Whether a stopping silo counts another one as gone for good: it does not answer, and is dead in membership or
-    /// has not answered for long. One that only stops as well still serves.
+    /// Whether a stopping silo counts a peer as gone for good: the peer does not answer, and is dead in membership or
+    /// has been silent for long. A peer that is merely stopping still serves.
     /// </summary>
     public bool IsGone(string peer) =>
         !IsThis(peer)
@@ -105,8 +105,8 @@ internal sealed class SiloExit(
         return isLeading;
     }
 
-    // A channel breaks when its answer is late by half an election timeout, so a pause of this process breaks
-    // all of them for a moment.
+    // Allows a whole election timeout. A channel breaks when its answer is late by half of that, so a pause of this
+    // process briefly breaks all channels.
     private bool IsSilentForLong(ChannelSender channel) =>
         channel.SilentSince is { } since && settings.Clock.Now - since > settings.ElectionTimeout;
 

@@ -8,15 +8,15 @@ namespace Orleans.Raft.Cluster;
 /// <param name="channels">Knows which answer, and which stop.</param>
 internal sealed class Successors(RaftSiloSettings settings, IClusterMembers members, ChannelHub channels)
 {
-    /// <summary>Whether a silo can take leadership: another one that runs, answers and does not stop.</summary>
+    /// <summary>Whether a peer can take leadership: it is active, answers, and is not stopping.</summary>
     public bool CanLead(string peer) =>
         peer != settings.Silo
         && members.IsActive(peer)
         && channels.To(peer) is { PeerIncarnation.IsDefault: false, PeerPhase: SiloPhase.Running };
 
     /// <summary>
-    /// Whether this silo leads a group that another silo could lead. The replica decides, not the client: a client
-    /// drops its leader when an answer is late, and finds it again only with the next call.
+    /// Whether this silo leads a group that another silo could lead. Asks the replica, not the client: a client forgets
+    /// the leader when an answer is late, and finds it again only with the next call.
     /// </summary>
     public bool Has(GroupRuntime group) =>
         group.Replica is { IsLeader: true } && group.Descriptor.Members.Any(member => CanLead(member.Silo));

@@ -16,8 +16,8 @@ internal interface IClusterMembers
     string? Duplicate { get; }
 
     /// <summary>
-    /// Address of another silo of this silo's name that was there first, so that of two that start at the same time one
-    /// goes and one stays; null if there is none.
+    /// Address of another silo of this silo's name that was there first; null if there is none. Of two such silos that
+    /// start at the same time, exactly one sees the other here, and stops.
     /// </summary>
     string? EarlierDuplicate { get; }
 

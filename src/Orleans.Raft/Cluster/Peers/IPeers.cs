@@ -2,7 +2,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
-/// <summary>Carries questions to other silos. Behind it are the endpoints, a TCP connection, or a test.</summary>
+/// <summary>Carries requests to other silos: through the endpoints, a TCP connection, or a test's fake.</summary>
 internal interface IPeers
 {
     /// <summary>

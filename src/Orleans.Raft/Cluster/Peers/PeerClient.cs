@@ -8,8 +8,8 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="members">Knows the addresses of the others.</param>
-/// <param name="peers">Carries the questions.</param>
-/// <param name="own">Answers those to this silo itself.</param>
+/// <param name="peers">Carries the requests.</param>
+/// <param name="own">Answers requests to this silo itself.</param>
 internal sealed class PeerClient(
     RaftSiloSettings settings,
     IClusterMembers members,

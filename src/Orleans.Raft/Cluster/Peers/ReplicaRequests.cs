@@ -5,8 +5,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Answers what silos ask about this silo's replicas: reports, checksums, and requests that a leader hand over or set a
-/// mark.
+/// Answers requests about this silo's replicas: for reports and checksums, and for a leader to hand leadership over or
+/// to append a checksum mark.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="groups">Its groups.</param>
@@ -19,7 +19,7 @@ internal sealed class ReplicaRequests(
     SiloProgress progress
 )
 {
-    /// <summary>Answers a request; what goes wrong is an answer, too.</summary>
+    /// <summary>Answers a request; a failure is returned as an answer, too.</summary>
     public async Task<PeerAnswer> AnswerAsync(PeerRequest request)
     {
         try
@@ -82,8 +82,8 @@ internal sealed class ReplicaRequests(
             return Refused(HasNone(transfer.Group));
         }
 
-        // A silo that stops takes no leadership (docs/safety.md#stopping). One that this silo does not know yet is
-        // left to the protocol.
+        // A stopping silo takes no leadership (docs/safety.md#stopping). If this silo does not know the target yet,
+        // Raft decides.
         var to = new ReplicaId(transfer.Replica);
         groups.TryFind(replica.Group, out var group);
         if (

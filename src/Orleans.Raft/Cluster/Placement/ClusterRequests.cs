@@ -6,12 +6,12 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// What operators ask for: silos in and out of service, and commands passed over. Each request is written into the
-/// catalog as a part of the desired state, and carried out afterwards.
+/// Operators' requests: to take silos into or out of service, and to skip commands. Each request is written into the
+/// catalog as desired state, and carried out afterwards.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="finder">Finds the groups that are named.</param>
-/// <param name="control">Decides.</param>
+/// <param name="control">Reads and changes the catalog.</param>
 /// <param name="members">Knows which silos run.</param>
 /// <param name="peers">Fetches the replicas' state.</param>
 internal sealed partial class ClusterRequests(
@@ -49,8 +49,8 @@ internal sealed partial class ClusterRequests(
     }
 
     /// <summary>
-    /// Has a command passed over on which a group has stopped. An error where the group has not stopped there, or
-    /// where not all replicas have promised.
+    /// Skips a command on which a group has stopped. Throws if the group has not stopped there, or if not all replicas
+    /// have promised in time.
     /// </summary>
     public async Task SkipAsync(SkippedCommand request, CancellationToken cancellationToken)
     {
@@ -121,7 +121,8 @@ internal sealed partial class ClusterRequests(
             (report.StoppedEntry, report.StoppedOffset) == (request.Index, request.Offset);
     }
 
-    // Of silos that go at the same time each may have been made the other's successor. The last request sees it.
+    // Silos that are removed at the same time may have been given each other's replicas. The last request detects that,
+    // and moves those replicas on.
     private async Task RelieveRetiredAsync(
         string silo,
         ImmutableArray<PlacementChange> changes,
@@ -135,7 +136,7 @@ internal sealed partial class ClusterRequests(
             && SiloPlanner.FindRetiredSuccessor(catalog, successors) is { } retired
         )
         {
-            // Refused where the other one does the same just now, and while an earlier move is under way.
+            // Refused while the other removal makes the same change, or while an earlier move is under way.
             var refusal = await TryRelieveAsync(catalog, retired, successors, cancellationToken);
             if (settings.Clock.Now > end)
             {
@@ -149,7 +150,7 @@ internal sealed partial class ClusterRequests(
         }
     }
 
-    // Null, or why not.
+    // Returns null on success, else the reason for the failure.
     private async Task<string?> TryRelieveAsync(
         Catalog catalog,
         string silo,

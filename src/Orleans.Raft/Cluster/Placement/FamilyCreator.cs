@@ -4,12 +4,14 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
-/// <summary>Has the families created that this silo has registered and the cluster does not have yet.</summary>
+/// <summary>
+/// Proposes the creation of families that this silo has registered and the cluster does not have yet.
+/// </summary>
 /// <param name="settings">The silo.</param>
-/// <param name="control">Decides.</param>
+/// <param name="control">Reads and changes the catalog.</param>
 /// <param name="members">Knows which silos are gone.</param>
 /// <param name="peers">Fetches the families that silos have registered.</param>
-/// <param name="progress">Takes what is waited for.</param>
+/// <param name="progress">Receives what the silo waits for.</param>
 internal sealed partial class FamilyCreator(
     RaftSiloSettings settings,
     ControlGroup control,
@@ -58,12 +60,12 @@ internal sealed partial class FamilyCreator(
     }
 
     /// <summary>
-    /// How many silos that are gone get replicas of a new family all the same, where fewer are here than a group should
-    /// have: as many as it can do without until they come back.
+    /// How many absent silos still get replicas of a new family when fewer silos are present than the replication
+    /// factor: only so many that the present silos remain a majority.
     /// </summary>
     internal static int CountAbsentHolders(int here, int factor) => Math.Max(0, Math.Min(factor - here, here - 1));
 
-    // Which silos run on the store that is to have replicas, and have registered which family.
+    // Pairs of a silo and a family that it has registered. Only silos that run on their bound store count.
     private async Task<HashSet<(string Silo, string Family)>> AskForFamiliesAsync(Catalog catalog)
     {
         var others = catalog.Silos.Where(silo => !silo.IsRetired && silo.Silo != settings.Silo);
@@ -79,12 +81,12 @@ internal sealed partial class FamilyCreator(
         ];
     }
 
-    // Silos that hold nothing come and go, often under new names, and no operator takes them out of service. A group
-    // that is created on two of them and one other could never decide anything. Returns the catalog by which all in
-    // service may get replicas; null if not now.
+    // Silos without replicas come and go, often under new names, and no operator takes them out of service. A group
+    // with two of its three replicas on such silos could never decide anything, so this method retires those that are
+    // gone. Returns a catalog in which every silo in service may get replicas; null if there is none yet.
     private async Task<Catalog?> FindHoldersAsync(int factor, CancellationToken stopping)
     {
-        // After a start the catalog at hand may be one of long ago.
+        // Reads the catalog anew: after a start the local one may be very old.
         if (await control.TryReadAsync(stopping) is not { } catalog)
         {
             return null;
@@ -98,12 +100,12 @@ internal sealed partial class FamilyCreator(
         var serving = catalog.Silos.Where(silo => !silo.IsRetired).Select(silo => silo.Silo).ToArray();
         var gone = serving.Where(silo => !holders.Contains(silo) && members.IsGone(silo)).ToArray();
 
-        // This silo's uptime shows nothing about the others: it may have waited for a majority all the time, and they
-        // may have stopped a moment ago.
+        // Measures from when each silo was first missed, not from this silo's start: this silo may have waited long for
+        // a majority, while the others stopped only a moment ago.
         var now = settings.Time.GetTimestamp();
         _missed = gone.ToDictionary(silo => silo, silo => _missed.GetValueOrDefault(silo, now), StringComparer.Ordinal);
 
-        // The newest are likeliest to come back.
+        // Spares the newest silos, which are the likeliest to come back.
         gone = gone[..^Math.Min(gone.Length, CountAbsentHolders(serving.Length - gone.Length, factor))];
         if (gone.Length == 0)
         {
@@ -125,7 +127,7 @@ internal sealed partial class FamilyCreator(
             }
         }
 
-        // The next look is by the catalog without them.
+        // The next round continues with a catalog in which these silos are retired.
         LogGoneRetired(settings.Logger, settings.Silo, string.Join(", ", gone));
         return null;
     }

@@ -31,11 +31,11 @@ internal sealed partial class PlacementController(
     // Holds true while a round is due.
     private readonly Channel<bool> _due = Channel.CreateBounded<bool>(1);
 
-    // Placements that the groups which this silo leads have reached.
+    // For groups that this silo leads: the placement that each has reached.
     private readonly Dictionary<RaftGroupId, GroupPlacement> _reached = [];
     private int _ticks;
 
-    /// <summary>Makes rounds due, and so few while the silo is idle. Called by the ticker only.</summary>
+    /// <summary>Makes a round due on every fourth tick; an idle silo ticks rarely. Called by the ticker only.</summary>
     public void OnTick()
     {
         _ticks = (_ticks + 1) % TicksPerRound;
@@ -67,7 +67,8 @@ internal sealed partial class PlacementController(
         {
             if (groups.ReplicaOf(placement.Group) is not { Fault: null, IsLeader: true } replica)
             {
-                // The present leader may follow an older catalog, and bring a replica back that has left.
+                // Checks again once this silo leads: another leader may follow an older catalog, and bring back a
+                // replica that has left.
                 _reached.Remove(placement.Group);
             }
             else if (
@@ -104,13 +105,13 @@ internal sealed partial class PlacementController(
         }
         catch (Exception exception) when (!stopping.IsCancellationRequested)
         {
-            // One group's; the others are to get to their places all the same.
+            // One group's failure must not keep the other groups from moving.
             RoundLoop.LogFailed(settings.Logger, settings.Silo, $"bringing {placement.Group} to its place", exception);
         }
     }
 
-    // Payloads in another store don't come with log and snapshot: a replica fetches them from the others, long after
-    // its log has caught up.
+    // Finds replicas that lack payloads. Payloads in a backing storage don't come with the log or a snapshot: a replica
+    // fetches them from the others, possibly long after its log has caught up.
     private async Task<ImmutableArray<ReplicaId>> FindPartialAsync(Replica replica, GroupPlacement placement) =>
         replica.Place is null
             ? []

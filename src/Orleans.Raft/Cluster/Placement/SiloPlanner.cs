@@ -8,14 +8,14 @@ namespace Orleans.Raft.Cluster;
 internal static class SiloPlanner
 {
     /// <summary>
-    /// Replicas for a silo: of groups that have fewer than they should, and its share of each family's others, taken
-    /// from the silos that hold most of it. The meta group's stay where they are unless one is lacking.
+    /// Plans the replicas for a silo that comes into service: one of each group that has too few, and the silo's share
+    /// of each family, taken from the silos that hold the most. The meta group only gains a replica that it lacks.
     /// </summary>
     /// <param name="catalog">What is decided.</param>
     /// <param name="silo">The silo that comes.</param>
     /// <param name="configured">How many replicas a family's groups should have, as configured now.</param>
-    /// <param name="errors">Makes the error: busy where a group lacks a replica, and the silo's former one has not left
-    /// yet.</param>
+    /// <param name="errors">Makes the busy error, for a group that lacks a replica while its former replica on the silo
+    /// is still leaving.</param>
     public static ImmutableArray<PlacementChange> Admit(
         Catalog catalog,
         string silo,
@@ -53,15 +53,15 @@ internal static class SiloPlanner
     }
 
     /// <summary>
-    /// What happens to a silo's replicas when it goes: each moves to the silo that holds fewest of those that have
-    /// none of the group, if there is one.
+    /// Plans the removal of a silo. Each of its replicas moves to the least loaded silo that has no replica of that
+    /// group, if there is such a silo.
     /// </summary>
     /// <param name="catalog">What is decided.</param>
     /// <param name="silo">The silo that goes.</param>
     /// <param name="isAlive">Whether a silo runs.</param>
-    /// <param name="errors">Makes the errors: refused where the silo holds the only replica of a group and no other
-    /// silo can take it; busy where the successor of a replica has one that has not left yet, or does not run, since
-    /// without waiting for that the group would be left with fewer.</param>
+    /// <param name="errors">Makes the errors. Refused: the silo holds a group's only replica, and no other silo can
+    /// take it. Busy: the silos that could take a replica don't run, or their former replica is still leaving; going on
+    /// would leave the group with fewer replicas.</param>
     public static ImmutableArray<PlacementChange> Retire(
         Catalog catalog,
         string silo,
@@ -86,8 +86,8 @@ internal static class SiloPlanner
                 throw StillLeaving(placement, former, errors);
             }
 
-            // A replica that is lost already can go without a successor: two silos that are gone for good must not
-            // keep each other in service.
+            // A replica on a silo that does not run may leave without a successor: two silos that are gone for good
+            // must not keep each other in service.
             if (successor is null && free.Length > 0 && isAlive(silo))
             {
                 throw errors.Busy(
@@ -115,7 +115,7 @@ internal static class SiloPlanner
         return changes.ToImmutable();
     }
 
-    /// <summary>Groups with fewer replicas than they should have, and where those are.</summary>
+    /// <summary>Groups with fewer replicas than they should have, each with the silos of its replicas.</summary>
     public static IReadOnlyDictionary<RaftGroupId, string[]> FindLacking(
         Catalog catalog,
         Func<string, int> configured
@@ -128,8 +128,9 @@ internal static class SiloPlanner
                 placement => placement.Replicas.Select(replica => replica.Silo).ToArray()
             );
 
-    /// <summary>One of some silos that is out of service and has replicas that are to stay; null if none
-    /// has.</summary>
+    /// <summary>
+    /// One of the given silos that is out of service but has replicas that are not leaving; null if there is none.
+    /// </summary>
     public static string? FindRetiredSuccessor(Catalog catalog, IReadOnlySet<string> silos) =>
         CatalogGroups
             .Placements(catalog)
@@ -172,7 +173,7 @@ internal static class SiloPlanner
     private static bool Lacks(Catalog catalog, GroupPlacement placement, Func<string, int> configured) =>
         placement.Staying().Count() < FactorOf(catalog, placement.Group, configured);
 
-    // A group that began on fewer silos than it was to have replicas has lacked the rest since.
+    // A family that was created on all silos may have been limited by their number; then the configured factor counts.
     private static int FactorOf(Catalog catalog, RaftGroupId group, Func<string, int> configured)
     {
         if (group == CatalogGroups.MetaId)
