@@ -5,8 +5,8 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// The catalog's values and commands, and what silos keep beside their logs (<c>meta.proto</c>), through the generated
-/// classes. Equal values give equal bytes.
+/// Encodes and reads the catalog's values and commands, and what silos keep beside their logs (<c>meta.proto</c>),
+/// through the generated classes. Equal values give equal bytes.
 /// </summary>
 internal static class MetaCodec
 {
@@ -70,22 +70,22 @@ internal static class MetaCodec
         }.ToByteArray();
 
     /// <summary>Reads a genesis.</summary>
-    /// <exception cref="WireFormatException">The bytes are none.</exception>
+    /// <exception cref="WireFormatException">The bytes are malformed.</exception>
     public static Genesis ReadGenesis(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.Genesis, Genesis>(input, ToValue);
 
     /// <summary>Reads a catalog.</summary>
-    /// <exception cref="WireFormatException">The bytes are none.</exception>
+    /// <exception cref="WireFormatException">The bytes are malformed.</exception>
     public static Catalog ReadCatalog(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.Catalog, Catalog>(input, ToValue);
 
     /// <summary>Reads a command.</summary>
-    /// <exception cref="WireFormatException">The bytes are none.</exception>
+    /// <exception cref="WireFormatException">The bytes are malformed.</exception>
     public static MetaCommand ReadCommand(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.MetaCommand, MetaCommand>(input, ToValue);
 
     /// <summary>Reads a silo's own record.</summary>
-    /// <exception cref="WireFormatException">The bytes are none.</exception>
+    /// <exception cref="WireFormatException">The bytes are malformed.</exception>
     public static MetaRecord ReadRecord(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.MetaRecord, MetaRecord>(input, static read =>
             new(
@@ -101,7 +101,7 @@ internal static class MetaCodec
         );
 
     /// <summary>Reads what is kept beside a group's log.</summary>
-    /// <exception cref="WireFormatException">The bytes are none.</exception>
+    /// <exception cref="WireFormatException">The bytes are malformed.</exception>
     public static GroupRecord ReadGroupRecord(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.GroupRecord, GroupRecord>(input, static read =>
             new(ToValue(read.Family ?? new()), ToReplica(read.Replica), [.. read.Members.Select(ToValue)])

@@ -4,18 +4,18 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Wire;
 
 /// <summary>A silo of the cluster and the one store that is its own.</summary>
-/// <param name="Replica">A founder's first number in the meta group; none for a later member.</param>
+/// <param name="Replica">A founder's first replica number in the meta group; none for a silo that joined later.</param>
 /// <param name="Silo">Its stable name.</param>
 /// <param name="Store">Its store.</param>
 /// <param name="OpenCounter">Highest opening of the store that was announced; 0 before the first.</param>
-/// <param name="Process">Random number of the process that announced it, so that a repetition is not taken for
-/// another process's.</param>
+/// <param name="Process">Random number of the process that announced the opening. It tells a repeated announcement from
+/// another process's announcement.</param>
 internal sealed record SiloBinding(ReplicaId Replica, string Silo, Guid Store, long OpenCounter, Guid Process)
 {
     /// <summary>The silo was removed: it gets no replicas until it is added again.</summary>
     public bool IsRetired { get; init; }
 
-    /// <summary>It was retired only because it was gone, and admits itself when it is back.</summary>
+    /// <summary>The silo was retired only because it was gone, and admits itself again when it is back.</summary>
     public bool IsGone { get; init; }
 
     /// <summary>
@@ -33,8 +33,8 @@ internal sealed record SiloBinding(ReplicaId Replica, string Silo, Guid Store, l
 internal sealed record Genesis(Guid Incarnation, ImmutableArray<SiloBinding> Silos)
 {
     /// <summary>
-    /// The incarnation at the bootstrap, which a recovery keeps. Versions of states are made from it: a log that is
-    /// applied again after a recovery must come to the same verdicts.
+    /// The incarnation at the bootstrap, which a recovery keeps. Versions of states are derived from it, and a log that
+    /// is replayed after a recovery must reach the same verdicts.
     /// </summary>
     public Guid Origin { get; init; } = Incarnation;
 }
@@ -44,8 +44,8 @@ internal sealed record Genesis(Guid Incarnation, ImmutableArray<SiloBinding> Sil
 /// <param name="Groups">Number of groups.</param>
 /// <param name="ReplicationFactor">Replicas of each.</param>
 /// <param name="Incarnation">Incarnation of its groups: the index of the meta group's entry that created it.</param>
-/// <param name="Silos">Silos over which the groups' first replicas are spread in turn; a silo's place is its replica
-/// number in all of them.</param>
+/// <param name="Silos">Silos over which the groups' first replicas are spread in turn. A silo's position in the list,
+/// counted from 1, is its replica number in all these groups.</param>
 internal sealed record CatalogFamily(
     string Name,
     int Groups,
@@ -61,7 +61,8 @@ internal sealed record CatalogFamily(
 /// <summary>A replica as the meta group has placed it.</summary>
 /// <param name="Replica">Its number.</param>
 /// <param name="Silo">The silo that holds it.</param>
-/// <param name="Store">The store that holds it: another one under the silo's name has never seen it.</param>
+/// <param name="Store">The store that holds the replica. Another store under the same silo name does not have
+/// it.</param>
 /// <param name="IsLeaving">It is to be removed from the group.</param>
 internal sealed record PlacedReplica(ReplicaId Replica, string Silo, Guid Store, bool IsLeaving);
 
@@ -69,7 +70,8 @@ internal sealed record PlacedReplica(ReplicaId Replica, string Silo, Guid Store,
 /// <param name="Group">The group.</param>
 /// <param name="NextReplica">The next number that no replica has had.</param>
 /// <param name="Replicas">Those that are there, are coming, or are leaving.</param>
-/// <param name="Removed">Tombstones: numbers that are over for good (docs/safety.md#replica-numbers).</param>
+/// <param name="Removed">Tombstones: numbers of removed replicas, which are never used again
+/// (docs/safety.md#replica-numbers).</param>
 internal sealed record GroupPlacement(
     RaftGroupId Group,
     long NextReplica,
@@ -102,13 +104,13 @@ internal sealed record Catalog(
 )
 {
     /// <summary>
-    /// Which formats may be written: what every silo in service knows. It is raised when the last of them has reported
-    /// that it knows more, and never lowered, since what is written then stays in logs and snapshots
-    /// (docs/safety.md#feature-levels). 0 until all have reported.
+    /// Which formats may be written: the level that every silo in service knows. It rises when the last of these silos
+    /// has reported a higher level, and never falls, since what was written stays in logs and snapshots
+    /// (docs/safety.md#feature-levels). 0 until all silos have reported, or a family has raised it.
     /// </summary>
     public int FeatureLevel { get; init; }
 
-    /// <summary>Commands that groups pass over, and those for which it is requested and not decided.</summary>
+    /// <summary>Commands that groups skip, and requests to skip that are not decided yet.</summary>
     public ImmutableArray<SkippedCommand> Skipped { get; init; } = [];
 }
 
@@ -129,10 +131,12 @@ internal sealed record SkippedCommand(RaftGroupId Group, long Index, int Offset)
     /// <summary>Replicas that have promised not to apply it.</summary>
     public ImmutableArray<ReplicaId> Agreed { get; init; } = [];
 
-    /// <summary>All have promised: it is passed over, for good. Until then no replica goes past it.</summary>
+    /// <summary>
+    /// All replicas have promised, and the command is skipped for good. Until then they wait before it.
+    /// </summary>
     public bool IsDecided { get; init; }
 
-    /// <summary>Whether the other is the same request, however far it has come.</summary>
+    /// <summary>True when both are the same request, whatever promises each has.</summary>
     public bool IsSameRequest(SkippedCommand other) => RequestIndex == other.RequestIndex && Group == other.Group;
 
     /// <summary>True when both name the same command, by any request.</summary>
@@ -149,15 +153,15 @@ internal sealed record SkippedCommand(RaftGroupId Group, long Index, int Offset)
 /// <param name="Leave">Silos whose replica goes.</param>
 internal sealed record PlacementChange(RaftGroupId Group, ImmutableArray<string> Add, ImmutableArray<string> Leave);
 
-/// <summary>A command of the meta group; one of them.</summary>
+/// <summary>A command of the meta group. The parts that are set say what it does.</summary>
 internal sealed record MetaCommand
 {
     /// <summary>
-    /// Creates a family, if there is none of the name; its incarnation and silos are the state machine's.
+    /// Creates a family, unless one of that name exists. The state machine sets its incarnation and silos.
     /// </summary>
     public CatalogFamily? Create { get; init; }
 
-    /// <summary>A silo reports its store and opening. A new name is bound by it.</summary>
+    /// <summary>A silo reports its store and opening. A new name is thereby bound to the store.</summary>
     public SiloBinding? Announce { get; init; }
 
     /// <summary>
@@ -173,20 +177,23 @@ internal sealed record MetaCommand
     public string Retire { get; init; } = "";
 
     /// <summary>
-    /// The silo is retired only because it is gone; or is in service again only if that was why it was retired.
+    /// With <see cref="Retire"/>: the silo is retired only because it is gone. With <see cref="Admit"/>: the silo is
+    /// admitted only if it was retired for that reason.
     /// </summary>
     public bool IsGone { get; init; }
 
     /// <summary>A silo that is in service again with the changes; empty for none.</summary>
     public string Admit { get; init; } = "";
 
-    /// <summary>A group one of whose leaving replicas has left its configuration.</summary>
+    /// <summary>A group whose configuration no longer contains one of its leaving replicas.</summary>
     public RaftGroupId Left { get; init; }
 
     /// <summary>That replica.</summary>
     public ReplicaId LeftReplica { get; init; }
 
-    /// <summary>A command that is to be passed over; a request, unless a replica agrees or refuses.</summary>
+    /// <summary>
+    /// A command to skip: a request, or with <see cref="SkipAgreed"/> or <see cref="SkipRefused"/> an answer.
+    /// </summary>
     public SkippedCommand? Skip { get; init; }
 
     /// <summary>A replica that will not apply it.</summary>
@@ -198,8 +205,8 @@ internal sealed record MetaCommand
 
 /// <summary>What a silo keeps beside the meta group's log.</summary>
 /// <param name="Genesis">The bootstrap of the cluster.</param>
-/// <param name="CreatedFamilies">Families whose first replicas it has made; a log of them that is missing is lost, not
-/// new.</param>
+/// <param name="CreatedFamilies">Families whose first replicas the silo has created. A missing log of such a replica
+/// was lost, and must not be created again.</param>
 /// <param name="Replica">Its replica of the meta group; none if it holds none.</param>
 /// <param name="Members">Replicas of the meta group as last known.</param>
 internal sealed record MetaRecord(
@@ -213,9 +220,9 @@ internal sealed record MetaRecord(
     public bool IsRecovering { get; init; }
 
     /// <summary>
-    /// The last opening in which this store introduced itself to the cluster, or was about to; 0 for none, null where
-    /// directories of older releases don't say. If the cluster knows a later one, this is an earlier copy of the
-    /// directory, however often it has been opened since (docs/safety.md#openings).
+    /// The last opening in which this store introduced itself to the cluster, or was about to. 0 for none; null if
+    /// unknown, as in directories of older releases. If the cluster knows a later opening, this directory is an earlier
+    /// copy, however often it has been opened since (docs/safety.md#openings).
     /// </summary>
     public long? Introduced { get; init; }
 }
