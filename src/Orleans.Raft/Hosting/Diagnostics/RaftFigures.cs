@@ -6,7 +6,7 @@ namespace Orleans.Raft.Hosting;
 /// <summary>The silo's present state as figures of the meter.</summary>
 internal static class RaftFigures
 {
-    /// <summary>Shows them from now on.</summary>
+    /// <summary>Registers the figures with the meter.</summary>
     public static void Show(RaftMetrics metrics, RaftSilo silo, ILogStore store)
     {
         var groups = silo.Groups;
@@ -59,7 +59,7 @@ internal static class RaftFigures
                 .Channels.Senders.Where(channel => channel.Value.SilentSince is null || !HasLeft(channel.Key))
                 .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
 
-        // An alert on a silo that was removed would never end.
+        // Leaves removed silos out: an alert on the channel to such a silo would never end.
         bool HasLeft(string peer) =>
             silo.Catalog.Current?.BindingOf(peer) is { IsRetired: true }
             && groups.All.All(group => group.Descriptor.ReplicaOn(peer).IsNone);

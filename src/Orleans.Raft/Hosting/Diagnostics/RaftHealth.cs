@@ -8,21 +8,21 @@ internal sealed record RaftHealth
     /// <summary>The silo.</summary>
     public required string Silo { get; init; }
 
-    /// <summary>What the silo waits for before it has the catalog of groups, or null.</summary>
+    /// <summary>What the silo waits for before it has all its replicas, or why it never will; else null.</summary>
     public string? Waits { get; init; }
 
     /// <summary>Why the log or the state store has stopped for good, or null.</summary>
     public string? StoreFailure { get; init; }
 
     /// <summary>
-    /// Why the silo takes no commands although nothing has failed: its disk is full. Null while it does.
+    /// Why the silo accepts no commands although nothing has failed: its disk is full. Null while the disk has room.
     /// </summary>
     public string? Shortage { get; init; }
 
     /// <summary>Age of the oldest write that is not durable yet.</summary>
     public TimeSpan OldestWrite { get; init; }
 
-    /// <summary>True when that is so old that the disk counts as hanging.</summary>
+    /// <summary>True when the oldest write is so old that the disk counts as hanging.</summary>
     public bool IsStalled { get; init; }
 
     /// <summary>Replicas that stopped for good, and why.</summary>
@@ -38,8 +38,8 @@ internal sealed record RaftHealth
     public IReadOnlyDictionary<string, string> NotReady { get; init; } = ImmutableDictionary<string, string>.Empty;
 
     /// <summary>
-    /// Groups with fewer copies than configured although there are silos enough, and what to call; null if there are
-    /// none. All work, so the silo is ready and not broken.
+    /// Describes groups with fewer copies than configured although there are enough silos, and the call that adds
+    /// copies; null if there are none. These groups work, so the silo is ready and not broken.
     /// </summary>
     public string? FewCopies { get; init; }
 

@@ -30,8 +30,8 @@ internal sealed class RaftHealthCheck(RaftHost host, bool asksReadiness) : IHeal
 
         var isWell = asksReadiness ? health.IsReady : !health.IsBroken;
 
-        // A silo that is not live is restarted. Where that changes nothing it would go on for ever, on all silos: they
-        // stop at the same command.
+        // A silo that fails the liveness check is restarted. So a fault that survives restarts only degrades the check:
+        // otherwise all silos, which stop at the same command, would be restarted for ever.
         var status =
             isWell ? (asksReadiness || health.FewCopies is null ? HealthStatus.Healthy : HealthStatus.Degraded)
             : asksReadiness || health.MayRestartHelp ? context.Registration.FailureStatus

@@ -37,8 +37,8 @@ internal sealed class RaftHealthReporter(
             }
             else if (replica.WhyNotReady(GroupRuntime.ReadyLag) is { } why && !replica.IsUntouched)
             {
-                // A family that an upgrade brings has no leader before a majority is upgraded, and the others are not
-                // before this silo is ready.
+                // Untouched replicas don't count. A family that an upgrade adds has no leader until a majority is
+                // upgraded, and a rolling upgrade goes on only when this silo is ready.
                 notReady[replica.Group.ToString()] = why;
             }
         }
@@ -58,8 +58,8 @@ internal sealed class RaftHealthReporter(
         };
     }
 
-    // A cluster that one silo began keeps one copy of everything, however many silos join: taking them in is the
-    // operator's decision. Where no silo could take a further copy, there is nothing to be done.
+    // A cluster that began on one silo keeps one copy of everything, however many silos join, until the operator adds
+    // them. Nothing is reported while no silo could take a further copy.
     private string? DescribeFewCopies()
     {
         if (raft.Catalog.Current is not { } catalog)

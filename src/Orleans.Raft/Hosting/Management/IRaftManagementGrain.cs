@@ -25,15 +25,15 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     [Alias("GetSilos")]
     Task<ImmutableArray<RaftSiloStatus>> GetSilosAsync();
 
-    /// <summary>Hands a group's leadership to the replica on a silo; completes when that leads.</summary>
-    /// <exception cref="RaftException">The silo holds no voter of the group, or it did not come to lead within the
-    /// budget.</exception>
+    /// <summary>Hands a group's leadership to the replica on a silo; completes when that replica leads.</summary>
+    /// <exception cref="RaftException">The silo holds no voter of the group, or its replica did not become the leader
+    /// within the request timeout.</exception>
     [Alias("TransferLeadership")]
     Task TransferLeadershipAsync(string name, int index, string silo);
 
     /// <summary>
-    /// Checksums of all replicas of a group, taken at one index, which a mark in the log names. Each replica reads its
-    /// whole state for it, beside its other work.
+    /// Checksums of all replicas of a group, all taken at the index of a mark that is appended to the log. Each replica
+    /// reads its whole state for this, while it continues its other work.
     /// </summary>
     /// <exception cref="RaftException">There is no such group, or it has no leader.</exception>
     [Alias("GetChecksums")]
@@ -43,26 +43,28 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// Requests a replica of a group on a silo. Completes when the desired state is stored; the group's status shows
     /// how far it is.
     /// </summary>
-    /// <exception cref="RaftException">The silo has one, or is not known; nothing was changed.</exception>
+    /// <exception cref="RaftException">The silo has a replica of the group already, or is not known; nothing was
+    /// changed.</exception>
     [Alias("AddReplica")]
     Task AddReplicaAsync(string name, int index, string silo);
 
     /// <summary>
     /// Requests the removal of a group's replica from a silo. Completes when the desired state is stored.
     /// </summary>
-    /// <exception cref="RaftException">The silo has none, or the only one; nothing was changed.</exception>
+    /// <exception cref="RaftException">The silo has no replica of the group, or has its only replica; nothing was
+    /// changed.</exception>
     [Alias("RemoveReplica")]
     Task RemoveReplicaAsync(string name, int index, string silo);
 
     /// <summary>Requests that a group's replica moves. Completes when the desired state is stored.</summary>
-    /// <exception cref="RaftException">It is impossible; nothing was changed.</exception>
+    /// <exception cref="RaftException">The move is impossible; nothing was changed.</exception>
     [Alias("ReplaceReplica")]
     Task ReplaceReplicaAsync(string name, int index, string oldSilo, string newSilo);
 
     /// <summary>
-    /// Takes a silo into service: gives it replicas of groups that have fewer than they should, and its share of the
-    /// others, taken from the silos that hold most. Completes when that is written down; the status of silos and
-    /// groups shows how far it is.
+    /// Takes a silo into service. The silo gets a replica of each group that has too few, and its share of the other
+    /// replicas, taken from the silos that hold the most. Completes when the desired state is stored; the status of
+    /// silos and groups shows the progress.
     /// </summary>
     /// <returns>Number of replicas that it will be given.</returns>
     /// <exception cref="RaftException">The silo has not run yet; nothing was changed.</exception>
@@ -72,9 +74,9 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     Task<int> AddSiloAsync(string silo);
 
     /// <summary>
-    /// Takes a silo out of service: its replicas move to other silos where there are some without one, else they are
-    /// removed. Completes when that is written down; when the silo holds no replica any more it can be stopped for
-    /// good, unless it is a voter of <c>UseRaftClustering</c>: that vote is given to another silo first.
+    /// Takes a silo out of service. Each of its replicas moves to a silo that has none of that group; if there is no
+    /// such silo, the replica is removed. Completes when the desired state is stored. Once the silo holds no replica it
+    /// can be stopped for good; if it is a voter of <c>UseRaftClustering</c>, give its vote to another silo first.
     /// </summary>
     /// <returns>Number of replicas that it will lose.</returns>
     /// <exception cref="RaftException">The silo is not known, holds the only replica of a group, or is the last one in
@@ -86,20 +88,20 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     Task<int> RemoveSiloAsync(string silo);
 
     /// <summary>
-    /// Passes over a command on which a group's state machine throws, so that the group goes on without it:
-    /// docs/operations.md. Completes when every replica has promised not to apply it, and then holds for good, on
-    /// every replica alike. Danger: the caller of the command has got the error that its outcome is unknown; it will
-    /// not have happened.
+    /// Skips a command on which a group's state machine throws, so that the group goes on without it
+    /// (docs/operations.md). Completes when every replica has promised not to apply the command; the decision is then
+    /// final on all replicas. Danger: the command's caller was told that the outcome is unknown, and the command will
+    /// never take effect.
     /// </summary>
     /// <param name="name">The group's family.</param>
     /// <param name="index">The group's number in it.</param>
     /// <param name="entry">Index of the entry, as the fault of the group's replicas names it: the number after the
     /// slash.</param>
     /// <param name="command">Number of the command within the entry, as the fault names it.</param>
-    /// <exception cref="RaftException">No replica has stopped there, one has applied it, or one does not answer;
-    /// nothing was changed.</exception>
-    /// <exception cref="RaftUnavailableException">Not every replica has promised in time. Those that did wait: repeat
-    /// the call when all silos run.</exception>
+    /// <exception cref="RaftException">No replica has stopped there, a replica has applied the command, or a replica
+    /// does not answer; nothing was changed.</exception>
+    /// <exception cref="RaftUnavailableException">Not every replica has promised in time. The replicas that have
+    /// promised keep waiting: repeat the call when all silos run.</exception>
     [Alias("SkipCommand")]
     Task SkipCommandAsync(string name, int index, long entry, int command);
 

@@ -1,6 +1,6 @@
 namespace Orleans.Raft;
 
-/// <summary>Checksum of one replica of a group; all of a group are taken at one index.</summary>
+/// <summary>Checksum of one replica of a group; all checksums of a group are taken at the same index.</summary>
 /// <param name="Silo">Stable name of the silo that holds the replica.</param>
 /// <param name="Replica">The replica's number.</param>
 /// <param name="Applied">Last index that is in the state; 0 if there is no checksum.</param>

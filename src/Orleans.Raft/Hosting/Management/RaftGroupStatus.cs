@@ -9,7 +9,8 @@ namespace Orleans.Raft;
 /// <param name="Leader">Silo of its leader; null if none is known.</param>
 /// <param name="Term">Highest term that any replica reports.</param>
 /// <param name="Committed">Highest index known to be committed.</param>
-/// <param name="Applied">Highest index that the leader has applied.</param>
+/// <param name="Applied">Highest index that the leader has applied; without a leader, the highest of any
+/// replica.</param>
 /// <param name="Replicas">Its replicas, by number.</param>
 [GenerateSerializer]
 [Immutable]

@@ -111,7 +111,7 @@ internal sealed class RaftManagement(
                 return;
             }
 
-            // A transfer that came to nothing is given up by the node after an election timeout; then it is repeated.
+            // The node abandons a failed transfer after an election timeout, so the request is repeated that often.
             if (status.Leader is { } leader && round % settings.ElectionTicks == 0)
             {
                 var outcome = await raft.Peers.ActAsync(leader, new PeerRequest { Transfer = transfer });
@@ -130,9 +130,9 @@ internal sealed class RaftManagement(
         );
     }
 
-    /// <summary>Has replicas of a group moved and waits until they are.</summary>
-    /// <exception cref="RaftException">It is impossible, no majority answered, or another request has placed them
-    /// elsewhere meanwhile.</exception>
+    /// <summary>Requests a move of a group's replicas, and waits until they have moved.</summary>
+    /// <exception cref="RaftException">The move is impossible, no majority answered, or another request has placed the
+    /// replicas elsewhere meanwhile.</exception>
     public async Task MoveAsync(
         PlacementChange change,
         GroupRuntime runtime,
@@ -144,7 +144,7 @@ internal sealed class RaftManagement(
         using var timer = new PeriodicTimer(settings.TickInterval * 4, settings.Time);
         while (true)
         {
-            // What this silo knows of the group follows the desired state a little later; until then it is not so yet.
+            // This silo learns of the new desired state a little later; until then the status shows the old placement.
             var status = await GetStatusAsync(runtime, cancellationToken);
             watcher?.Report(status);
             var voters = status
@@ -156,7 +156,7 @@ internal sealed class RaftManagement(
                 return;
             }
 
-            // The catalog at hand may be from before the request, so the group decides.
+            // The local catalog may be older than the request, so a read from the control group must confirm it.
             if (
                 raft.Catalog.Current is { } known
                 && !IsDesired(known, change)
@@ -188,8 +188,8 @@ internal sealed class RaftManagement(
         );
     }
 
-    // A silo that does not answer, or whose replica does not run, is not empty: a silo that counts as empty is stopped
-    // for good, and with it may go the only copy.
+    // Counts by the catalog: a silo that does not answer, or whose replica does not run, must not look empty. Operators
+    // stop an empty silo for good, and might lose the only copy with it.
     private static int CountPlaced(Catalog catalog, string silo) =>
         CatalogGroups.Placements(catalog).Count(placement => placement.IsOn(silo));
 
@@ -209,7 +209,7 @@ internal sealed class RaftManagement(
         {
             if ((await GetStatusAsync(runtime, cancellationToken)).Leader is { } leader)
             {
-                // A mark that was taken although no answer came does no harm: another one follows.
+                // Safe to repeat: if a mark was appended but its answer was lost, a second mark does no harm.
                 var outcome = await raft.Peers.ActAsync(leader, new PeerRequest { Mark = mark });
                 if (outcome.Verdict == GroupOutcome.Types.Verdict.Accepted)
                 {

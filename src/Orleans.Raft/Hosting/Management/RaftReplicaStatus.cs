@@ -6,13 +6,13 @@ namespace Orleans.Raft;
 /// <param name="Silo">Stable name of the silo that holds it.</param>
 /// <param name="Replica">Its number, never used twice in the group.</param>
 /// <param name="Role">What it is.</param>
-/// <param name="State">How the leader sends to it (<c>replicate</c>, <c>probe</c>, <c>snapshot</c>), or why it can't:
-/// <c>unreachable</c>, <c>leaving</c>, a fault, what holds it up.</param>
+/// <param name="State">How the leader sends to the replica (<c>replicate</c>, <c>probe</c>, <c>snapshot</c>), or else
+/// <c>unreachable</c>, <c>leaving</c>, the replica's fault, or the reason why it is stalled.</param>
 /// <param name="Match">Highest index that the leader knows to be on its disk; 0 while no leader is known.</param>
 /// <param name="Applied">Highest index that it has applied; 0 while it does not answer.</param>
 /// <param name="Lag">Committed entries that it has not applied.</param>
-/// <param name="IsCaughtUp">True when it is a full copy, nothing holds it up, and it is behind by no more than 1,000
-/// entries, which a busy group has under way at any moment.</param>
+/// <param name="IsCaughtUp">True when the replica is a full copy, is not stalled, and lags by at most 1,000 entries; a
+/// busy group may have that many under way at any moment.</param>
 [GenerateSerializer]
 [Immutable]
 [Alias("Orleans.Raft.RaftReplicaStatus")]

@@ -80,7 +80,7 @@ internal static class StatusMerge
             return RaftReplicaRole.Faulted;
         }
 
-        // The leader's configuration is the newest; without a leader the replica's own has to do.
+        // Prefers the leader's configuration, which is the newest; without a leader, uses the replica's own.
         var configuration = leader ?? report;
         if (!configuration.Voters.Contains(id))
         {

@@ -17,7 +17,8 @@ internal sealed class PinnedGrainDirectory(SiloDirectory silos) : IGrainDirector
     /// <inheritdoc/>
     public Task<GrainAddress?> Register(GrainAddress address, GrainAddress? previousAddress)
     {
-        // On the wrong silo Orleans treats the activation as a duplicate and forwards its calls to the right one.
+        // On the wrong silo, returns the right address: Orleans then treats the activation as a duplicate and forwards
+        // its calls.
         var right = Find(address.GrainId);
         return Task.FromResult(
             right is null || right.Equals(address.SiloAddress) ? address : AddressOn(address.GrainId, right)

@@ -40,7 +40,7 @@ internal sealed class PinnedPlacementDirector(SiloDirectory silos) : IPlacementD
 }
 
 /// <summary>
-/// The silo of a replica is not there. Not an OrleansException, since those are tried again by the placement service.
+/// The silo of a replica is not active. Not an OrleansException, since the placement service retries those.
 /// </summary>
 [GenerateSerializer]
 [Alias("Orleans.Raft.ReplicaNotPlacedException")]

@@ -6,16 +6,17 @@ namespace Orleans.Raft.Hosting;
 
 /// <summary>
 /// Finds silos by their stable names: from membership, and from the addresses that silos send on their channels, which
-/// is often earlier (docs/safety.md#channels, #finding-groups).
+/// often arrive earlier (docs/safety.md#channels, #finding-groups).
 /// </summary>
 internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails local) : IClusterMembers
 {
     private readonly ConcurrentDictionary<string, SiloAddress> _heard = new(StringComparer.Ordinal);
 
-    // Every channel looks them up with every tick, so they are gathered once for each membership.
+    // Addresses of the silos that are not dead. Cached for each membership snapshot, since every channel looks them up
+    // with every tick.
     private volatile Living? _living;
 
-    // Resolved late: membership depends on much that must not depend on this.
+    // Resolved on first use, to avoid a dependency cycle through the membership service.
     private IClusterMembershipService Membership => field ??= services.GetRequiredService<IClusterMembershipService>();
 
     /// <inheritdoc/>
@@ -87,7 +88,7 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
     public bool IsGone(string silo) => Members.GetValueOrDefault(silo) is not { Status: not SiloStatus.Dead };
 
     /// <summary>
-    /// The address that a name most likely has now: of several, the one started last. Null if none is known.
+    /// The address that a silo most likely has now; of several, that of the latest start. Null if none is known.
     /// </summary>
     public SiloAddress? Find(string name)
     {
@@ -103,8 +104,8 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
             && member.Status == SiloStatus.Dead
         )
         {
-            // Its successor's clock may be behind. Membership drops dead silos after a while; the address received from
-            // one must not outlive its entry.
+            // Forgets the dead silo's address now. Its successor's clock may be behind, so the address could win the
+            // comparison below once membership has dropped the dead entry.
             _heard.TryRemove(KeyValuePair.Create(name, heard));
             heard = null;
         }
@@ -114,7 +115,7 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
     }
 
     /// <summary>
-    /// Members by name: of several silos of a name the one that is not dead, and of those the one started last.
+    /// Members by name. Of several silos with the same name, prefers those that are not dead, then the latest start.
     /// </summary>
     public IReadOnlyDictionary<string, ClusterMember> Members =>
         Membership
@@ -125,7 +126,7 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
                 StringComparer.Ordinal
             );
 
-    // What membership shows at this silo's own endpoint is a former process of it, and is gone.
+    // Another member at this silo's own endpoint is a former process of this silo, not a duplicate.
     private IEnumerable<ClusterMember> Duplicates =>
         Membership.CurrentSnapshot.Members.Values.Where(member =>
             member.Name == local.Name
@@ -133,7 +134,7 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
             && !member.SiloAddress.Endpoint.Equals(local.SiloAddress.Endpoint)
         );
 
-    /// <summary>The address of a name that can hold grains now; null if none can.</summary>
+    /// <summary>The address of the active silo of that name; null if there is none.</summary>
     public SiloAddress? FindActive(string name) =>
         Membership
             .CurrentSnapshot.Members.Values.Where(member => member.Name == name && member.Status == SiloStatus.Active)

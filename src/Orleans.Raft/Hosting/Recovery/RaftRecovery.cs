@@ -10,11 +10,11 @@ namespace Orleans.Raft;
 public static class RaftRecovery
 {
     /// <summary>
-    /// What the directory holds, what recovering from it means, and the phrase that confirms it. Changes nothing but
-    /// the open counter, but for ending what a crash interrupted.
+    /// Describes what the directory holds and what recovering from it means, and names the phrase that confirms the
+    /// recovery. Only raises the open counter and completes work that a crash interrupted; changes nothing else.
     /// </summary>
-    /// <param name="logs">The storage engine.</param>
-    /// <param name="states">The storage engine.</param>
+    /// <param name="logs">Opens the log store.</param>
+    /// <param name="states">Opens the state store.</param>
     /// <param name="settings">The survivor's directory, service and name; the silo must be stopped.</param>
     /// <param name="cancellationToken">Cancels.</param>
     public static async Task<string> DescribeAsync(
@@ -32,14 +32,14 @@ public static class RaftRecovery
     }
 
     /// <summary>Makes the survivor the only voter of all its groups, under a new incarnation of the cluster.</summary>
-    /// <param name="logs">The storage engine.</param>
-    /// <param name="states">The storage engine.</param>
+    /// <param name="logs">Opens the log store.</param>
+    /// <param name="states">Opens the state store.</param>
     /// <param name="settings">The survivor's directory, service and name; the silo must be stopped.</param>
     /// <param name="confirmation">The phrase that <see cref="DescribeAsync"/> names.</param>
     /// <param name="cancellationToken">Cancels.</param>
     /// <returns>What was done.</returns>
-    /// <exception cref="RaftException">The confirmation is another one, or the directory cannot be recovered from;
-    /// nothing was changed.</exception>
+    /// <exception cref="RaftException">The confirmation is wrong, or the directory cannot be recovered from; nothing
+    /// was changed.</exception>
     public static async Task<string> FromSurvivorAsync(
         ILogStoreFactory logs,
         IStateStoreFactory states,

@@ -31,8 +31,8 @@ internal sealed record SurvivingGroup(
         : null;
 
     /// <summary>
-    /// Whether the replica votes, as of its saved state or by a change in its log. Its promotion stands in the log
-    /// behind all that was committed before; a replica without it may lack any of that, and be empty.
+    /// Whether the replica votes, by its saved state or by a change in its log. Its promotion follows in the log all
+    /// entries that were committed before. A replica without the promotion may lack any of them, or be empty.
     /// </summary>
     public bool IsVoter
     {
@@ -53,7 +53,7 @@ internal sealed record SurvivingGroup(
         return change;
     }
 
-    /// <summary>The entries behind the saved state, committed or not.</summary>
+    /// <summary>The entries after the saved state, committed or not.</summary>
     public List<Entry> ReadUnsaved()
     {
         var reader = Log.Reader;

@@ -8,10 +8,10 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// A stopped silo's directory, opened to start a new cluster from it. The new configuration of every group is this
-/// silo's replica only. The log is cut where a state is saved. Where none is, a replica that joins replays the log
-/// from the group's creation in the former cluster, so the log gets entries that remove all but this one: the first
-/// ones, and those that changes name that are not applied yet (docs/safety.md#bootstrap, #replacement).
+/// A stopped silo's directory, opened to start a new cluster from it. Every group's new configuration is this silo's
+/// replica alone. If a group has a saved state, its log is cut there. If not, a joining replica replays the log from
+/// the group's creation in the former cluster. So the log gets entries that remove all other replicas: the group's
+/// first replicas, and those that unapplied changes name (docs/safety.md#bootstrap, #replacement).
 /// </summary>
 internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore states)
 {
@@ -20,8 +20,8 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
     private Catalog? _catalog;
 
     /// <summary>
-    /// What the operator has to type. Groups that lack something need another phrase and are not refused: where
-    /// this is the only directory left, all others could not be recovered either.
+    /// What the operator has to type. An incomplete group changes the phrase instead of being refused: if this is the
+    /// only directory left, a refusal would keep the complete groups from being recovered, too.
     /// </summary>
     public string Phrase =>
         $"recover {silo} {(IsPartial ? "without what is missing " : "")}from {_meta!.Genesis.Incarnation:N}";
@@ -76,7 +76,8 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
     /// <summary>Makes the new cluster.</summary>
     public async Task<string> RunAsync(CancellationToken cancellationToken)
     {
-        // The logs are read first. Were one found unreadable later, the directory could neither start nor be recovered.
+        // Reads all logs before the first write. If a log proved unreadable after that write, the directory could
+        // neither start nor be recovered.
         var incarnation = Guid.NewGuid();
         var record = _meta! with { Genesis = _meta!.Genesis with { Incarnation = incarnation }, IsRecovering = false };
         var all = new WriteBatch();
@@ -85,7 +86,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             Isolate(all, group);
         }
 
-        // An interrupted recovery is noticed at the next start of the silo, and is done again.
+        // Marks the record first, so that the silo's next start notices an interrupted recovery and asks to repeat it.
         var before = new WriteBatch();
         var meta = MetaGroup;
         all.SetMetadata(meta.Log, MetaCodec.Encode(record));
@@ -112,9 +113,9 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
     {
         var entries = group.ReadUnsaved();
 
-        // A number that the catalog does not know yet is assigned again: the new replica must not find itself among
-        // the voters on its way through the log. Only then is the log written anew, which may be larger than one
-        // write.
+        // A replica number that the catalog does not know yet will be assigned again, and the new replica must not find
+        // itself among the voters while it replays the log. So changes are blanked from the first that names such a
+        // number. The log is rewritten only in that case, since it may be larger than one write allows.
         var next = CatalogGroups.PlacementOf(_catalog!, group.Id)!.NextReplica;
         var first = entries.FindIndex(entry =>
             SurvivingGroup.ChangeIn(entry).Changes.Any(change => change.Replica.Value >= next)
@@ -138,8 +139,8 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             ? entry
             : new Entry(entry.Term, entry.Index, EntryType.EntryNormal, default);
 
-    // As a leader of a new term would have written it, all of it committed: this silo comes to its new configuration
-    // before it campaigns.
+    // Appends committed entries, as a leader of a new term would have written them, so that this silo reaches its new
+    // configuration before it campaigns.
     private void AppendRemovalOfOthers(WriteBatch batch, SurvivingGroup group, ConfChangeV2[] former)
     {
         var isReplayed = group.Applied.Position.Index == 0;
@@ -159,7 +160,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         var term = group.Log.Reader.InitialState.HardState.Term + 1;
         var last = group.Log.Reader.LastIndex;
 
-        // The first one leaves a joint configuration, and is passed over where there is none.
+        // The empty first change leaves a joint configuration; it has no effect if the configuration is not joint.
         var changes = others
             .Select(other => new ConfChangeSingle(ConfChangeType.RemoveNode, other))
             .Prepend(new ConfChangeSingle(ConfChangeType.AddNode, group.Replica))
@@ -249,7 +250,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
 
         if (!MetaGroup.IsVoter)
         {
-            // Only the catalog has the list of groups, and their places.
+            // The meta group must be a full copy: only its catalog lists the groups and their placements.
             throw new RaftException(
                 $"{MetaGroup.Id}: replica {MetaGroup.Replica} is no full copy: {MetaGroup.Lack}; its log ends at "
                     + $"{MetaGroup.Last}. Recover from another silo. Nothing was changed."
@@ -257,7 +258,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         }
     }
 
-    // The catalog as the meta group's log leaves it, what was never committed included: more groups rather than fewer.
+    // The catalog after the meta group's whole log, uncommitted entries included: better too many groups than too few.
     private Catalog ReadCatalog()
     {
         var meta = MetaGroup;
