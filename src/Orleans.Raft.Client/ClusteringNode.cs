@@ -51,7 +51,6 @@ internal sealed class ClusteringNode : IAsyncDisposable
             settings.IsSilo ? Name : "",
             Handshake,
             settings.Voters,
-            () => KnownTable,
             settings.ClientTls,
             time,
             loggers.CreateLogger<VoterDirectory>()
@@ -81,8 +80,6 @@ internal sealed class ClusteringNode : IAsyncDisposable
     public bool HasTable => _last is not null;
 
     public bool IsStopping => _stopping.IsCancellationRequested;
-
-    private TableView? KnownTable => _voter?.Table ?? _last;
 
     /// <summary>Opens the voter, listens, and begins to dial. Does not wait for other voters.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
@@ -198,7 +195,10 @@ internal sealed class ClusteringNode : IAsyncDisposable
                     + (_settings.Voters.ContainsKey("0") ? ListHint : "")
             : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
             : "";
-        var voters = KnownTable?.Voters.Values.ToLookup(static voter => voter.Name, StringComparer.OrdinalIgnoreCase);
+        var voters = (_voter?.Table ?? _last)?.Voters.Values.ToLookup(
+            static voter => voter.Name,
+            StringComparer.OrdinalIgnoreCase
+        );
 
         // A link remains after its voter has been replaced; such links are left out.
         var links = Links.All.Where(link => voters?.Contains(link.Name) ?? true).ToList();

@@ -38,9 +38,6 @@ internal sealed partial class Link(
     /// <inheritdoc/>
     public string Name { get; } = name;
 
-    /// <summary>Whether to dial again after a failed attempt; called after each pause.</summary>
-    public Func<bool> IsNeeded { get; init; } = static () => true;
-
     /// <summary>Identity of the voter while the link is connected; else null.</summary>
     public PeerIdentity? Peer => Current?.Peer;
 
@@ -119,16 +116,20 @@ internal sealed partial class Link(
         while (!_stopping.IsCancellationRequested)
         {
             _dialNow = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            var stood = await ConnectAnyAsync().ConfigureAwait(false);
-            backOff = stood ? TransportLimits.FirstBackOff : backOff;
-            do
+            if (await ConnectAnyAsync().ConfigureAwait(false))
             {
-                // A random part keeps voters that restart together from dialing in step.
-                var pause = Task.Delay(backOff * (0.5 + Random.Shared.NextDouble()), time, _stopping.Token);
-                await Task.WhenAny(pause, _dialNow.Task).ConfigureAwait(false);
-                backOff = backOff * 2 < TransportLimits.MaxBackOff ? backOff * 2 : TransportLimits.MaxBackOff;
-            } while (!_stopping.IsCancellationRequested && !stood && !_dialNow.Task.IsCompleted && !IsNeeded());
+                backOff = TransportLimits.FirstBackOff;
+            }
 
+            // A random part keeps voters that restart together from dialing in step.
+            var pause = Task.Delay(backOff * (0.5 + Random.Shared.NextDouble()), time, _stopping.Token);
+            await Task.WhenAny(pause, _dialNow.Task).ConfigureAwait(false);
+            if (_stopping.IsCancellationRequested)
+            {
+                return;
+            }
+
+            backOff = backOff * 2 < TransportLimits.MaxBackOff ? backOff * 2 : TransportLimits.MaxBackOff;
             _connecting = NewAttempt();
         }
     }

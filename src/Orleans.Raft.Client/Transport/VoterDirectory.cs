@@ -7,13 +7,12 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// This process's links, one to each voter. Addresses come from the configuration, from the voters themselves, and from
-/// the table. Names are case-insensitive.
+/// This process's links, one to each voter, which dial for as long as the process runs. Addresses come from the
+/// configuration, from the voters themselves, and from the table. Names are case-insensitive.
 /// </summary>
 /// <param name="self">Name of this process's voter, which gets no link; empty in a client.</param>
 /// <param name="handshake">Opens each connection.</param>
 /// <param name="configured">Addresses from the configuration, by name.</param>
-/// <param name="table">The table as this process knows it; null while it knows none.</param>
 /// <param name="tls">TLS of the connections; null for none.</param>
 /// <param name="time">For pauses and limits.</param>
 /// <param name="logger">Logs connections and their failures.</param>
@@ -21,7 +20,6 @@ internal sealed class VoterDirectory(
     string self,
     Handshake handshake,
     ImmutableSortedDictionary<string, string> configured,
-    Func<TableView?> table,
     SslClientAuthenticationOptions? tls,
     TimeProvider time,
     ILogger logger
@@ -77,13 +75,6 @@ internal sealed class VoterDirectory(
         }
     }
 
-    /// <summary>Takes the address of a silo that is to become a voter, and dials it at once.</summary>
-    public void DialNewcomer(VoterBinding newcomer)
-    {
-        Learn([newcomer]);
-        LinkTo(newcomer.Name)?.DialNow();
-    }
-
     /// <summary>Takes the address of a voter that has connected, and dials it at once.</summary>
     public void OnConnected(PeerIdentity voter)
     {
@@ -107,26 +98,17 @@ internal sealed class VoterDirectory(
 
     private void Ensure(string name)
     {
-        if (IsSelf(name) || _links.ContainsKey(name))
+        if (string.Equals(name, self, StringComparison.OrdinalIgnoreCase) || _links.ContainsKey(name))
         {
             return;
         }
 
-        var link = new Link(name, handshake, Addresses, tls, time, logger) { IsNeeded = IsAnyVoterMissing };
+        var link = new Link(name, handshake, Addresses, tls, time, logger);
         if (_links.TryAdd(name, link))
         {
             link.Start();
         }
     }
-
-    // While all voters of the known table are connected, any other link is taken to lead to a replaced voter, and does
-    // not dial. Otherwise all links dial: the table may be old, or all voters may have been created anew, and any known
-    // name may lead to the present voters.
-    private bool IsAnyVoterMissing() =>
-        table() is not { } known
-        || known.Voters.Values.Any(voter => !IsSelf(voter.Name) && LinkTo(voter.Name)?.Peer is null);
-
-    private bool IsSelf(string name) => string.Equals(name, self, StringComparison.OrdinalIgnoreCase);
 
     // In the order of the attempts: the configuration comes first.
     private List<string> Addresses(string name)

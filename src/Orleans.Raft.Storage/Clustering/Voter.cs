@@ -433,7 +433,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             return Answer.Busy($"{request.Name} takes the place of replica {request.Replica}");
         }
 
-        _voters.DialNewcomer(request);
+        _voters.Learn([request]);
         if (await _silo.Peers.AskBootstrapAsync(newcomer).ConfigureAwait(false) is not { } answer)
         {
             return Answer.Busy($"{request.Name} does not answer: {_voters.LinkTo(newcomer)?.Trouble}");

@@ -318,26 +318,6 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_voter_that_was_replaced_is_dialed_only_while_a_present_one_is_not_connected()
-    {
-        _cluster.Add("s4");
-        await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
-        await ReplaceAsync("s2", "s1", "s4");
-        await _cluster.StopAsync("s1");
-
-        var time = new DialingTime();
-        _cluster.Time = time;
-        var client = await _cluster.ClientAsync(voters: Known("s1", "s2", "s3"));
-        client.Learn(await ReadAsync("s2"));
-        await Until.TrueAsync(() => time.PausesSinceDialing > 10, "s1 is not dialed any more");
-
-        _cluster.Time = TimeProvider.System;
-        await _cluster.StartAsync("s1", Known("s1", "s2", "s3"));
-        await _cluster.StopAsync("s4");
-        await Until.TrueAsync(() => client.Links.LinkTo("s1")!.Peer is not null, "s1 is dialed again");
-    }
-
-    [Fact]
     public async Task Without_a_majority_clients_still_find_gateways()
     {
         await _cluster.StopAsync("s1");
@@ -461,29 +441,6 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
             VersionETag = view.VersionETag,
         };
         Assert.Equal(TableResult.Done, await _cluster[at].Client.ChangeAsync(insert, _limit.Token));
-    }
-
-    /// <summary>Counts the pauses of links since one of them has dialed, and shortens them.</summary>
-    private sealed class DialingTime : TimeProvider
-    {
-        private int _pauses;
-
-        public int PausesSinceDialing => Volatile.Read(ref _pauses);
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            if (dueTime == TransportLimits.ConnectTime)
-            {
-                Volatile.Write(ref _pauses, 0);
-            }
-            else if (dueTime < TransportLimits.ConnectTime && period == Timeout.InfiniteTimeSpan)
-            {
-                Interlocked.Increment(ref _pauses);
-                dueTime /= 50;
-            }
-
-            return base.CreateTimer(callback, state, dueTime, period);
-        }
     }
 
     /// <summary>Timers of ten seconds that repeat do so every 50 ms.</summary>
