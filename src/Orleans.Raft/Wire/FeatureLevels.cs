@@ -32,9 +32,6 @@ internal static class FeatureLevels
     /// </summary>
     public const int SlotsOfGrains = 5;
 
-    /// <summary>The catalog refuses to retire the last silo in service.</summary>
-    public const int LastSiloStays = 6;
-
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = LastSiloStays;
+    public const int Known = SlotsOfGrains;
 }

@@ -136,36 +136,6 @@ public sealed class SiloPlannerTests
         Assert.Contains("only replica", refusal.Message, StringComparison.Ordinal);
     }
 
-    [Theory]
-    [InlineData("s1", "s2", FeatureLevels.LastSiloStays, true)]
-    [InlineData("s2", "s1", FeatureLevels.LastSiloStays, true)]
-    [InlineData("s1", "s2", FeatureLevels.LastSiloStays - 1, false)]
-    public void Removals_that_are_planned_by_one_catalog_leave_a_silo_in_service_once_all_binaries_refuse_the_last(
-        string first,
-        string second,
-        int level,
-        bool isRefused
-    )
-    {
-        // s1 has all replicas, so the removal of s2 moves none and conflicts with no other.
-        _meta = Born(1);
-        foreach (var (silo, store) in new[] { ("s2", Guid.NewGuid()), ("s1", _meta.Catalog.Silos[0].Store) })
-        {
-            Apply(new MetaCommand { Announce = new(default, silo, store, 1, Guid.NewGuid()) { FeatureLevel = level } });
-        }
-
-        var (earlier, later) = (Plan(first), Plan(second));
-        Assert.Null(MetaMachine.RefusalOf(Apply(earlier)));
-        var before = _meta.Catalog;
-        var refusal = MetaMachine.RefusalOf(Apply(later));
-        Assert.Equal(isRefused, _meta.Catalog.Silos.Any(silo => !silo.IsRetired));
-        Assert.Equal(isRefused, ReferenceEquals(before, _meta.Catalog));
-        Assert.Equal(isRefused ? $"{second} is the last silo in service; add another one first" : null, refusal);
-
-        MetaCommand Plan(string silo) =>
-            new() { Changes = SiloPlanner.Retire(_meta.Catalog, silo, _ => true, RaftErrors.Instance), Retire = silo };
-    }
-
     private static MetaMachine Born(int silos) =>
         new(
             new Genesis(

@@ -57,17 +57,6 @@ internal sealed partial class MetaMachine
             silos = SetRetired(silos, command.Admit, isRetired: false, isGone: false);
         }
 
-        // Two removals that were planned from the same catalog each assume that the other silo stays. A family that is
-        // created without a silo in service would never have replicas.
-        if (
-            _catalog.FeatureLevel >= FeatureLevels.LastSiloStays
-            && _catalog.BindingOf(command.Retire) is { IsRetired: false }
-            && silos.All(static silo => silo.IsRetired)
-        )
-        {
-            return $"{command.Retire} is the last silo in service; add another one first";
-        }
-
         if (placements != _catalog.Placements || silos != _catalog.Silos)
         {
             Change(Raised(_catalog with { Version = position.Index, Placements = placements, Silos = silos }));

@@ -79,8 +79,8 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// can be stopped for good; if it is a voter of <c>UseRaftClustering</c>, give its vote to another silo first.
     /// </summary>
     /// <returns>Number of replicas that it will lose.</returns>
-    /// <exception cref="RaftException">The silo is not known, holds the only replica of a group, or is the last one in
-    /// service; nothing was changed.</exception>
+    /// <exception cref="RaftException">The silo is not known, or holds the only replica of a group; nothing was
+    /// changed.</exception>
     /// <exception cref="RaftBusyException">An earlier move is still under way, or the silos that could take a replica
     /// over do not run, and nothing was changed: ask again when all groups are whole. Or other silos were removed at
     /// the same time; then the message names the one that is to be removed once more.</exception>
