@@ -222,6 +222,25 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_new_family_waits_while_no_silo_is_in_service_and_is_made_once_one_is()
+    {
+        var silo = _nodes["s2"].Silo;
+        foreach (var name in Names)
+        {
+            // As concurrent removals leave it, each of which counted on another silo.
+            await silo.Control.ProposeAsync(new MetaCommand { Retire = name }, CancellationToken.None);
+        }
+
+        _families["sums"] = new FamilySettings("sums", 1, 1, TimeSpan.FromSeconds(10), static _ => new SumMachine());
+        await UntilAsync(() => silo.Progress.WaitsFor.Contains("no silo is in service", StringComparison.Ordinal));
+        await silo.Requests.AdmitAsync("s2", CancellationToken.None);
+
+        GroupRuntime? group = null;
+        await UntilAsync(() => silo.Groups.TryFind(new RaftGroupId("sums", 0), out group));
+        Assert.Equal(7, SumMachine.Number(await group!.Client.ProposeAsync(SumMachine.Bytes(7), default)));
+    }
+
+    [Fact]
     public async Task A_leader_changes_no_members_by_a_catalog_that_may_be_older_than_its_start()
     {
         // As after a restart: the silos have a catalog, and none has followed one with its introduction.

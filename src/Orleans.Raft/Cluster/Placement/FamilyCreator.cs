@@ -98,6 +98,13 @@ internal sealed partial class FamilyCreator(
             .Select(replica => replica.Silo)
             .ToHashSet(StringComparer.Ordinal);
         var serving = catalog.Silos.Where(silo => !silo.IsRetired).Select(silo => silo.Silo).ToArray();
+        if (serving.Length == 0)
+        {
+            // Concurrent removals may each count on the other's silo. A family made now would never have replicas.
+            progress.WaitsFor = "no silo is in service to hold new groups; add one with AddSiloAsync";
+            return null;
+        }
+
         var gone = serving.Where(silo => !holders.Contains(silo) && members.IsGone(silo)).ToArray();
 
         // Measures from when each silo was first missed, not from this silo's start: this silo may have waited long for
