@@ -187,7 +187,7 @@ internal sealed partial class Link(
             _connecting = NewAttempt();
         }
 
-        _connecting.SetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
+        _connecting.TrySetException(new TransportException($"Voter {Name} cannot be reached: {trouble}"));
 
         // Logs anew when a voter that was away now answers, but fails the handshake.
         var what = isTrouble ? "trouble" : "away";
@@ -227,7 +227,7 @@ internal sealed partial class Link(
             .ConfigureAwait(false);
         var connection = new ClientConnection(frames, peer, time);
         (Trouble, _failures) = ("", []);
-        _connecting.SetResult(connection);
+        _connecting.TrySetResult(connection);
         _startLogs.End();
         LogConnected(peer.ToString(), address);
         await connection.RunAsync(_stopping.Token).ConfigureAwait(false);
