@@ -23,6 +23,7 @@ internal static class RaftClusteringSection
         options.ElectionTimeout = Time(section, nameof(options.ElectionTimeout), options.ElectionTimeout);
         options.OperationTimeout = Time(section, nameof(options.OperationTimeout), options.OperationTimeout);
         var voters = section.GetSection(nameof(options.Voters));
+        var listed = new HashSet<string>(StringComparer.OrdinalIgnoreCase);
         foreach (var voter in voters.GetChildren())
         {
             if (voter.GetChildren().Any())
@@ -36,6 +37,14 @@ internal static class RaftClusteringSection
             // The keys of an array are its indexes. An item without a name gets its index as its name.
             if (voter.Key.All(char.IsAsciiDigit) && voter.Value is { } item && item.Contains('='))
             {
+                var name = item[..item.IndexOf('=')].Trim();
+                if (!listed.Add(name))
+                {
+                    throw new OrleansConfigurationException(
+                        $"{voter.Path} names the voter {name} again; give each voter the name of its own silo."
+                    );
+                }
+
                 AddVoters(item, options);
             }
             else

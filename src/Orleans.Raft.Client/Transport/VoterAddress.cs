@@ -38,7 +38,7 @@ internal static class VoterAddress
         {
             address = parsed;
         }
-        else if (IPAddress.TryParse(bind, out var ip))
+        else if (!bind.Contains("]:", StringComparison.Ordinal) && IPAddress.TryParse(bind, out var ip))
         {
             address = new IPEndPoint(ip, port);
         }

@@ -101,6 +101,7 @@ public sealed class RaftClusteringOptionsTests
     [InlineData("somewhere")]
     [InlineData("11311")]
     [InlineData("10.0.0.5:0")]
+    [InlineData("[::1]:99999")]
     public void An_address_to_listen_on_is_one_of_this_machine(string address)
     {
         var options = Valid();
@@ -254,6 +255,13 @@ public sealed class RaftClusteringOptionsTests
         var refused = Assert.Throws<OrleansConfigurationException>(() => Read(json));
         Assert.StartsWith("C:Voters:0 is an object; expected", refused.Message, StringComparison.Ordinal);
         Assert.Contains("s1=10.0.0.1:11311", refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_list_that_names_a_voter_twice_is_refused()
+    {
+        var refused = Assert.Throws<OrleansConfigurationException>(() => Read("""["s1=a:1", "S1=b:1", "s3=c:1"]"""));
+        Assert.StartsWith("C:Voters:1 names the voter S1 again", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]
