@@ -4,9 +4,9 @@ using Google.Protobuf;
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// Reads the classes that protoc generates, and turns their fields into the values of the domain. Whatever is wrong with
-/// the bytes gives a <see cref="WireFormatException"/>; fields that the schema doesn't know are skipped, so that a later
-/// version can add some.
+/// Reads the classes that protoc generates, and turns their fields into the values of the domain. Whatever is wrong
+/// with the bytes gives a <see cref="WireFormatException"/>; fields that the schema doesn't know are skipped, so that a
+/// later version can add some.
 /// </summary>
 internal static class SchemaBytes
 {

@@ -101,7 +101,8 @@ internal sealed partial class BackedStateMachine
         await place.Rows.NoteAsync(WholeNote.Key, WholeNote.Partial).ConfigureAwait(false);
         if (wasWhole)
         {
-            // A crash must not bring the old note back: the next start samples the first rows, which are restored first.
+            // A crash must not bring the old note back: the next start samples the first rows, which are restored
+            // first.
             await place.Rows.FlushAsync(_stopping.Token).ConfigureAwait(false);
         }
 

@@ -59,8 +59,8 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     }
 
     /// <summary>
-    /// If no channel needs ticks but for heartbeats: makes all heartbeats due with the coming tick, and returns the time
-    /// until the next ones. Else null.
+    /// If no channel needs ticks but for heartbeats: makes all heartbeats due with the coming tick, and returns the
+    /// time until the next ones. Else null.
     /// </summary>
     public TimeSpan? BeginIdle()
     {

@@ -15,8 +15,8 @@ internal sealed class ReplicaProposals(ReplicaContext context, Func<SessionTable
     // Tags and numbers of an answer among others.
     private const int AnswerOverhead = 40;
 
-    // One entry is on its way to a majority and one may follow it; what comes meanwhile shares the next. So a busy group
-    // writes and sends few large entries, and a single command does not wait.
+    // One entry is on its way to a majority and one may follow it; what comes meanwhile shares the next. So a busy
+    // group writes and sends few large entries, and a single command does not wait.
     private const int MaxOpenEntries = 2;
 
     // Commands that are held and not yet applied, with the silo that gets the answer; null is this silo.

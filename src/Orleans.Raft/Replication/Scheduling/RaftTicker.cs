@@ -2,8 +2,8 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// The silo's one source of time for its groups. Many groups are spread over the interval, so that not all of them tick
-/// at one instant (docs/safety.md#ticks). While the groups of all slots but the first sleep no thread is woken for them,
-/// and an idle silo ticks only for the heartbeats of its channels: waking threads is most of what it costs.
+/// at one instant (docs/safety.md#ticks). While the groups of all slots but the first sleep no thread is woken for
+/// them, and an idle silo ticks only for the heartbeats of its channels: waking threads is most of what it costs.
 /// </summary>
 internal sealed class RaftTicker : IAsyncDisposable
 {
@@ -30,7 +30,8 @@ internal sealed class RaftTicker : IAsyncDisposable
     /// <param name="time">Makes the timer.</param>
     /// <param name="interval">Time between two ticks of a slot.</param>
     /// <param name="needsAllSlots">Whether a slot other than the first needs ticks.</param>
-    /// <param name="beginIdle">Called before a tick: how long the next one may wait; null unless the silo is idle.</param>
+    /// <param name="beginIdle">Called before a tick: how long the next one may wait; null unless the silo is
+    /// idle.</param>
     /// <param name="onSlot">Ticks a slot.</param>
     public RaftTicker(
         TimeProvider time,

@@ -32,8 +32,8 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
         );
 
     /// <summary>
-    /// Saves a state that is kept in memory; completes the source with true when it is in the state store, to be flushed
-    /// by the caller.
+    /// Saves a state that is kept in memory; completes the source with true when it is in the state store, to be
+    /// flushed by the caller.
     /// </summary>
     /// <param name="applied">The applied index.</param>
     /// <param name="confState">The configuration there.</param>

@@ -3,8 +3,8 @@ using Google.Protobuf;
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// Many commands as the data of one entry (<c>channels.proto</c>, CommandBatch). An entry without data is a new leader's
-/// and holds none. The same contract as <see cref="RaftCodec"/>: reading throws nothing but
+/// Many commands as the data of one entry (<c>channels.proto</c>, CommandBatch). An entry without data is a new
+/// leader's and holds none. The same contract as <see cref="RaftCodec"/>: reading throws nothing but
 /// <see cref="WireFormatException"/>.
 /// </summary>
 internal static class CommandCodec
