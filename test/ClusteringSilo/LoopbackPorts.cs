@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace ClusteringSilo;
 
 /// <summary>
-/// Ports for silos that listen later. None is given twice, and all are below those that the system gives to whoever
-/// asks for any: else a cable or a connection could take one before its silo does.
+/// Ports for silos that listen later. None is given twice, not by two processes either, and all are below those that
+/// the system gives to whoever asks for any: else a cable or a connection could take one before its silo does.
 /// </summary>
 public static class LoopbackPorts
 {
@@ -14,7 +14,9 @@ public static class LoopbackPorts
     private const int End = 32_000;
     private const int Tries = 1000;
 
-    private static readonly ConcurrentDictionary<int, byte> Given = new();
+    // A TCP port is claimed by the UDP port of its number: all processes see that, it is in no listener's way, and it
+    // ends with this process.
+    private static readonly ConcurrentQueue<Socket> Claims = new();
 
     /// <summary>So many free ports.</summary>
     public static int[] Take(int count) => [.. Enumerable.Range(0, count).Select(static _ => TakeAt([0]))];
@@ -25,7 +27,7 @@ public static class LoopbackPorts
         for (var attempt = 0; attempt < Tries; attempt++)
         {
             var port = Random.Shared.Next(First, End);
-            if (offsets.All(offset => IsFree(port + offset)) && offsets.All(offset => Given.TryAdd(port + offset, 0)))
+            if (TryClaim([.. offsets.Select(offset => port + offset)]))
             {
                 return port;
             }
@@ -34,22 +36,28 @@ public static class LoopbackPorts
         throw new InvalidOperationException($"No free ports from {First} to {End} in {Tries} tries.");
     }
 
-    private static bool IsFree(int port)
+    private static bool TryClaim(int[] ports)
     {
-        if (Given.ContainsKey(port))
-        {
-            return false;
-        }
-
-        using var probe = new TcpListener(IPAddress.Loopback, port);
+        List<Socket> claims = [];
         try
         {
-            probe.Start();
-            return true;
+            foreach (var port in ports)
+            {
+                claims.Add(new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
+                claims[^1].Bind(new IPEndPoint(IPAddress.Loopback, port));
+
+                // Not a listener: a process that is being started would hold a copy of it for a moment.
+                using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+                probe.Bind(new IPEndPoint(IPAddress.Loopback, port));
+            }
         }
         catch (SocketException)
         {
+            claims.ForEach(static claim => claim.Dispose());
             return false;
         }
+
+        claims.ForEach(Claims.Enqueue);
+        return true;
     }
 }

@@ -1,8 +1,7 @@
 using System.IO.Compression;
-using System.Net;
-using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
+using ClusteringSilo;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Engine;
 using Xunit;
@@ -125,33 +124,7 @@ public sealed partial class PackageTests
         CodeBlock().Matches(page).First(block => block.Groups[1].Value == language).Groups[2].Value;
 
     // The program takes the port after it for clients and the one after that for clustering, each 100 further on.
-    public static int FreePort()
-    {
-        for (var attempt = 0; attempt < 100; attempt++)
-        {
-            var port = Random.Shared.Next(20_000, 32_000);
-            if (IsFree(port) && IsFree(port + 100) && IsFree(port + 200))
-            {
-                return port;
-            }
-        }
-
-        throw new InvalidOperationException("No free ports from 20,000 to 32,200 in 100 tries.");
-    }
-
-    private static bool IsFree(int port)
-    {
-        using var probe = new TcpListener(IPAddress.Loopback, port);
-        try
-        {
-            probe.Start();
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
-    }
+    public static int FreePort() => LoopbackPorts.TakeAt([0, 100, 200]);
 
     [GeneratedRegex(@"```(\w+)\n(.*?)```", RegexOptions.Singleline)]
     private static partial Regex CodeBlock();

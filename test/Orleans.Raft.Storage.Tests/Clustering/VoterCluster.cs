@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
-using System.Net.Sockets;
+using ClusteringSilo;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;
 
@@ -10,8 +10,6 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 /// <summary>Voters of one cluster in this process, over real connections, without silos around them.</summary>
 internal sealed class VoterCluster : IAsyncDisposable
 {
-    private static readonly ConcurrentDictionary<int, byte> GivenPorts = new();
-
     private readonly ConcurrentDictionary<string, ClusteringNode> _nodes = new();
     private readonly Dictionary<string, string> _voters;
 
@@ -53,33 +51,8 @@ internal sealed class VoterCluster : IAsyncDisposable
 
     public ClusteringNode Leader => _nodes.Values.First(static node => node.Voter is Voter { IsLeader: true });
 
-    /// <summary>
-    /// A port that is free and was given to nobody before, outside of the range from which the system takes ports for
-    /// outgoing connections.
-    /// </summary>
-    public static int FreePort()
-    {
-        while (true)
-        {
-            // Clusters of other tests run beside this one, and listen a while after they were given a port.
-            var port = Random.Shared.Next(20_000, 32_000);
-            if (!GivenPorts.TryAdd(port, 0))
-            {
-                continue;
-            }
-
-            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-            try
-            {
-                socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
-                return port;
-            }
-            catch (SocketException)
-            {
-                // Taken: another one.
-            }
-        }
-    }
+    /// <summary>A port that is free and was given to nobody before.</summary>
+    public static int FreePort() => LoopbackPorts.Take(1)[0];
 
     public ClusteringNodeSettings Settings(string name, IReadOnlyDictionary<string, string>? voters = null) =>
         new()
