@@ -3,6 +3,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests;
 
+[Trait("Pace", "Light")]
 public sealed class FirstLightTests
 {
     [Fact]

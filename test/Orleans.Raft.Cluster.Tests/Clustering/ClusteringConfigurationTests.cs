@@ -10,6 +10,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Clustering;
 
+[Trait("Pace", "Light")]
 public sealed class ClusteringConfigurationTests : IDisposable
 {
     private readonly TemporaryDirectory _data = new();

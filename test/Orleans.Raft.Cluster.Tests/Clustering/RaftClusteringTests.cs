@@ -22,6 +22,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => _data.Dispose();
 
     [Fact]
+    [Trait("Pace", "Light")]
     public async Task Three_silos_in_one_process_start_at_once_serve_grains_and_a_client_and_the_last_one_stops_soon()
     {
         Place();
@@ -64,6 +65,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    [Trait("Pace", "Light")]
     public async Task A_voter_a_silo_that_is_none_and_a_client_work_over_tls_and_a_stranger_with_the_secret_alone_does_not()
     {
         Place();

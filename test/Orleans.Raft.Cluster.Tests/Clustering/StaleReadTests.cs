@@ -11,6 +11,7 @@ namespace Orleans.Raft.Cluster.Tests.Clustering;
 /// The schedule in which a leader would read stale: it hangs, the others go on without it, it wakes, still cut off from
 /// them so that nobody tells it, and finds reads in its queue.
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class StaleReadTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const int Rounds = 3;

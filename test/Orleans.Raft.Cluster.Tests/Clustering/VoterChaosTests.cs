@@ -14,6 +14,7 @@ namespace Orleans.Raft.Cluster.Tests.Clustering;
 /// lost disks, while silos join and leave. Nothing acknowledged is lost, nothing cleaned up comes back, no read is
 /// older than one before it. <c>ORLEANS_RAFT_CHAOS_SECONDS</c> (14) says for how long.
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class VoterChaosTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const int Voters = 3;

@@ -6,6 +6,7 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Cluster.Tests.Costs;
 
 /// <summary>What heartbeats cost three silos, and the reads that need nothing else.</summary>
+[Trait("Pace", "Alone")]
 public sealed class BackgroundCostTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const int Groups = 16;

@@ -9,6 +9,7 @@ namespace Orleans.Raft.Cluster.Tests.Costs;
 /// it unseen. The limits have room for what a busy machine adds. The aim of 32 and 45 work items a write is not
 /// reached: Orleans takes seven for each of its four or six messages; four bursts, the flushes and the answer add to it.
 /// </summary>
+[Trait("Pace", "Alone")]
 public sealed class CostTests(CostTests.OneGroup cluster, ITestOutputHelper output) : IClassFixture<CostTests.OneGroup>
 {
     private const int Calls = 1000;

@@ -10,6 +10,7 @@ namespace Orleans.Raft.Cluster.Tests.Costs;
 /// What reminders cost three silos that do nothing else. An upsert is one write; a refresh reads on the silo's own
 /// replicas.
 /// </summary>
+[Trait("Pace", "Alone")]
 public sealed class ReminderCostTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private const int Reminders = 3000;

@@ -6,6 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
 /// <summary>After a failure each silo leads its share again, and no group moves twice (issue 5, point 7).</summary>
+[Trait("Pace", "Alone")]
 public sealed class BalancingTests : IDisposable
 {
     private const int Groups = 11;

@@ -6,6 +6,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
+[Trait("Pace", "Light")]
 public sealed class DiskTests
 {
     [Fact]

@@ -3,6 +3,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Failure;
 
+[Trait("Pace", "Light")]
 public sealed class LocalReadTests
 {
     [Fact]

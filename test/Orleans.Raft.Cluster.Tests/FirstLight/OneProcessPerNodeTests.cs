@@ -23,6 +23,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
     public void Dispose() => Directory.Delete(_data, recursive: true);
 
     [Fact]
+    [Trait("Pace", "Alone")]
     public async Task Keys_of_a_killed_and_of_a_paused_node_are_served_by_the_others_and_the_last_node_ends_in_time()
     {
         await using var nodes = new NodeSet(_data);

@@ -13,6 +13,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// Directories that were copied, and put back (docs/safety.md#openings, #replacement); silos that are configured
 /// differently (docs/safety.md#bootstrap).
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class CopiedDirectoryTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

@@ -11,6 +11,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// whole cluster and ends with one, and with every acknowledged write in its place under its ETag; or with words that a
 /// person can act on.
 /// </summary>
+[Trait("Pace", "Alone")]
 public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
 {
     private readonly string _data = Directory.CreateTempSubdirectory("identity-").FullName;

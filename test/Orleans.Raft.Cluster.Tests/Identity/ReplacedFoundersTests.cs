@@ -8,6 +8,7 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 /// The way to the groups when nobody is left whom the birth, or the configuration, knows
 /// (docs/safety.md#finding-groups).
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class ReplacedFoundersTests : IDisposable
 {
     private const int Keys = 40;

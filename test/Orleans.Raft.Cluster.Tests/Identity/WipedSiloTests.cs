@@ -6,6 +6,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Identity;
 
+[Trait("Pace", "Light")]
 public sealed class WipedSiloTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

@@ -4,6 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Management;
 
+[Trait("Pace", "Light")]
 public sealed class ManagementTests
 {
     [Fact]

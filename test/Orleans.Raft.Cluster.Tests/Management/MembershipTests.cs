@@ -8,6 +8,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Management;
 
+[Trait("Pace", "Light")]
 public sealed class MembershipTests
 {
     [Fact]

@@ -8,6 +8,7 @@ namespace Orleans.Raft.Cluster.Tests.Management;
 /// A command on which every replica's state machine throws, and an operator who has it passed over
 /// (docs/safety.md#feature-levels, docs/operations.md).
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class SkippingTests : IDisposable
 {
     // KeyValueMachine wants "key=value".

@@ -92,6 +92,7 @@ public sealed class ProvidersFixture : IAsyncLifetime
 }
 
 /// <summary>The contract on a real cluster, every call through another silo.</summary>
+[Trait("Pace", "Light")]
 public sealed class RaftClusterContract(ProvidersFixture fixture, ITestOutputHelper output)
     : GrainStorageContract(output),
         IClassFixture<ProvidersFixture>
@@ -102,6 +103,7 @@ public sealed class RaftClusterContract(ProvidersFixture fixture, ITestOutputHel
 }
 
 /// <summary>With clears that forget.</summary>
+[Trait("Pace", "Light")]
 public sealed class RaftClusterDeletingContract(ProvidersFixture fixture, ITestOutputHelper output)
     : GrainStorageContract(output),
         IClassFixture<ProvidersFixture>
@@ -114,6 +116,7 @@ public sealed class RaftClusterDeletingContract(ProvidersFixture fixture, ITestO
 }
 
 /// <summary>With the payloads in another grain storage.</summary>
+[Trait("Pace", "Light")]
 public sealed class RaftClusterBackedContract(ProvidersFixture fixture, ITestOutputHelper output)
     : GrainStorageContract(output),
         IClassFixture<ProvidersFixture>
@@ -126,6 +129,7 @@ public sealed class RaftClusterBackedContract(ProvidersFixture fixture, ITestOut
 /// <summary>
 /// Orleans' own memory provider: the suite asks for nothing that it does not do, but for its two known liberties.
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class MemoryClusterContract(ProvidersFixture fixture, ITestOutputHelper output)
     : GrainStorageContract(output),
         IClassFixture<ProvidersFixture>

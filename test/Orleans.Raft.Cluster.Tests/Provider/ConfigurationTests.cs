@@ -13,6 +13,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Provider;
 
+[Trait("Pace", "Light")]
 public sealed class ConfigurationTests : IDisposable
 {
     private static readonly GrainId Grain = GrainId.Create("cart", "42");

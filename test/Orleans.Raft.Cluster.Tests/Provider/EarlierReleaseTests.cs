@@ -16,6 +16,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 /// revision: <c>dotnet run --project test/ClusteringSilo -- golden DIRECTORY</c>, then zipped without RocksDB's own
 /// <c>LOG</c> files. A release whose formats differ adds a file and keeps the old ones.
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class EarlierReleaseTests : IDisposable
 {
     private const string Later = "later";

@@ -8,6 +8,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Provider;
 
 /// <summary>What people build on grain storage, on three silos with ours underneath.</summary>
+[Trait("Pace", "Light")]
 public sealed partial class EcosystemTests(ProvidersFixture fixture) : IClassFixture<ProvidersFixture>
 {
     [Fact]

@@ -19,6 +19,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 /// <c>ORLEANS_RAFT_WRITE_GOLDEN=/abs/file.zip</c> keeps the one that is written here; a new version of the formats adds
 /// a file and keeps the old ones.
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class GoldenDataTests(ITestOutputHelper output) : IDisposable
 {
     private const string Keeping = "keeping";

@@ -7,6 +7,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Provider;
 
 /// <summary>Sizes and amounts on three silos with disks.</summary>
+[Trait("Pace", "Light")]
 public sealed class LargeStateTests(ProvidersFixture fixture) : IClassFixture<ProvidersFixture>
 {
     [Fact]

@@ -27,6 +27,7 @@ public sealed class PlacedGrain([PersistentState("place")] IPersistentState<Coun
     }
 }
 
+[Trait("Pace", "Light")]
 public sealed class RaftPlacementTests(ProvidersFixture fixture) : IClassFixture<ProvidersFixture>
 {
     [Fact]

@@ -10,6 +10,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 /// elsewhere (docs/safety.md#verdicts, #backing-rows, #lagging-reads).
 /// </summary>
 [Collection(nameof(BackedCluster))]
+[Trait("Pace", "Light")]
 public sealed class SlowBackingTests(BackedCluster cluster)
 {
     [Theory]

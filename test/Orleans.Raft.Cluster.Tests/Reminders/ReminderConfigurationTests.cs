@@ -9,6 +9,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Reminders;
 
+[Trait("Pace", "Light")]
 public sealed class ReminderConfigurationTests : IDisposable
 {
     private readonly TemporaryDirectory _data = new();

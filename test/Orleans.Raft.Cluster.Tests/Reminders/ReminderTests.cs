@@ -10,6 +10,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Reminders;
 
 /// <summary>Grains with reminders on silos that have nothing but each other.</summary>
+[Trait("Pace", "Light")]
 public sealed class ReminderTests : IDisposable
 {
     private const string Groups = "orleans-reminders";

@@ -10,6 +10,7 @@ namespace Orleans.Raft.Cluster.Tests.Rude;
 /// so. Nobody is declared dead, so all go on sending. What they keep for each other is bounded
 /// (docs/safety.md#channels). <c>ORLEANS_RAFT_RUDE_SECONDS</c> says how long each of it lasts.
 /// </summary>
+[Trait("Pace", "Alone")]
 public sealed class RudePeerTests(ITestOutputHelper output)
 {
     private const int DefaultSeconds = 3;

@@ -18,6 +18,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.SingleActivation;
 
 /// <summary>One silo whose questions to the voters can be held back.</summary>
+[Trait("Pace", "Light")]
 public sealed class LeaseSceneTests : IDisposable
 {
     private readonly TemporaryDirectory _data = new();

@@ -12,6 +12,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.SingleActivation;
 
 /// <summary>The owner of the whole directory reads no membership while a visitor takes its range and leaves.</summary>
+[Trait("Pace", "Light")]
 public sealed class MissedSiloTests : IDisposable
 {
     private static readonly string[] Names = ["home", "owner", "visitor"];

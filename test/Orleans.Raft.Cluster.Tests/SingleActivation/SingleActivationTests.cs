@@ -11,6 +11,7 @@ namespace Orleans.Raft.Cluster.Tests.SingleActivation;
 /// <c>ORLEANS_RAFT_ACTIVATION_SECONDS</c> adds slow schedules and as long a time of random harm, whose choices
 /// <c>ORLEANS_RAFT_ACTIVATION_SEED</c> repeats. <c>ORLEANS_RAFT_ACTIVATION_LEASE</c> is the lease in seconds.
 /// </summary>
+[Trait("Pace", "Alone")]
 public sealed class SingleActivationTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Lease = TimeSpan.FromSeconds(

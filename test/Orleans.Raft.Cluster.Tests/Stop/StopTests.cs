@@ -12,6 +12,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Stop;
 
+[Trait("Pace", "Light")]
 public sealed class StopTests : IDisposable
 {
     private const int Grains = 60;
