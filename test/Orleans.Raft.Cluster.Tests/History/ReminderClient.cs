@@ -17,6 +17,9 @@ internal sealed class ReminderClient(int number, int seed, IReadOnlyList<IStorag
     private readonly Dictionary<string, (string ETag, string Value)> _known = new(StringComparer.Ordinal);
     private int _written;
 
+    /// <summary>Whether a key of a history is a reminder's.</summary>
+    public static bool Owns(string key) => key.StartsWith('r');
+
     /// <inheritdoc/>
     public async Task RunAsync(CancellationToken stop)
     {

@@ -1,6 +1,3 @@
-using System.Diagnostics;
-using System.Reflection;
-using ClusteringSilo;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
@@ -12,11 +9,6 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 internal sealed class NextRelease : IDisposable
 {
     private const SearchOption AllFolders = SearchOption.AllDirectories;
-
-    // What is judged here is what it does.
-    private const string Build =
-        "build test/ClusteringSilo -c Release --nologo -v q -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false "
-        + "-p:TreatWarningsAsErrors=false -p:GenerateDocumentationFile=false";
 
     private static readonly string[] Taken =
     [
@@ -65,22 +57,16 @@ internal sealed class NextRelease : IDisposable
     private readonly string _folder = Directory.CreateTempSubdirectory("next-release-").FullName;
 
     /// <summary>Path of its silo's assembly.</summary>
-    public string Silo => Path.Combine(_folder, "test/ClusteringSilo/bin/Release/net10.0/ClusteringSilo.dll");
-
-    private static string Repository { get; } =
-        typeof(NextRelease)
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(static attribute => attribute.Key == "RepositoryRoot")
-            .Value!;
+    public string Silo => SiloBuild.AssemblyIn(_folder);
 
     /// <summary>Builds it.</summary>
     public async Task BuildAsync()
     {
-        foreach (var taken in Taken.Select(static taken => Path.Combine(Repository, taken)))
+        foreach (var taken in Taken.Select(static taken => Path.Combine(SiloBuild.Repository, taken)))
         {
             foreach (var file in File.Exists(taken) ? [taken] : Directory.EnumerateFiles(taken, "*", AllFolders))
             {
-                var relative = Path.GetRelativePath(Repository, file);
+                var relative = Path.GetRelativePath(SiloBuild.Repository, file);
                 if (!relative.Split('/', '\\').Any(static part => part is "bin" or "obj"))
                 {
                     var copy = Path.Combine(_folder, relative);
@@ -101,22 +87,8 @@ internal sealed class NextRelease : IDisposable
             await File.WriteAllTextAsync(path, string.Join(next, parts));
         }
 
-        var start = new ProcessStartInfo("dotnet", Build) { WorkingDirectory = _folder, RedirectStandardOutput = true };
-        // The test host's own build settings are not for this build.
-        foreach (var inherited in start.Environment.Keys.Where(IsOfBuild).ToList())
-        {
-            start.Environment.Remove(inherited);
-        }
-
-        start.Environment["MSBUILDDISABLENODEREUSE"] = "1";
-        using var build = Process.Start(start)!;
-        var output = await build.StandardOutput.ReadToEndAsync();
-        await build.WaitForExitAsync();
-        Assert.True(build.ExitCode == 0, output);
+        await SiloBuild.BuildAsync(_folder);
     }
-
-    private static bool IsOfBuild(string variable) =>
-        variable.StartsWith("MSBUILD", StringComparison.OrdinalIgnoreCase);
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 }
