@@ -1,0 +1,67 @@
+using System.Formats.Tar;
+using Orleans.Raft.Testing;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Upgrade;
+
+/// <summary>A released revision. Its silo is built from Git's history, unchanged.</summary>
+/// <param name="Commit">The full hash.</param>
+/// <param name="FeatureLevel">The highest level that it knows.</param>
+internal sealed record Release(string Commit, int FeatureLevel)
+{
+    /// <summary>The oldest release whose silos run beside those of this build.</summary>
+    public static Release FirstRolling { get; } = new("0c3bbdcc53908cd96818648a31b0b0da92d09e4b", FeatureLevel: 5);
+
+    /// <summary>
+    /// Returns the path of the release's silo, for <c>ProviderSilo.Assembly</c>. It is built once, and kept in the
+    /// folder <c>orleans-raft-releases</c> of the temporary directory.
+    /// </summary>
+    public async Task<string> BuildAsync()
+    {
+        var releases = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "orleans-raft-releases")).FullName;
+        var folder = Path.Combine(releases, Commit);
+        if (File.Exists(SiloBuild.AssemblyIn(folder)))
+        {
+            return SiloBuild.AssemblyIn(folder);
+        }
+
+        var git = Requires.Command("git", "git");
+        var (unknown, _) = await SiloBuild.RunAsync(SiloBuild.Repository, git, $"cat-file -e {Commit}");
+        Requires.That(unknown == 0, $"a clone whose history has the commit {Commit} (git fetch --unshallow)");
+
+        // The folder gets its name when the build is complete, so an interrupted build is never taken for one.
+        var building = Directory.CreateDirectory($"{folder}.{Guid.NewGuid():N}").FullName;
+        try
+        {
+            var archive = Path.Combine(building, "source.tar");
+            var (code, output) = await SiloBuild.RunAsync(
+                SiloBuild.Repository,
+                git,
+                $"archive -o \"{archive}\" {Commit}"
+            );
+            Assert.True(code == 0, output);
+            await TarFile.ExtractToDirectoryAsync(archive, building, overwriteFiles: false);
+            await SiloBuild.BuildAsync(building);
+            if (!File.Exists(SiloBuild.AssemblyIn(folder)))
+            {
+                // A cleaner of the temporary directory may have left empty folders.
+                Delete(folder);
+                Directory.Move(building, folder);
+            }
+        }
+        finally
+        {
+            Delete(building);
+        }
+
+        return SiloBuild.AssemblyIn(folder);
+    }
+
+    private static void Delete(string folder)
+    {
+        if (Directory.Exists(folder))
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+    }
+}

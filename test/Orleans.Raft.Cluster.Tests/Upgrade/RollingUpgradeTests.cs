@@ -1,0 +1,47 @@
+using Orleans.Raft.Cluster.Tests.History;
+using Orleans.Raft.Wire;
+using Xunit;
+using Xunit.Abstractions;
+
+namespace Orleans.Raft.Cluster.Tests.Upgrade;
+
+/// <summary>
+/// Processes of a released build are replaced by those of this build, one at a time, while clients change states and
+/// reminders through all of them.
+/// </summary>
+[Trait("Pace", "Alone")]
+public sealed class RollingUpgradeTests(ITestOutputHelper output)
+{
+    [SkippableFact]
+    public async Task Silos_are_upgraded_one_by_one_and_one_goes_back_midway_without_losing_an_acknowledged_write()
+    {
+        var release = Release.FirstRolling;
+        var (old, current) = (await release.BuildAsync(), ProviderCluster.ThisBuild);
+        await using var cluster = new ProviderCluster(output, "reminders=2", old);
+        var silos = cluster.Silos;
+        await cluster.RunAsync(stateClients: 3, reminderClients: 1, async () =>
+        {
+            await ProviderCluster.IsDoneAsync(silos[0], "whole");
+            await cluster.WaitForWritesAsync();
+            await cluster.RestartAsync(silos[0], current);
+            await cluster.RestartAsync(silos[1], current);
+
+            // While one silo runs the release, the feature level stays, and any silo can go back.
+            Assert.Equal(release.FeatureLevel, await ProviderCluster.LevelAsync(silos[1]));
+            await cluster.RestartAsync(silos[0], old);
+            await cluster.RestartAsync(silos[2], current);
+            Assert.Equal(release.FeatureLevel, await ProviderCluster.LevelAsync(silos[2]));
+
+            await cluster.RestartAsync(silos[0], current);
+            foreach (var silo in silos)
+            {
+                await Until.AsyncTrue(
+                    () => ProviderCluster.LevelAsync(silo),
+                    static level => level == FeatureLevels.Known
+                );
+            }
+
+            await cluster.WaitForWritesAsync();
+        });
+    }
+}
