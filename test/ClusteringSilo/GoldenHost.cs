@@ -4,14 +4,12 @@ using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft;
-using Orleans.Storage;
 
 namespace ClusteringSilo;
 
 /// <summary>
-/// Writes what a release leaves in the data directories of three silos: <c>golden DIRECTORY</c>. They are the voters of
-/// the membership table and hold states, some changed and some cleared; groups have moved to a fourth silo and back,
-/// and that silo was removed. <c>expected.tsv</c> says what is in them.
+/// The silos that open golden data: three voters with two providers, small segments and early compaction.
+/// <see cref="GoldenCluster"/> writes such data.
 /// </summary>
 public static class GoldenHost
 {
@@ -69,62 +67,11 @@ public static class GoldenHost
             )
         );
 
-    internal static async Task RunAsync(string directory)
-    {
-        var voters = FreeVoters();
-        var hosts = Names.Select(name => Build(name, directory, voters)).ToList();
-        await Task.WhenAll(hosts.Select(static host => host.StartAsync()));
-        var states = new SortedDictionary<string, ProviderAnswer>(StringComparer.Ordinal);
-        await ChangeAsync(0, 24, "first");
-
-        var guest = Build("s4", directory, voters);
-        await guest.StartAsync();
-        await WaitAsync(async () => await Management(hosts[0]).AddSiloAsync("s4") >= 0);
-        await WaitUntilWholeAsync(hosts[0]);
-        await ChangeAsync(12, 36, "second");
-        await WaitAsync(async () => await Management(hosts[0]).RemoveSiloAsync("s4") >= 0);
-        await WaitAsync(async () =>
-            (await Management(hosts[0]).GetSilosAsync()).Any(static silo => silo is { Silo: "s4", Replicas: 0 })
-        );
-        await WaitUntilWholeAsync(hosts[0]);
-        await guest.StopAsync();
-        await ChangeAsync(30, 48, "third");
-
-        await Task.WhenAll(hosts.Select(static host => host.StopAsync()));
-        Directory.Delete(Path.Combine(directory, "s4"), recursive: true);
-        await File.WriteAllLinesAsync(
-            Path.Combine(directory, List),
-            states.Select(static state => $"{state.Key}\t{state.Value.Text ?? "-"}\t{state.Value.ETag ?? "-"}")
-        );
-
-        async Task ChangeAsync(int first, int end, string text)
-        {
-            for (var number = first; number < end; number++)
-            {
-                foreach (var provider in Providers)
-                {
-                    var storage = hosts[number % 3].Services.GetRequiredKeyedService<IGrainStorage>(provider);
-                    var name = $"{provider}\tk{number:00}";
-                    var etag = states.GetValueOrDefault(name).ETag;
-                    var done = await StorageCaller.DoAsync(storage, "write", $"k{number:00}", etag, $"{text} {number}");
-                    states[name] =
-                        number % 5 == 0
-                            ? await StorageCaller.DoAsync(storage, "clear", $"k{number:00}", done.ETag, null)
-                            : done;
-                    if (states[name].Outcome != "done")
-                    {
-                        throw new InvalidOperationException($"{name}: {states[name]}");
-                    }
-                }
-            }
-        }
-    }
-
     private static IRaftManagementGrain Management(IHost host) =>
         host.Services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
 
-    // Errors of a cluster in change are answers, too.
-    private static async Task WaitAsync(Func<Task<bool>> condition)
+    /// <summary>Waits for a condition. Errors of a cluster in change are answers, too.</summary>
+    internal static async Task WaitAsync(Func<Task<bool>> condition)
     {
         using var limit = new CancellationTokenSource(Limit);
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));

@@ -19,7 +19,7 @@ internal static class Program
             "provider" => ProviderHost.RunAsync(arguments),
             "loaded" => LoadedHost.RunAsync(arguments),
             "activation" => ActivationHost.RunAsync(arguments),
-            "golden" => GoldenHost.RunAsync(arguments[1]),
+            "golden" => GoldenCluster.RunAsync(arguments[1]),
             "lone" => LoneHost.RunAsync(arguments),
             _ => null,
         };

@@ -12,9 +12,8 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 
 /// <summary>
 /// The directories of three silos as an earlier release left them: the membership table, states, what was cleared,
-/// groups that have moved, and a fourth silo that was removed. <see cref="GoldenHost"/> wrote them, built against that
-/// revision: <c>dotnet run --project test/ClusteringSilo -- golden DIRECTORY</c>, then zipped without RocksDB's own
-/// <c>LOG</c> files. A release whose formats differ adds a file and keeps the old ones.
+/// groups that have moved, and a fourth silo that was removed. The test silo of that revision wrote them. Later releases
+/// have <see cref="Upgrade.GoldenClusterTests"/>.
 /// </summary>
 [Trait("Pace", "Light")]
 public sealed class EarlierReleaseTests : IDisposable
