@@ -6,12 +6,12 @@ using Orleans.Hosting;
 
 var port = args.Length > 0 ? int.Parse(args[0]) : 11111;
 var builder = Host.CreateApplicationBuilder();
-builder.Logging.SetMinimumLevel(LogLevel.Warning).AddFilter("Orleans.Runtime", LogLevel.Error); // else 350 lines
+builder.Logging.SetMinimumLevel(LogLevel.Warning).AddFilter("Orleans.Runtime", LogLevel.Error); // Less output.
 builder.UseOrleans(silo =>
-    silo.Configure<SiloOptions>(options => options.SiloName = "s1") // stable: the data belongs to the name
+    silo.Configure<SiloOptions>(options => options.SiloName = "s1") // The data belongs to this name.
         .ConfigureEndpoints(System.Net.IPAddress.Loopback, port, port + 100)
         .UseRaftClustering(clustering => clustering.Voters["s1"] = $"127.0.0.1:{port + 200}")
-        .AddRaftGrainStorage("raft") // data is in raft-data/s1
+        .AddRaftGrainStorage("raft") // The data is stored in raft-data/s1.
 );
 using var host = builder.Build();
 await host.StartAsync();

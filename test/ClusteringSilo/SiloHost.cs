@@ -91,7 +91,7 @@ public static class SiloHost
     private static void SetCluster(ClusterOptions options) =>
         (options.ClusterId, options.ServiceId) = (ClusterId, ClusterId);
 
-    // As docs/configuration.md recommends; what each value costs is written there.
+    // As docs/failure-detection.md recommends; what each value costs is written there.
     private static void DetectFailuresQuickly(ClusterMembershipOptions membership)
     {
         membership.ProbeTimeout = TimeSpan.FromMilliseconds(500);

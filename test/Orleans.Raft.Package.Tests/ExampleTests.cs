@@ -8,31 +8,32 @@ namespace Orleans.Raft.Package.Tests;
 /// <summary>The C# examples of all pages compile against the public API.</summary>
 public sealed partial class ExampleTests
 {
-    /// <summary>What an SDK project of a silo has by itself, and what the surroundings of an example have.</summary>
+    /// <summary>
+    /// The implicit usings of a project that references Orleans' SDK, and the variables that an example need not declare
+    /// (docs/concepts.md#conventions-in-the-examples). An example brings every other using itself.
+    /// </summary>
     private const string Surroundings = """
         global using System;
         global using System.Collections.Generic;
         global using System.IO;
         global using System.Linq;
-        global using System.Net;
-        global using System.Net.Security;
-        global using System.Security.Cryptography.X509Certificates;
+        global using System.Net.Http;
         global using System.Threading;
         global using System.Threading.Tasks;
-        global using Microsoft.Extensions.DependencyInjection;
-        global using Microsoft.Extensions.Hosting;
         global using Orleans;
-        global using Orleans.Configuration;
         global using Orleans.Hosting;
-        global using Orleans.Raft;
         global using Orleans.Runtime;
-        global using Orleans.Storage;
-        global using Orleans.TestingHost;
         global using static Surroundings;
+        using System.Security.Cryptography.X509Certificates;
+        using Microsoft.AspNetCore.Builder;
+        using Microsoft.Extensions.Hosting;
+        using Orleans.Configuration;
+        using Orleans.Raft;
 
         public static class Surroundings
         {
             public static HostApplicationBuilder builder = null!;
+            public static WebApplication app = null!;
             public static ISiloBuilder siloBuilder = null!;
             public static IClientBuilder clientBuilder = null!;
             public static IHost host = null!;
@@ -41,12 +42,8 @@ public sealed partial class ExampleTests
             public static IRaftManagementGrain management = null!;
             public static RaftClusteringOptions clustering = null!;
             public static X509Certificate2 certificate = null!, authority = null!;
-            public static StackExchange.Redis.ConfigurationOptions redis = null!;
-            public static IPAddress address = null!;
             public static string name = "", secret = "";
-            public static string[] keys = [];
             public static byte[] command = [], query = [];
-            public static IProgress<RaftImportProgress> progress = null!;
             public static CancellationToken cancellationToken;
         }
 
@@ -75,9 +72,10 @@ public sealed partial class ExampleTests
     {
         var data = new TheoryData<string, int>();
         var pages = Directory
-            .GetFiles(Path.Combine(Workshop.Repository, "docs"), "*.md")
+            .GetFiles(Path.Combine(Workshop.Repository, "docs"), "*.md", SearchOption.AllDirectories)
             .Concat(Directory.GetFiles(Path.Combine(Workshop.Repository, "src"), "README.md", Depth))
-            .Append(Path.Combine(Workshop.Repository, "README.md"));
+            .Concat(Directory.GetFiles(Path.Combine(Workshop.Repository, "samples"), "README.md", Depth))
+            .Concat(Directory.GetFiles(Workshop.Repository, "*.md"));
         foreach (var page in pages.Order(StringComparer.Ordinal))
         {
             for (var number = 1; number <= Example().Count(File.ReadAllText(page)); number++)
@@ -94,22 +92,23 @@ public sealed partial class ExampleTests
     public void An_example_compiles(string page, int number)
     {
         var code = Example().Matches(File.ReadAllText(Path.Combine(Workshop.Repository, page)))[number - 1].Groups[1];
+        var example = CSharpSyntaxTree.ParseText(code.Value);
+        var hasStatements = example.GetCompilationUnitRoot().Members.Any(SyntaxKind.GlobalStatement);
         var compilation = CSharpCompilation.Create(
             "Example",
-            [CSharpSyntaxTree.ParseText(code.Value), CSharpSyntaxTree.ParseText(Surroundings)],
+            [example, CSharpSyntaxTree.ParseText(Surroundings)],
             References,
             new CSharpCompilationOptions(
-                OutputKind.ConsoleApplication,
+                hasStatements ? OutputKind.ConsoleApplication : OutputKind.DynamicallyLinkedLibrary,
                 nullableContextOptions: NullableContextOptions.Enable
             )
         );
-        Assert.DoesNotContain(compilation.GetDiagnostics(), diagnostic =>
-            diagnostic.Severity == DiagnosticSeverity.Error
-        );
+        var errors = compilation.GetDiagnostics().Where(found => found.Severity == DiagnosticSeverity.Error).ToList();
+        Assert.True(errors.Count == 0, $"{string.Join('\n', errors)}\n{code.Value}");
     }
 
     private static EnumerationOptions Depth => new() { RecurseSubdirectories = true, MaxRecursionDepth = 1 };
 
-    [GeneratedRegex(@"```csharp\n(.*?)```", RegexOptions.Singleline)]
+    [GeneratedRegex(@"```(?:csharp|cs|c#)\n(.*?)```", RegexOptions.Singleline)]
     private static partial Regex Example();
 }

@@ -16,7 +16,8 @@ public sealed partial class PackageTests
     {
         using var workshop = new Workshop();
         var readme = await File.ReadAllTextAsync(Path.Combine(Workshop.Repository, "README.md"));
-        var (commands, program) = (Block(readme, "bash"), Block(readme, "csharp"));
+        var quickStart = readme[readme.IndexOf("\n## Quick start\n", StringComparison.Ordinal)..];
+        var (commands, program) = (Block(quickStart, "bash"), Block(quickStart, "csharp"));
 
         await workshop.RunAsync(BuiltAlready + commands, Workshop.Repository);
         var project = Path.Combine(workshop.Home, "counter");
