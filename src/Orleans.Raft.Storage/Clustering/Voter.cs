@@ -28,7 +28,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     private readonly ILogStore _store;
     private readonly VoterDirectory _voters;
     private readonly TimeProvider _time;
-    private readonly ILogger _logger;
+    private readonly SummarizingLogger _logger;
     private readonly RaftSilo _silo;
     private readonly RaftSiloSettings _siloSettings;
     private readonly WriterTurns _turns;
@@ -47,7 +47,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     )
     {
         (_settings, _store, _voters, _time) = (settings, store, node.Links, node.Time);
-        _logger = loggers.CreateLogger<Voter>();
+        _logger = new(loggers.CreateLogger<Voter>(), _time, RepeatingEvents.Subjects, RepeatingEvents.Contains);
         _listener = new Listener(node.Handshake, this, settings.ServerTls, _time, loggers.CreateLogger<Listener>());
         _turns = new WriterTurns(WriterTurn, _time);
         _channels = new SerialScheduler(failure => LogFailed(failure, Name));
@@ -207,6 +207,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         }
 
         _stopping.Dispose();
+        _logger.Dispose();
     }
 
     /// <inheritdoc/>

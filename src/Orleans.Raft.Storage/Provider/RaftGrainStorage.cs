@@ -18,9 +18,11 @@ internal sealed partial class RaftGrainStorage(
     GroupRouter router,
     StateSerializers serializers,
     IActivatorProvider activators,
-    ILogger<RaftGrainStorage> logger
+    ILogger logger
 ) : IGrainStorage
 {
+    private const int LargeStatePercent = 80;
+
     // States whose last operation was lost, and that were not read since.
     private readonly ConditionalWeakTable<object, object> _doubtful = [];
 
@@ -53,9 +55,18 @@ internal sealed partial class RaftGrainStorage(
             found = await SettleAsync(found, location, id, cancellationToken);
         }
 
-        var state = found is { Exists: true } record
-            ? await DeserializeAsync<T>(record, location, id, cancellationToken)
-            : CreateState<T>();
+        T state;
+        try
+        {
+            state = found is { Exists: true } record
+                ? await DeserializeAsync<T>(record, location, id, cancellationToken)
+                : CreateState<T>();
+        }
+        catch (Exception exception) when (IsPermanent(exception))
+        {
+            LogUnreadable(exception, name, id.Grain.Type, id.Name, id.Grain);
+            throw;
+        }
 
         // The three members are set together and last, so a failed read leaves the caller's state unchanged.
         grainState.State = state;
@@ -85,7 +96,14 @@ internal sealed partial class RaftGrainStorage(
         }
         catch (CodecNotFoundException exception)
         {
-            throw WithRemedy<T>(exception, id);
+            var explained = WithRemedy<T>(exception, id);
+            LogUnserializable(explained, name, id.Grain.Type, id.Name, id.Grain);
+            throw explained;
+        }
+        catch (Exception exception) when (IsPermanent(exception))
+        {
+            LogUnserializable(exception, name, id.Grain.Type, id.Name, id.Grain);
+            throw;
         }
 
         var payload = Limited(data, id);
@@ -215,13 +233,32 @@ internal sealed partial class RaftGrainStorage(
             : answer;
     }
 
-    private ReadOnlyMemory<byte> Limited(BinaryData payload, StateId id) =>
-        payload.ToMemory() is var bytes && bytes.Length <= options.MaxStateSize
-            ? bytes
-            : throw new RaftException(
+    // Failures that no retry fixes are logged as well as thrown: Orleans' event sourcing catches every failure of the
+    // storage and retries for ever, so the grain would hang without a message.
+    private static bool IsPermanent(Exception exception) =>
+        exception
+            is not (OperationCanceledException or TimeoutException or RaftUnavailableException or RaftBusyException);
+
+    private ReadOnlyMemory<byte> Limited(BinaryData payload, StateId id)
+    {
+        var (bytes, limit) = (payload.ToMemory(), options.MaxStateSize);
+        if (bytes.Length > limit)
+        {
+            LogTooLarge(name, id.Grain.Type, id.Name, id.Grain, bytes.Length, limit);
+            throw new RaftException(
                 $"State {id} is {bytes.Length} bytes serialized; provider '{name}' takes up to "
-                    + $"{nameof(RaftGrainStorageOptions.MaxStateSize)} = {options.MaxStateSize}. Nothing was written."
+                    + $"{nameof(RaftGrainStorageOptions.MaxStateSize)} = {limit}. Nothing was written."
             );
+        }
+
+        var percent = 100L * bytes.Length / limit;
+        if (percent >= LargeStatePercent)
+        {
+            LogLarge(name, id.Grain.Type, id.Name, id.Grain, bytes.Length, percent, limit);
+        }
+
+        return bytes;
+    }
 
     private CodecNotFoundException WithRemedy<T>(CodecNotFoundException exception, StateId id) =>
         new(
@@ -285,6 +322,68 @@ internal sealed partial class RaftGrainStorage(
         GrainId grain,
         GrainCommandKind kind,
         OperationId operation
+    );
+
+    [LoggerMessage(
+        EventId = 6,
+        Level = LogLevel.Warning,
+        Message = "Raft grain storage '{Name}', grain type {GrainType}: state '{State}' of grain {Grain} is {Bytes} "
+            + "bytes, {Percent} % of MaxStateSize = {Limit}. Writes beyond that limit are rejected. Make the state "
+            + "smaller, or raise RaftGrainStorageOptions.MaxStateSize."
+    )]
+    private partial void LogLarge(
+        string name,
+        GrainType grainType,
+        string state,
+        GrainId grain,
+        int bytes,
+        long percent,
+        int limit
+    );
+
+    [LoggerMessage(
+        EventId = 7,
+        Level = LogLevel.Error,
+        Message = "Raft grain storage '{Name}', grain type {GrainType}: a write of state '{State}' of grain {Grain} "
+            + "was rejected, because its {Bytes} bytes exceed MaxStateSize = {Limit}. An event-sourced grain retries "
+            + "such a write for ever, and its calls hang. Make the state smaller, or raise "
+            + "RaftGrainStorageOptions.MaxStateSize."
+    )]
+    private partial void LogTooLarge(
+        string name,
+        GrainType grainType,
+        string state,
+        GrainId grain,
+        int bytes,
+        int limit
+    );
+
+    [LoggerMessage(
+        EventId = 8,
+        Level = LogLevel.Error,
+        Message = "Raft grain storage '{Name}', grain type {GrainType}: state '{State}' of grain {Grain} cannot be "
+            + "serialized, so it was not written."
+    )]
+    private partial void LogUnserializable(
+        Exception exception,
+        string name,
+        GrainType grainType,
+        string state,
+        GrainId grain
+    );
+
+    [LoggerMessage(
+        EventId = 9,
+        Level = LogLevel.Error,
+        Message = "Raft grain storage '{Name}', grain type {GrainType}: state '{State}' of grain {Grain} cannot be "
+            + "deserialized."
+    )]
+    private partial void LogUnreadable(
+        Exception exception,
+        string name,
+        GrainType grainType,
+        string state,
+        GrainId grain
     );
 
     /// <summary>A grain's state as errors name it.</summary>

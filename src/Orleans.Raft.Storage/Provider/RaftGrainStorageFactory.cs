@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Hosting;
 using Orleans.Serialization.Serializers;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -14,7 +15,8 @@ internal static class RaftGrainStorageFactory
     {
         var (options, router, serializers) = PartsOf(services, name);
         var activators = services.GetRequiredService<IActivatorProvider>();
-        return new RaftGrainStorage(name, options, router, serializers, activators, LoggerOf(services));
+        var logger = services.GetSummarizedLog<RaftGrainStorage>();
+        return new RaftGrainStorage(name, options, router, serializers, activators, logger);
     }
 
     /// <summary>Creates what enumerates the provider's states.</summary>
@@ -34,9 +36,7 @@ internal static class RaftGrainStorageFactory
         var options = services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
         var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         var router = new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>());
-        return (options, router, new StateSerializers(name, options, router, services, LoggerOf(services)));
+        var logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
+        return (options, router, new StateSerializers(name, options, router, services, logger));
     }
-
-    private static ILogger<RaftGrainStorage> LoggerOf(IServiceProvider services) =>
-        services.GetRequiredService<ILogger<RaftGrainStorage>>();
 }

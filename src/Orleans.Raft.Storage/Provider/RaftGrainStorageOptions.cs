@@ -36,7 +36,10 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
     /// <value>False by default.</value>
     public bool DeleteStateOnClear { get; set; }
 
-    /// <summary>Largest serialized state in bytes; a larger one fails before anything is sent.</summary>
+    /// <summary>
+    /// Largest serialized state in bytes. The write of a larger one is logged as an error, and fails before anything is
+    /// sent. From 80 % of this size on, a warning is logged.
+    /// </summary>
     /// <value>4 MiB by default.</value>
     public int MaxStateSize { get; set; } = DefaultMaxStateSize;
 

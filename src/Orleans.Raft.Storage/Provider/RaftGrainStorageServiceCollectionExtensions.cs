@@ -45,11 +45,16 @@ public static class RaftGrainStorageServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(name);
         configureOptions?.Invoke(services.AddOptions<RaftGrainStorageOptions>(name));
-        services.AddTransient<IConfigurationValidator>(provider => new RaftGrainStorageOptionsValidator(
-            provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name),
-            name,
-            provider
-        ));
+
+        // Runs before the groups' validator, whose errors would name options that the user has not set.
+        services.Insert(
+            0,
+            ServiceDescriptor.Transient<IConfigurationValidator>(provider => new RaftGrainStorageOptionsValidator(
+                provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name),
+                name,
+                provider
+            ))
+        );
         services.TryAddEnumerable(
             ServiceDescriptor.Transient<
                 IPostConfigureOptions<RaftGrainStorageOptions>,
@@ -74,6 +79,8 @@ public static class RaftGrainStorageServiceCollectionExtensions
         // What all providers of a silo share.
         if (!services.Any(service => service.ServiceType == typeof(RaftPlacementDirector)))
         {
+            services.AddSummarizedLog<RaftGrainStorage>(["Name", "GrainType"]);
+            services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
             services.AddSingleton<BackingGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
                 provider.GetRequiredService<BackingGate>()

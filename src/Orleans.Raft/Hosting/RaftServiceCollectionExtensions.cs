@@ -5,6 +5,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Runtime.Hosting;
 using Orleans.Serialization;
 using Orleans.Serialization.Configuration;
@@ -33,6 +34,7 @@ public static class RaftServiceCollectionExtensions
         services.AddOptions<RaftOptions>();
         services.AddErrorsOf(typeof(RaftException).Assembly);
         services.AddMetrics();
+        services.AddSummarizedLog<RaftHost>(RepeatingEvents.Subjects, RepeatingEvents.Contains);
         services.AddTransient<IConfigurationValidator, RaftOptionsValidator>();
         services.AddTransient<IConfigurationValidator>(RaftSectionValidator.OfRaft);
         services.AddSingleton<IPostConfigureOptions<SiloOptions>, LoneSiloName>();

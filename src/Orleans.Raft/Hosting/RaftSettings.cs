@@ -1,6 +1,5 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
@@ -75,11 +74,12 @@ internal static class RaftSettings
             LeastCompactionBytes = leastBytes,
             Time = services.GetRequiredService<TimeProvider>(),
             Metrics = new RaftMetrics(services.GetRequiredService<IMeterFactory>().Create(RaftMetrics.Name)),
-            Logger = services.GetRequiredService<ILogger<RaftHost>>(),
+            Logger = services.GetSummarizedLog<RaftHost>(),
         };
     }
 
-    private static RaftConfig Node(RaftOptions options, RaftReadMode? readMode)
+    /// <summary>Settings of the algorithm for a family; a null read mode means that of the options.</summary>
+    public static RaftConfig Node(RaftOptions options, RaftReadMode? readMode)
     {
         var readsByLease = (readMode ?? options.ReadMode) == RaftReadMode.Lease;
         return new()

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Storage.Clustering;
 
@@ -24,6 +25,7 @@ internal sealed partial class Listener(
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<Task, byte> _connections = new();
     private readonly PendingHandshakes _pending = new();
+    private readonly SummarizingLogger _logger = new(logger, time, ["Peer", "Reason"]);
     private Socket? _socket;
     private Task _accepting = Task.CompletedTask;
 
@@ -51,6 +53,7 @@ internal sealed partial class Listener(
         await _accepting.ConfigureAwait(false);
         await Task.WhenAll(_connections.Keys).ConfigureAwait(false);
         _stopping.Dispose();
+        _logger.Dispose();
     }
 
     private async Task AcceptAsync()
@@ -69,14 +72,14 @@ internal sealed partial class Listener(
             catch (SocketException failure)
             {
                 // The peer was gone before it was accepted, or descriptors are used up: neither ends the listener.
-                LogNotAccepted(failure.Message);
+                LogNotAccepted(_logger, failure.Message);
                 await Task.Delay(TransportLimits.FirstBackOff, time, CancellationToken.None).ConfigureAwait(false);
                 continue;
             }
 
             if (_connections.Count >= TransportLimits.MaxConnections)
             {
-                LogTooMany(_connections.Count);
+                LogTooMany(_logger, _connections.Count);
                 accepted.Dispose();
                 continue;
             }
@@ -121,7 +124,7 @@ internal sealed partial class Listener(
             // Catches every exception: the user's code checks certificates, and every reason for closing a connection
             // is worth logging.
             hadRoom &= peer is not null || _pending.Remove(pending);
-            LogClosed(remote, peer?.ToString() ?? "a stranger", hadRoom ? failure.Message : NoRoom);
+            LogClosed(_logger, remote, peer?.ToString() ?? "a stranger", hadRoom ? failure.Message : NoRoom);
         }
         finally
         {
@@ -162,14 +165,14 @@ internal sealed partial class Listener(
         Level = LogLevel.Warning,
         Message = "Clustering connection from {Remote} ({Peer}) was closed: {Reason}"
     )]
-    private partial void LogClosed(EndPoint? remote, string peer, string reason);
+    private static partial void LogClosed(ILogger logger, EndPoint? remote, string peer, string reason);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Clustering connection was not accepted: {Reason}")]
-    private partial void LogNotAccepted(string reason);
+    private static partial void LogNotAccepted(ILogger logger, string reason);
 
     [LoggerMessage(
         Level = LogLevel.Warning,
         Message = "Clustering connection was closed at once: {Connections} are open."
     )]
-    private partial void LogTooMany(int connections);
+    private static partial void LogTooMany(ILogger logger, int connections);
 }

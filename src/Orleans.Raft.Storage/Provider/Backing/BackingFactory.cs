@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Hosting;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -22,7 +22,7 @@ internal static class BackingFactory
             return new GrainStateMachine(origin);
         }
 
-        var logger = services.GetRequiredService<ILogger<BackedStateMachine>>();
+        var logger = services.GetSummarizedLog<BackedStateMachine>();
         var metrics = services.GetRequiredService<BackingMetrics>();
         var time = services.GetRequiredService<TimeProvider>();
         var rows = new BackingRows(

@@ -153,6 +153,18 @@ internal enum RaftEvent
     /// <summary>Groups lost a replica for good, and no silo could take it over.</summary>
     FewerReplicas = 181070,
 
+    /// <summary>A summary of lines that have repeated.</summary>
+    Repeated = 181140,
+
+    /// <summary>The call of an external client was rejected.</summary>
+    ClientRejected = 181141,
+
+    /// <summary>A silo stops, and groups that other silos still use have no majority without it.</summary>
+    MajorityLeaves = 181142,
+
+    /// <summary>A configuration key is null, which is not the option's default.</summary>
+    NullSetting = 181143,
+
     /// <summary>A configuration key names no option.</summary>
     UnknownSetting = 181080,
 

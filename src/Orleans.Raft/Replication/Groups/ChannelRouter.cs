@@ -34,8 +34,6 @@ internal sealed partial class ChannelRouter(
     ILogger logger
 ) : IChannelSink, IChannelEvents
 {
-    private readonly DropLog _dropLog = new(clock);
-
     // Silos that answer, or did until their channel broke.
     private readonly ConcurrentDictionary<string, bool> _reached = new(StringComparer.Ordinal);
 
@@ -77,10 +75,7 @@ internal sealed partial class ChannelRouter(
     public void Refused(string peer, DropReason reason, string detail)
     {
         metrics.Dropped(reason);
-        if (_dropLog.IsDue(peer, reason))
-        {
-            LogChannelRefused(logger, silo, peer, reason, detail);
-        }
+        LogChannelRefused(logger, silo, peer, reason, detail);
     }
 
     /// <inheritdoc/>
@@ -216,8 +211,7 @@ internal sealed partial class ChannelRouter(
     [LoggerMessage(
         EventId = (int)RaftEvent.ChannelRefused,
         Level = LogLevel.Information,
-        Message = "Channel {Silo} from {Peer}: refused an item, {Reason}: {Detail}. Further ones are counted, and logged "
-            + "again after a while."
+        Message = "Channel {Silo} from {Peer}: refused an item, {Reason}: {Detail}."
     )]
     private static partial void LogChannelRefused(
         ILogger logger,
