@@ -86,6 +86,14 @@ public sealed class RaftOptions
     /// <value>False.</value>
     public bool InMemory { get; set; }
 
+    /// <summary>
+    /// Whether external clients may call <c>IRaftManagementGrain</c>, which shows the cluster and moves or removes
+    /// replicas. If false, each such call fails with a <c>RaftException</c>; grains and services in silos can still
+    /// make it. The silo that runs a call decides, so give all silos the same value.
+    /// </summary>
+    /// <value>True.</value>
+    public bool AllowClientManagement { get; set; } = true;
+
     /// <summary>Length of a tick, in which election timeouts and heartbeats are counted.</summary>
     /// <value>50 ms; 10 ms to 10 s.</value>
     public TimeSpan TickInterval { get; set; } = DefaultTickInterval;

@@ -45,6 +45,7 @@ public static class RaftServiceCollectionExtensions
         );
         services.AddPortGuard();
         services.AddSingleton<SiloDirectory>();
+        services.AddSingleton<ClientGuard>();
         services.AddSingleton<RaftEndpointClient>();
         services.AddGrainService<RaftEndpoint>();
         services.TryAddSingleton(TimeProvider.System);

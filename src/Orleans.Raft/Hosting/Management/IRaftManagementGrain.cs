@@ -5,7 +5,8 @@ namespace Orleans.Raft;
 /// <summary>
 /// Shows and manages the cluster's groups, from any silo or client:
 /// <c>grains.GetGrain&lt;IRaftManagementGrain&gt;(0)</c>. Its answers are put together from all silos that answer
-/// within two seconds.
+/// within two seconds. If <see cref="Configuration.RaftOptions.AllowClientManagement"/> is false, every call of an
+/// external client fails with a <see cref="RaftException"/>.
 /// </summary>
 [Alias("Orleans.Raft.IRaftManagementGrain")]
 public interface IRaftManagementGrain : IGrainWithIntegerKey

@@ -8,8 +8,14 @@ namespace Orleans.Raft.Hosting;
 [GrainType("orleans.raft.management")]
 [StatelessWorker]
 [Reentrant]
-internal sealed class RaftManagementGrain(RaftHost host) : Grain, IRaftManagementGrain
+internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
+    : Grain,
+        IRaftManagementGrain,
+        IIncomingGrainCallFilter
 {
+    /// <inheritdoc/>
+    public Task Invoke(IIncomingGrainCallContext context) => guard.AdmitManagementAsync(context);
+
     /// <inheritdoc/>
     public async Task<ImmutableArray<RaftGroupStatus>> GetGroupsAsync() => [.. await host.Management.GetGroupsAsync()];
 

@@ -22,7 +22,7 @@ internal interface IReplicaGrain : IGrainWithStringKey
 [Immovable]
 [PinnedPlacement]
 [GrainDirectory(PinnedGrainDirectory.Name)]
-internal sealed class ReplicaGrain(RaftHost host) : Grain, IReplicaGrain
+internal sealed class ReplicaGrain(RaftHost host, ClientGuard guard) : Grain, IReplicaGrain, IIncomingGrainCallFilter
 {
     private RaftGroupId _group;
     private GrainScheduler? _scheduler;
@@ -49,6 +49,18 @@ internal sealed class ReplicaGrain(RaftHost host) : Grain, IReplicaGrain
         }
 
         return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    public Task Invoke(IIncomingGrainCallContext context)
+    {
+        // Orleans activates a grain before it runs the filters, and this grain is never collected.
+        if (ClientGuard.IsExternal(context.SourceId) && host.Opened.Groups.ReplicaOf(_group) is null)
+        {
+            DeactivateOnIdle();
+        }
+
+        return guard.AdmitSilosAsync(context);
     }
 
     /// <inheritdoc/>

@@ -7,9 +7,10 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Hosting;
 
 /// <inheritdoc cref="IRaftEndpoint"/>
-internal sealed class RaftEndpoint(GrainId id, Silo silo, ILoggerFactory loggers, RaftHost host)
+internal sealed class RaftEndpoint(GrainId id, Silo silo, ILoggerFactory loggers, RaftHost host, ClientGuard guard)
     : GrainService(id, silo, loggers),
-        IRaftEndpoint
+        IRaftEndpoint,
+        IIncomingGrainCallFilter
 {
     private readonly RaftHost _host = host;
 
@@ -19,6 +20,9 @@ internal sealed class RaftEndpoint(GrainId id, Silo silo, ILoggerFactory loggers
         await base.Init(serviceProvider);
         _host.StartOn(new GrainScheduler(Scheduler));
     }
+
+    /// <inheritdoc/>
+    public Task Invoke(IIncomingGrainCallContext context) => guard.AdmitSilosAsync(context);
 
     /// <inheritdoc/>
     public Task DeliverAsync(byte[] batch)
