@@ -141,6 +141,9 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
             .Select(static member => member.SiloAddress)
             .MaxBy(static address => address.Generation);
 
+    /// <summary>What membership shows for the process at an address.</summary>
+    public SiloStatus StatusOf(SiloAddress address) => Membership.CurrentSnapshot.GetSiloStatus(address);
+
     /// <summary>Takes the address that a silo has sent on a channel.</summary>
     public void Heard(string name, string? addressText)
     {

@@ -9,11 +9,18 @@ namespace Orleans.Raft.Hosting;
 /// <summary>Carries batches and questions to the endpoints of other silos, by grain calls.</summary>
 internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory silos) : IPeers, IChannelTransport
 {
+    private readonly SilosWithoutRaft _withoutRaft = new(silos);
+
     /// <inheritdoc/>
     public void Send(string peer, byte[] batch)
     {
         var address = silos.Find(peer)
             ?? throw new RaftUnavailableException($"No address of the silo {peer} is known yet.");
+        if (_withoutRaft.Contains(address))
+        {
+            throw WithoutRaft(peer);
+        }
+
         endpoints.On(address).DeliverAsync(batch).Ignore();
     }
 
@@ -22,9 +29,15 @@ internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory 
     {
         try
         {
-            await (
-                silos.Find(peer) is { } address ? endpoints.On(address).IsThereAsync() : Task.CompletedTask
-            ).WaitAsync(PeerClient.Timeout);
+            if (
+                silos.Find(peer) is { } address
+                && !await _withoutRaft
+                    .TryCallAsync(address, endpoints.On(address).IsThereAsync)
+                    .WaitAsync(PeerClient.Timeout)
+            )
+            {
+                throw WithoutRaft(peer);
+            }
         }
         catch (TimeoutException)
         {
@@ -38,15 +51,10 @@ internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory 
         try
         {
             var question = new EndpointQuestion(request.Silo, request.Address) { Request = request.ToByteArray() };
-            return ReadAnswer(await endpoints.On(SiloAddress.FromParsableString(address)).AskAsync(question));
-        }
-        catch (OrleansMessageRejectionException exception)
-            when (exception.Message.Contains("not active on this silo", StringComparison.Ordinal))
-        {
-            // An endpoint is registered before its silo joins membership, so a silo that rejects the call runs without
-            // Raft. Orleans reports this by the message's text only; with another text the silo counts as one that does
-            // not answer.
-            return null;
+            var silo = SiloAddress.FromParsableString(address);
+            EndpointAnswer? answer = null;
+            await _withoutRaft.TryCallAsync(silo, async () => answer = await endpoints.On(silo).AskAsync(question));
+            return answer is null ? null : ReadAnswer(answer);
         }
         catch (Exception exception)
         {
@@ -64,4 +72,6 @@ internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory 
             {
                 Bootstrap = new BootstrapAnswer { Silo = answer.Silo, Protocol = 1 },
             };
+
+    private static RaftUnavailableException WithoutRaft(string peer) => new($"The silo {peer} runs without Raft.");
 }
