@@ -3,13 +3,13 @@ using Microsoft.Extensions.Logging;
 
 namespace Orleans.Raft.Cluster.Tests;
 
-/// <summary>Keeps what this library logs: warnings and worse, or from another level on.</summary>
-public sealed class WarningLines(LogLevel least = LogLevel.Warning) : ILoggerProvider
+/// <summary>Keeps what this library logs: warnings and worse, or from another level on; or what another category logs.</summary>
+public sealed class WarningLines(LogLevel least = LogLevel.Warning, string category = "Orleans.Raft") : ILoggerProvider
 {
     public ConcurrentQueue<string> Lines { get; } = new();
 
     public ILogger CreateLogger(string categoryName) =>
-        new Lined(this, least, categoryName.StartsWith("Orleans.Raft", StringComparison.Ordinal));
+        new Lined(this, least, categoryName.StartsWith(category, StringComparison.Ordinal));
 
     public void Dispose() { }
 

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -11,6 +12,12 @@ internal sealed class RaftPlacement : PlacementStrategy
 {
     /// <summary>Property of a grain's type that has the name of its main state.</summary>
     public const string StateProperty = "orleans-raft-placement-state";
+
+    /// <summary>
+    /// Property that a silo sets on the grain's type if it has the class, but not the provider. Silos of earlier
+    /// releases never set it.
+    /// </summary>
+    public const string NoProviderProperty = "orleans-raft-placement-no-provider";
     private const string ProviderProperty = "orleans-raft-placement-provider";
 
     /// <summary>For Orleans, which fills it from the properties.</summary>
@@ -31,6 +38,23 @@ internal sealed class RaftPlacement : PlacementStrategy
     [Id(1)]
     public string ProviderName { get; private set; }
 
+    /// <summary>
+    /// Whether a silo has a Raft grain storage of that name. Creates no service, since most of them need the grain
+    /// types whose properties are being collected.
+    /// </summary>
+    public static bool HasProvider(IServiceProvider services, string name) =>
+        services.GetRequiredService<IServiceProviderIsKeyedService>().IsKeyedService(typeof(IRaftStorageCatalog), name);
+
+    /// <summary>The properties of a grain's type on one silo; null if the silo lacks the class.</summary>
+    public static GrainProperties? PropertiesOn(GrainManifest silo, GrainType type) =>
+        silo.Grains.GetValueOrDefault(
+            GenericGrainType.TryParse(type, out var generic) ? generic.GetUnconstructedGrainType().GrainType : type
+        );
+
+    /// <summary>Writes the two names into the properties of a grain's type.</summary>
+    public void WriteTo(Dictionary<string, string> properties) =>
+        (properties[StateProperty], properties[ProviderProperty]) = (StateName, ProviderName);
+
     /// <inheritdoc/>
     public override void Initialize(GrainProperties properties)
     {
@@ -47,7 +71,11 @@ internal sealed class RaftPlacement : PlacementStrategy
     )
     {
         base.PopulateGrainProperties(services, grainClass, grainType, properties);
-        (properties[StateProperty], properties[ProviderProperty]) = (StateName, ProviderName);
+        WriteTo(properties);
+        if (!HasProvider(services, ProviderName))
+        {
+            properties[NoProviderProperty] = "true";
+        }
 
         // A fallback for silos that don't know this strategy. RaftPlacementResolver goes by the two properties above.
         properties[WellKnownGrainTypeProperties.PlacementStrategy] = nameof(RandomPlacement);

@@ -6,7 +6,8 @@ namespace Orleans.Raft;
 /// <summary>
 /// Activates a grain on the silo that leads its state's group, so that its writes save a hop. This is only a
 /// preference: if that silo can't host the grain, another silo does, and the grain stays where it is when the leader
-/// changes.
+/// changes. Orleans' placement hint goes first, so requested migrations and the activation rebalancer work. Silos
+/// without the provider are avoided. <c>UseRaftPlacement</c> does the same for all classes with a state in Raft.
 /// </summary>
 /// <param name="stateName">Name of the grain's main state, as in its <c>[PersistentState]</c>.</param>
 /// <param name="providerName">Name of the Raft grain storage that holds it.</param>

@@ -7,11 +7,16 @@ using Orleans.Runtime.Placement;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Finds the silo of the last known leader; a wrong guess costs a hop and nothing else, so no silo is
+/// Chooses among the silos that have the grain's class and provider: the silo that Orleans' placement hint names, else
+/// the silo of the last known leader, else any. A wrong guess of the leader costs a hop and nothing else, so no silo is
 /// called and nothing is waited for.
 /// </summary>
-internal sealed class RaftPlacementDirector(RaftHost host, SiloDirectory silos, IOptions<ClusterOptions> cluster)
-    : IPlacementDirector
+internal sealed class RaftPlacementDirector(
+    RaftHost host,
+    SiloDirectory silos,
+    IClusterManifestProvider manifests,
+    IOptions<ClusterOptions> cluster
+) : IPlacementDirector
 {
     private readonly ConcurrentDictionary<string, GroupRouter> _routers = new(StringComparer.Ordinal);
 
@@ -22,12 +27,28 @@ internal sealed class RaftPlacementDirector(RaftHost host, SiloDirectory silos, 
         IPlacementContext context
     )
     {
-        var compatible = context.GetCompatibleSilos(target);
-        var placement = (RaftPlacement)strategy;
-        var leader = await LeaderSiloAsync(placement, target.GrainIdentity);
-        return leader is not null && compatible.Contains(leader)
+        var candidates = PreferWithProvider(context.GetCompatibleSilos(target), target.GrainIdentity.Type);
+        if (IPlacementDirector.GetPlacementHint(target.RequestContextData, candidates) is { } hint)
+        {
+            return hint;
+        }
+
+        var leader = await LeaderSiloAsync((RaftPlacement)strategy, target.GrainIdentity);
+        return leader is not null && candidates.Contains(leader)
             ? leader
-            : compatible[Random.Shared.Next(compatible.Length)];
+            : candidates[Random.Shared.Next(candidates.Length)];
+    }
+
+    // If no silo has the provider, any silo is chosen; the activation then fails with Orleans' error that names it.
+    private SiloAddress[] PreferWithProvider(SiloAddress[] compatible, GrainType type)
+    {
+        var manifestOf = manifests.Current.Silos;
+        var preferred = Array.FindAll(compatible, silo =>
+            !manifestOf.TryGetValue(silo, out var manifest)
+            || RaftPlacement.PropertiesOn(manifest, type)?.Properties.ContainsKey(RaftPlacement.NoProviderProperty)
+                is not true
+        );
+        return preferred.Length > 0 ? preferred : compatible;
     }
 
     private async Task<SiloAddress?> LeaderSiloAsync(RaftPlacement placement, GrainId grain)

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// Resolves the placement of grains with <see cref="RaftPlacementAttribute"/> from their type's properties. Silos
 /// without this provider read the same properties as Orleans' random placement, so they can call these grains too.
 /// </summary>
-internal sealed class RaftPlacementResolver : IPlacementStrategyResolver
+internal sealed class RaftPlacementResolver(IClusterManifestProvider manifests) : IPlacementStrategyResolver
 {
     /// <inheritdoc/>
     public bool TryResolvePlacementStrategy(
@@ -17,6 +17,10 @@ internal sealed class RaftPlacementResolver : IPlacementStrategyResolver
     )
     {
         result = null!;
+
+        // Orleans passes the properties of any silo and keeps the result for good. During a rolling upgrade that may be
+        // a silo on which the class has no such placement yet.
+        properties = RaftPlacement.PropertiesOn(manifests.LocalGrainManifest, grainType) ?? properties;
         if (properties?.Properties.ContainsKey(RaftPlacement.StateProperty) is not true)
         {
             return false;
