@@ -130,10 +130,10 @@ internal static class ActivationHost
         Console.Out.Flush();
     }
 
-    /// <summary>The lease's clock: of s1, s2 and s3 each runs 2.4 % faster than the one before.</summary>
+    /// <summary>The lease's clock: of s1, s2 and s3 the first runs 8.3 % slow, and the last 8.3 % fast.</summary>
     private sealed class DriftingClock(string silo) : TimeProvider
     {
-        private readonly double _rate = 1 + (0.024 * (silo[^1] - '2'));
+        private readonly double _rate = 1 + (0.083 * (silo[^1] - '2'));
 
         public override long TimestampFrequency => BootClock.Instance.TimestampFrequency;
 

@@ -18,19 +18,6 @@ internal sealed class Deactivations(Func<GrainId, IGrainContext?> find) : IActiv
     private long _recoveriesEnded;
 
     /// <summary>
-    /// Looks activations up in Orleans' internal ActivationDirectory, since no public API shows that an activation was
-    /// abandoned. If a release of Orleans lacks that class, every activation whose deactivation has begun counts as
-    /// replaced.
-    /// </summary>
-    public static Deactivations Create(IServiceProvider services)
-    {
-        var type = typeof(Silo).Assembly.GetType("Orleans.Runtime.ActivationDirectory");
-        return type?.GetMethod("FindTarget", [typeof(GrainId)]) is { } method && services.GetService(type) is { } list
-            ? new Deactivations(method.CreateDelegate<Func<GrainId, IGrainContext?>>(list))
-            : new Deactivations(static _ => null);
-    }
-
-    /// <summary>
     /// Whether the grain's deactivation has begun. False for grains that don't use the grain directory.
     /// </summary>
     public bool HasBegun(IGrainContext grain) =>

@@ -12,10 +12,6 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// </summary>
 internal sealed class LeaseFilter : IIncomingGrainCallFilter
 {
-    // A timer tick is a call too. The filter must let it through, or the timer never ticks again; LeasedTimerRegistry
-    // checks the lease instead.
-    private const string TimerTick = "IGrainTimerInvoker";
-
     private readonly SiloLease _lease;
     private readonly RangeRecoveries _recoveries;
     private readonly Deactivations _deactivations;
@@ -64,7 +60,8 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
             (_lease.IsValid && !isReplaced)
             || IsExempt(context.Grain)
             || context.TargetId.IsClient()
-            || context.InterfaceName == TimerTick
+            // A refused tick would stop its timer for good, so LeasedTimerRegistry checks the lease instead.
+            || context.InterfaceName == OrleansInternals.TimerTick
         )
         {
             return hasOtherFilters ? context.Invoke() : InvokeMethodAsync(context);

@@ -80,7 +80,8 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
 
     private Task Start(CancellationToken cancellationToken)
     {
-        LogSum(_lease.Length, LeaseMark.Drift, LeaseMark.Resolution, LeaseMark.HoldOf(_lease.Length));
+        var hold = LeaseMark.Of(_lease.Length).Hold;
+        LogSum(_lease.Length, hold);
         _keeping = Task.Run(KeepAsync, CancellationToken.None);
         return Task.CompletedTask;
     }
@@ -216,10 +217,10 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         EventId = 1,
         Level = LogLevel.Information,
         Message = "Single activation: this silo serves grain calls for {Lease} after a majority of the clustering voters "
-            + "has confirmed it. If it is declared dead, its grains are free after {Lease} × (1 + {Drift} for clocks that "
-            + "run at different rates) + {Resolution} = {Hold}"
+            + "has confirmed it. If it is declared dead, its grains are free after {Hold}, which allows for clocks that run "
+            + "at different rates"
     )]
-    private partial void LogSum(TimeSpan lease, double drift, TimeSpan resolution, TimeSpan hold);
+    private partial void LogSum(TimeSpan lease, TimeSpan hold);
 
     [LoggerMessage(EventId = 2, Level = LogLevel.Debug, Message = "The lease was not confirmed")]
     private partial void LogTrouble(Exception failure);

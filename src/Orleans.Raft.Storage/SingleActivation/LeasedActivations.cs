@@ -6,9 +6,6 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// <summary>Lets a grain be activated only while the silo has a lease, before <c>OnActivateAsync</c> runs.</summary>
 internal sealed class LeasedActivations(SiloLease lease) : IConfigureGrainContextProvider, IConfigureGrainContext
 {
-    // The name of Orleans' internal strategy.
-    private const string StatelessWorkerPlacement = nameof(StatelessWorkerPlacement);
-
     /// <inheritdoc/>
     public bool TryGetConfigurator(
         GrainType grainType,
@@ -19,7 +16,7 @@ internal sealed class LeasedActivations(SiloLease lease) : IConfigureGrainContex
         // The context of a stateless worker has no lifecycle, and Orleans does not configure its workers. Their calls
         // still need the lease, which LeaseFilter checks.
         var placement = properties.Properties.GetValueOrDefault(WellKnownGrainTypeProperties.PlacementStrategy);
-        configurator = placement == StatelessWorkerPlacement ? null : this;
+        configurator = placement == OrleansInternals.StatelessWorkers ? null : this;
         return configurator is not null;
     }
 

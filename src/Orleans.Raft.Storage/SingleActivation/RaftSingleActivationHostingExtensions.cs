@@ -111,7 +111,7 @@ public static class RaftSingleActivationHostingExtensions
                     services.GetRequiredService<ILogger<LeasedMembershipTable>>()
                 )
         );
-        services.AddSingleton(Deactivations.Create);
+        services.AddSingleton(static services => new Deactivations(OrleansInternals.ActivationLookup(services)));
         services.AddSingleton<IActivationWorkingSetObserver>(static services =>
             services.GetRequiredService<Deactivations>()
         );

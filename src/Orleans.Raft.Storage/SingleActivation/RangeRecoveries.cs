@@ -15,16 +15,6 @@ internal sealed class RangeRecoveries(
     Deactivations deactivations
 )
 {
-    // Method of Orleans' internal IGrainDirectoryClient: (version, range, asking silo, its partition, cancellation
-    // token).
-    private const string Question = "RecoverRegisteredActivations";
-
-    // Method of Orleans' internal IGrainDirectoryPartition. A caller that gets null recovers the range instead.
-    private const string HandOver = "GetSnapshotAsync";
-
-    // Method of IGrainDirectoryPartition: (version, address, cancellation token).
-    private const string Removal = "DeregisterAsync";
-
     private readonly HashSet<(SiloAddress Silo, int Partition, MembershipVersion Version)> _refused = [];
     private readonly Lock _lock = new();
 
@@ -34,9 +24,9 @@ internal sealed class RangeRecoveries(
     public Task AnswerAsync(IIncomingGrainCallContext context) =>
         context.MethodName switch
         {
-            Question => RecoverAsync(context),
-            HandOver when IsOfPartition(context) => HandOverAsync(context),
-            Removal when IsOfPartition(context) => RemoveAsync(context),
+            OrleansInternals.Recovery => RecoverAsync(context),
+            OrleansInternals.HandOver when IsOfPartition(context) => HandOverAsync(context),
+            OrleansInternals.Removal when IsOfPartition(context) => RemoveAsync(context),
             _ => context.Invoke(),
         };
 
@@ -81,7 +71,7 @@ internal sealed class RangeRecoveries(
         && membership.CurrentSnapshot.GetSiloStatus(id.GetSiloAddress()) is SiloStatus.Dead or SiloStatus.None;
 
     private static bool IsOfPartition(IIncomingGrainCallContext context) =>
-        context.InterfaceName.EndsWith("IGrainDirectoryPartition", StringComparison.Ordinal);
+        context.InterfaceName.EndsWith(OrleansInternals.Partition, StringComparison.Ordinal);
 
     private async Task RecoverAsync(IIncomingGrainCallContext context)
     {

@@ -8,7 +8,7 @@ public enum RaftReadMode
 
     /// <summary>
     /// The leader answers at once while it holds a lease: a majority elects no other leader. Faster, and correct only
-    /// as long as the monotonic clocks of the silos run at rates that differ by less than ten percent and none of them
+    /// as long as the monotonic clocks of the silos run at rates that differ by less than 20 percent and none of them
     /// stands still while its process runs, as when a virtual machine is suspended or moved. Without a lease it acts as
     /// <see cref="Safe"/>.
     /// </summary>

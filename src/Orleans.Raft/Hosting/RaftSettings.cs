@@ -98,6 +98,7 @@ internal static class RaftSettings
             // No longer than a follower refuses votes anyway, so that no election waits for it. In safe mode none is
             // given, and a leader that was configured otherwise has no lease.
             VotePromise = readsByLease ? options.TickInterval * options.ElectionTicks : TimeSpan.Zero,
+            ClockDriftPercent = ClockRates.UnusablePercent,
             PreVote = options.PreVote,
             CheckQuorum = options.CheckQuorum,
         };

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster.Tests.SingleActivation;
 
 /// <summary>
 /// Silos as processes that are frozen, killed, started again and cut off while they call each other's grains. Their
-/// clocks run at rates that differ nearly by the 5 % that are allowed.
+/// clocks run at rates that differ nearly by the 20 % that are allowed.
 /// <c>ORLEANS_RAFT_ACTIVATION_SECONDS</c> adds slow schedules and as long a time of random harm, whose choices
 /// <c>ORLEANS_RAFT_ACTIVATION_SEED</c> repeats. <c>ORLEANS_RAFT_ACTIVATION_LEASE</c> is the lease in seconds.
 /// </summary>

@@ -25,10 +25,10 @@ public sealed class LeasedMembershipTableTests : IAsyncLifetime
 
     [Theory]
     [InlineData(1, 1, false)]
-    [InlineData(0.976, 1.024, false)]
-    [InlineData(1.024, 0.976, false)]
-    [InlineData(0.9, 1.1, true)]
-    public async Task A_silo_is_dead_when_it_serves_no_more_if_clocks_differ_by_no_more_than_5_percent(
+    [InlineData(0.916, 1.084, false)]
+    [InlineData(1.084, 0.916, false)]
+    [InlineData(0.85, 1.15, true)]
+    public async Task A_silo_is_dead_when_it_serves_no_more_if_clocks_differ_by_no_more_than_20_percent(
         double rate,
         double otherRate,
         bool isTooMuch

@@ -1,0 +1,142 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using Orleans.Concurrency;
+using Orleans.Runtime;
+using Orleans.Serialization.Invocation;
+
+namespace Orleans.Raft.Storage.SingleActivation;
+
+/// <summary>
+/// Everything internal to Orleans that single activation relies on. The call filter recognizes calls of the grain
+/// directory and of timers by their names, and reads arguments by their position. If a release of Orleans renamed one,
+/// the call would pass unchecked, and grains could be active twice without any error. So a silo compares these names and
+/// signatures with the Orleans that it runs on, and does not start if they differ (docs/safety.md#orleans-internals).
+/// </summary>
+internal static class OrleansInternals
+{
+    /// <summary>Asks a silo for its grains: (version, range, asking silo, its partition, cancellation token).</summary>
+    public const string Recovery = "RecoverRegisteredActivations";
+
+    /// <summary>The interface of <see cref="HandOver"/> and <see cref="Removal"/>.</summary>
+    public const string Partition = "IGrainDirectoryPartition";
+
+    /// <summary>Takes a range over. A caller that gets null recovers the range instead.</summary>
+    public const string HandOver = "GetSnapshotAsync";
+
+    /// <summary>Removes an entry: (version, address, cancellation token).</summary>
+    public const string Removal = "DeregisterAsync";
+
+    /// <summary>The interface name of the call that is a timer's tick.</summary>
+    public const string TimerTick = "IGrainTimerInvoker";
+
+    /// <summary>The name of the placement strategy of stateless workers.</summary>
+    public const string StatelessWorkers = "StatelessWorkerPlacement";
+
+    private const string Activations = "Orleans.Runtime.ActivationDirectory";
+    private const string FindActivation = "FindTarget";
+    private const string Timer = "Orleans.Runtime.GrainTimer";
+    private const string TestedVersion = "10.4.2";
+
+    // All methods of the directory's two interfaces. An unknown one may be a new way to move entries between silos.
+    private static readonly Dictionary<string, string[]> Interfaces = new()
+    {
+        ["Orleans.Runtime.GrainDirectory.IGrainDirectoryClient"] =
+        [
+            "ValueTask<Immutable<List<GrainAddress>>> GetRegisteredActivations(MembershipVersion, RingRange, Boolean, CancellationToken)",
+            $"ValueTask<Immutable<List<GrainAddress>>> {Recovery}(MembershipVersion, RingRange, SiloAddress, Int32, CancellationToken)",
+        ],
+        [$"Orleans.Runtime.GrainDirectory.{Partition}"] =
+        [
+            "ValueTask<DirectoryResult<GrainAddress>> RegisterAsync(MembershipVersion, GrainAddress, GrainAddress, CancellationToken)",
+            "ValueTask<DirectoryResult<GrainAddress>> LookupAsync(MembershipVersion, GrainId, CancellationToken)",
+            $"ValueTask<DirectoryResult<Boolean>> {Removal}(MembershipVersion, GrainAddress, CancellationToken)",
+            $"ValueTask<GrainDirectoryPartitionSnapshot> {HandOver}(MembershipVersion, MembershipVersion, RingRange, CancellationToken)",
+            "ValueTask<Boolean> AcknowledgeSnapshotTransferAsync(SiloAddress, Int32, MembershipVersion, CancellationToken)",
+        ],
+    };
+
+    private static Assembly Runtime => typeof(Silo).Assembly;
+
+    /// <summary>Compares the names and signatures with Orleans' types.</summary>
+    /// <param name="find">Finds a type of Orleans' runtime by its full name; null for the loaded Orleans.</param>
+    /// <exception cref="OrleansConfigurationException">Something differs.</exception>
+    public static void Check(Func<string, Type?>? find = null)
+    {
+        var differences = FindDifferences(find ?? Runtime.GetType).ToArray();
+        if (differences.Length > 0)
+        {
+            throw Unsupported(string.Join("; ", differences));
+        }
+    }
+
+    /// <summary>Finds the activation to which the silo delivers a grain's calls. No public API does.</summary>
+    /// <exception cref="OrleansConfigurationException">This release of Orleans differs.</exception>
+    public static Func<GrainId, IGrainContext?> ActivationLookup(IServiceProvider services)
+    {
+        var type = Runtime.GetType(Activations);
+        return LookupOf(type) is { } method && services.GetService(type!) is { } activations
+            ? method.CreateDelegate<Func<GrainId, IGrainContext?>>(activations)
+            : throw Unsupported($"the silo has no service {Activations} with the method {FindActivation}");
+    }
+
+    private static IEnumerable<string> FindDifferences(Func<string, Type?> find)
+    {
+        foreach (var (name, expected) in Interfaces)
+        {
+            var found = find(name)?.GetMethods().Select(Describe).ToArray() ?? [];
+            foreach (var method in expected.Except(found))
+            {
+                yield return $"{name} lacks {method}";
+            }
+
+            foreach (var method in found.Except(expected))
+            {
+                yield return $"{name} has the unknown method {method}";
+            }
+        }
+
+        if (LookupOf(find(Activations)) is null)
+        {
+            yield return $"{Activations} lacks IGrainContext {FindActivation}(GrainId)";
+        }
+
+        if (find(Timer)?.GetNestedTypes(BindingFlags.Public | BindingFlags.NonPublic).Any(IsTick) is not true)
+        {
+            yield return $"the ticks of {Timer} are not calls of {TimerTick}";
+        }
+
+        if (new StatelessWorkerAttribute().PlacementStrategy?.GetType().Name != StatelessWorkers)
+        {
+            yield return $"the placement of stateless workers is not called {StatelessWorkers}";
+        }
+    }
+
+    private static MethodInfo? LookupOf(Type? activations) =>
+        activations?.GetMethod(FindActivation, [typeof(GrainId)]) is { IsStatic: false } method
+        && method.ReturnType == typeof(IGrainContext)
+            ? method
+            : null;
+
+    // Orleans writes this request class by hand, so the name that filters see need not be that of a type.
+    private static bool IsTick(Type type) =>
+        type.IsAssignableTo(typeof(IInvokable))
+        && ((IInvokable)RuntimeHelpers.GetUninitializedObject(type)).GetInterfaceName() == TimerTick;
+
+    private static string Describe(MethodInfo method) =>
+        $"{NameOf(method.ReturnType)} {method.Name}({NamesOf(method.GetParameters().Select(each => each.ParameterType))})";
+
+    private static string NameOf(Type type) =>
+        type.IsGenericType ? $"{type.Name.Split('`')[0]}<{NamesOf(type.GetGenericArguments())}>" : type.Name;
+
+    private static string NamesOf(IEnumerable<Type> types) => string.Join(", ", types.Select(NameOf));
+
+    private static OrleansConfigurationException Unsupported(string differences)
+    {
+        var version = Runtime.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion;
+        return new(
+            $"UseRaftSingleActivation cannot give its guarantee on Orleans {version}, whose internals differ from those "
+                + $"that it relies on: {differences}. Use Orleans {TestedVersion}, or a release of Orleans.Raft that "
+                + "supports this version, or remove UseRaftSingleActivation."
+        );
+    }
+}
