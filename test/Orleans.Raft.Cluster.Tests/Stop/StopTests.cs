@@ -20,6 +20,7 @@ public sealed class StopTests : IDisposable
     // The meta group, and two of the provider and of the family each.
     private const int Groups = 5;
 
+    private const string NoMajority = "stop all silos at the same time";
     private const string GivenBack = "given back by its grain";
 
     private readonly TemporaryDirectory _directory = new();
@@ -80,6 +81,7 @@ public sealed class StopTests : IDisposable
         await silos.StartAsync(2);
         await TextsAsync(silos, 2);
         await silos.StopTogetherAsync(0, 1, 2);
+        Assert.Empty(Said(NoMajority));
         await silos.StartAsync(0, 1, 2);
         Assert.All(await TextsAsync(silos, 1), text => Assert.EndsWith("said goodbye", text, StringComparison.Ordinal));
     }
@@ -119,6 +121,23 @@ public sealed class StopTests : IDisposable
             _ends.Values.Select(end => end is RaftException ? end.Message : $"{end?.GetType()}").Distinct(),
             end => Assert.Contains("no majority is left", end, StringComparison.Ordinal)
         );
+    }
+
+    [Fact]
+    public async Task Of_silos_that_are_stopped_one_after_the_other_the_one_that_takes_the_majority_away_warns()
+    {
+        await using var silos = Silos(3);
+        await silos.StartAsync(0, 1, 2);
+        await ReadyAsync(silos, 0, 1, 2);
+        await silos.BecomeWholeAsync();
+        await silos.StopAsync(2, 1, 0);
+        var warning = Assert.Single(Said(NoMajority));
+        Assert.StartsWith(
+            $"Raft on s2: this silo is stopping, and without it {Groups} groups",
+            warning,
+            StringComparison.Ordinal
+        );
+        Assert.Contains("keep running (s1)", warning, StringComparison.Ordinal);
     }
 
     private string[] Said(string what) =>

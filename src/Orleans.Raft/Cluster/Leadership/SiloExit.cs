@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Cluster;
@@ -12,7 +13,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="channels">Knows which silos answer, and which stop.</param>
 /// <param name="members">Knows which silos are gone.</param>
 /// <param name="successors">Take leadership over.</param>
-internal sealed class SiloExit(
+internal sealed partial class SiloExit(
     RaftSiloSettings settings,
     GroupRegistry groups,
     ChannelHub channels,
@@ -41,6 +42,7 @@ internal sealed class SiloExit(
     public Task DrainAsync(CancellationToken cancellationToken)
     {
         channels.Phase = SiloPhase.Drained;
+        WarnOfLostMajorities();
         return WaitWhileAsync(() => groups.All.Any(IsNeeded), MaxDrainTime, cancellationToken);
     }
 
@@ -92,6 +94,32 @@ internal sealed class SiloExit(
         && channels.To(peer) is { SilentSince: not null } channel
         && (members.Find(peer) is null || IsSilentForLong(channel));
 
+    // Replicas wait only for silos that are stopping too. Silos that keep running are left without these groups.
+    private void WarnOfLostMajorities()
+    {
+        var staying = channels
+            .Senders.Where(channel =>
+                channel.Value is { PeerIncarnation.IsDefault: false, PeerPhase: SiloPhase.Running }
+                && !IsSilentForLong(channel.Value)
+                && members.IsActive(channel.Key)
+            )
+            .Select(channel => channel.Key)
+            .ToHashSet(StringComparer.Ordinal);
+        var lost = groups
+            .Replicas.Where(replica => replica.Fault is null && !replica.MayDecide(staying.Contains))
+            .ToArray();
+        if (staying.Count > 0 && lost.Length > 0)
+        {
+            LogMajorityLeaves(
+                settings.Logger,
+                settings.Silo,
+                lost.Length,
+                string.Join(", ", lost.Select(replica => replica.Group.Name).Distinct().Order(StringComparer.Ordinal)),
+                string.Join(", ", staying.Order(StringComparer.Ordinal))
+            );
+        }
+    }
+
     // True while this silo leads something that another silo could lead.
     private bool HandOverAll()
     {
@@ -118,4 +146,20 @@ internal sealed class SiloExit(
         using var timer = new PeriodicTimer(settings.TickInterval, settings.Time);
         while (isSo() && settings.Clock.Now < end && await timer.WaitForNextTickAsync(cancellationToken)) { }
     }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.MajorityLeaves,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: this silo is stopping, and without it {Groups} groups (of {Families}) have no majority. "
+            + "The silos that keep running ({Staying}) cannot read or write these groups until a majority is back, and "
+            + "what their grains write in OnDeactivateAsync is lost if they are stopped now. To shut down a whole "
+            + "cluster, stop all silos at the same time."
+    )]
+    private static partial void LogMajorityLeaves(
+        ILogger logger,
+        string silo,
+        int groups,
+        string families,
+        string staying
+    );
 }
