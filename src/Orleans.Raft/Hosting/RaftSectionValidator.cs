@@ -71,10 +71,27 @@ internal sealed partial class RaftSectionValidator(
         if (options != typeof(RaftOptions) || IsBound)
         {
             Array.ForEach(names, name => RefuseDays(section, name));
+            WarnOfNulls(section, names);
         }
         else
         {
             WarnOfUnbound(section, names);
+        }
+    }
+
+    // .NET binds null to 0 or false, which turns off what is on by default.
+    private void WarnOfNulls(IConfigurationSection configured, string[] names)
+    {
+        foreach (var key in configured.GetChildren().Where(child => !child.Exists()))
+        {
+            if (
+                names.FirstOrDefault(name => name.Equals(key.Key, StringComparison.OrdinalIgnoreCase)) is { } name
+                && options.GetProperty(name)!.PropertyType is { IsValueType: true } type
+                && Activator.CreateInstance(type) is { } zero
+            )
+            {
+                LogNull(key.Path, options.Name, name, zero);
+            }
         }
     }
 
@@ -134,4 +151,12 @@ internal sealed partial class RaftSectionValidator(
             + "silo.Services.Configure<RaftOptions>(configuration.GetSection(\"{Section}\")), or remove the key."
     )]
     private partial void LogUnbound(string key, string asked, string name, string found, string section);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.NullSetting,
+        Level = LogLevel.Warning,
+        Message = "The configuration key {Key} is null, which sets {Options}.{Name} to {Value}. To get the default, leave "
+            + "the key out."
+    )]
+    private partial void LogNull(string key, string options, string name, object value);
 }

@@ -101,6 +101,22 @@ public sealed class RaftOptionsSectionTests
         );
     }
 
+    [Fact]
+    public void A_null_that_turns_an_option_off_is_warned_of_and_one_that_is_the_default_is_not()
+    {
+        var configuration = Section(new() { ["Orleans:Raft:PreVote"] = null, ["Orleans:Raft:CompactionBytes"] = null });
+        var lines = new LogLines();
+        using var provider = new ServiceCollection()
+            .AddSingleton(configuration)
+            .AddLogging()
+            .AddSingleton<ILoggerFactory>(lines)
+            .Configure<RaftOptions>(configuration.GetSection("Orleans:Raft"))
+            .BuildServiceProvider();
+        RaftSectionValidator.OfRaft(provider).ValidateConfiguration();
+        Assert.False(provider.GetRequiredService<IOptions<RaftOptions>>().Value.PreVote);
+        Assert.Contains("sets RaftOptions.PreVote to False", Assert.Single(lines.Warnings), StringComparison.Ordinal);
+    }
+
     private static IConfiguration Section(Dictionary<string, string?> values) =>
         new ConfigurationBuilder().AddInMemoryCollection(values).Build();
 }

@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -49,7 +50,7 @@ internal static class BackupFormat
     /// <summary>
     /// The provider name in a backup of reminders, whose records have the same format as grain states.
     /// </summary>
-    public const string Reminders = "orleans-reminders";
+    public const string Reminders = FamilySettings.Reminders;
 
     /// <summary>Kind and length.</summary>
     public const int PrefixSize = 1 + sizeof(int);

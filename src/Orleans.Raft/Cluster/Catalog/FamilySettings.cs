@@ -12,4 +12,14 @@ internal sealed record FamilySettings(
     int ReplicationFactor,
     TimeSpan RequestTimeout,
     Func<GroupOrigin, object> Create
-);
+)
+{
+    /// <summary>Name of the family that holds reminders.</summary>
+    public const string Reminders = "orleans-reminders";
+
+    /// <summary>The call that registers a family, for errors. The catalog does not know what a family holds.</summary>
+    public static string RegistrationOf(string family) =>
+        family == Reminders
+            ? "UseRaftReminderService()"
+            : $"AddRaftGrainStorage(\"{family}\") if it is a grain storage, or else AddRaftGroup(\"{family}\")";
+}

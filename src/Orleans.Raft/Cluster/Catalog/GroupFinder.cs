@@ -69,8 +69,8 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
         return settings.Families.ContainsKey(id.Name) || !progress.HasCatalog
             ? null
             : throw settings.Errors.Refused(
-                $"{id}: no such family of groups. This silo has {string.Join(", ", settings.Families.Keys)}; register "
-                    + "others with AddRaftGroup on every silo."
+                $"{id}: no such family of groups. This silo has {string.Join(", ", settings.Families.Keys)}. On "
+                    + $"every silo, call {FamilySettings.RegistrationOf(id.Name)}."
             );
     }
 }

@@ -147,7 +147,7 @@ internal sealed partial class ReplicaKeeper(
         var id = group.Descriptor.Id;
         if (!settings.Families.TryGetValue(id.Name, out var family) || !finder.TryGet(id.Name, out var created))
         {
-            LogFamilyNotRegistered(id, settings.Silo);
+            LogFamilyNotRegistered(id, settings.Silo, FamilySettings.RegistrationOf(id.Name));
             return;
         }
 
@@ -417,9 +417,9 @@ internal sealed partial class ReplicaKeeper(
         EventId = (int)RaftEvent.FamilyNotRegistered,
         Level = LogLevel.Error,
         Message = "Replica {Group} on {Silo}: is in the store, but its family is not registered; it does not run. "
-            + "Call AddRaftGroup for it."
+            + "On this silo, call {Registration}."
     )]
-    private partial void LogFamilyNotRegistered(RaftGroupId group, string silo);
+    private partial void LogFamilyNotRegistered(RaftGroupId group, string silo, string registration);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.NeverCut,
