@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using System.Text.Unicode;
 using System.Threading.Channels;
 
 namespace KeyValueStore;
@@ -18,6 +19,7 @@ internal sealed class Importer(KeyValueClient client)
 
     private static readonly TimeSpan RetryFor = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan SenderWaitsAfter = TimeSpan.FromSeconds(1);
 
     private readonly Channel<ImportedLine> _done = Channel.CreateBounded<ImportedLine>(MaxInFlight);
     private readonly SemaphoreSlim _window = new(MaxInFlight);
@@ -25,6 +27,10 @@ internal sealed class Importer(KeyValueClient client)
     // Two lines of one key must not overtake each other: the later one waits for the earlier.
     private readonly ConcurrentDictionary<string, Task> _pending = new(StringComparer.Ordinal);
     private bool _hadWindowsEnds;
+    private (int Count, int First) _notUtf8;
+
+    /// <summary>Called when every line so far has been reported, and no further line has come for a second.</summary>
+    public Func<ValueTask>? OnSenderWaits { get; init; }
 
     /// <summary>
     /// Imports everything; <paramref name="report"/> is called for one line after another, as they are acknowledged or
@@ -42,7 +48,7 @@ internal sealed class Importer(KeyValueClient client)
         var (imported, failed) = (0, 0);
         try
         {
-            await foreach (var line in _done.Reader.ReadAllAsync(cancellationToken))
+            while (await WaitForLineAsync(cancellationToken) && _done.Reader.TryRead(out var line))
             {
                 (imported, failed) = line.Error is null ? (imported + 1, failed) : (imported, failed + 1);
                 await report(line);
@@ -58,7 +64,28 @@ internal sealed class Importer(KeyValueClient client)
         }
 
         string[] ends = _hadWindowsEnds ? ["its lines end as on Windows"] : [];
-        return new ImportSummary(imported, failed, clock.Elapsed, [.. text.Notes, .. ends]);
+        string[] bytes =
+            _notUtf8.Count > 0 && !text.IsRaw
+                ? [$"{_notUtf8.Count} lines, from line {_notUtf8.First} on, are not UTF-8 and were taken byte for byte"]
+                : [];
+        return new ImportSummary(imported, failed, clock.Elapsed, [.. text.Notes, .. ends, .. bytes]);
+    }
+
+    private async ValueTask<bool> WaitForLineAsync(CancellationToken cancellationToken)
+    {
+        var next = _done.Reader.WaitToReadAsync(cancellationToken).AsTask();
+        if (OnSenderWaits is { } tell && IsIdle())
+        {
+            await Task.WhenAny(next, Task.Delay(SenderWaitsAfter, cancellationToken));
+            if (IsIdle())
+            {
+                await tell();
+            }
+        }
+
+        return await next;
+
+        bool IsIdle() => !next.IsCompleted && _window.CurrentCount == MaxInFlight;
     }
 
     private async Task ReadAsync(SavedText text, CancellationToken cancellationToken)
@@ -135,6 +162,11 @@ internal sealed class Importer(KeyValueClient client)
             return;
         }
 
+        if (!Utf8.IsValid(line))
+        {
+            _notUtf8 = (_notUtf8.Count + 1, _notUtf8.Count == 0 ? number : _notUtf8.First);
+        }
+
         var name = KeyCodec.ToGrainKey(key);
         var before = _pending.GetValueOrDefault(name, Task.CompletedTask);
         var own = PutAsync(number, key, value, before, cancellationToken);
@@ -149,7 +181,7 @@ internal sealed class Importer(KeyValueClient client)
 
     private void Reject(int number, byte[] key, string error, CancellationToken cancellationToken) =>
         _pending[$"\t{number}"] = _done
-            .Writer.WriteAsync(new ImportedLine(number, key, error), cancellationToken)
+            .Writer.WriteAsync(new ImportedLine(number, key, error, IsMalformed: true), cancellationToken)
             .AsTask();
 
     private async Task PutAsync(int number, byte[] key, byte[] value, Task before, CancellationToken cancellationToken)
@@ -205,7 +237,8 @@ internal sealed class Importer(KeyValueClient client)
 /// <summary>A line that is done with.</summary>
 /// <param name="Number">Its number, from 1.</param>
 /// <param name="Error">Why it was given up; null when it is stored.</param>
-internal readonly record struct ImportedLine(int Number, byte[] Key, string? Error);
+/// <param name="IsMalformed">True if the line itself is wrong, so that sending it again can't help.</param>
+internal readonly record struct ImportedLine(int Number, byte[] Key, string? Error, bool IsMalformed = false);
 
 /// <summary>How an import went.</summary>
 /// <param name="Notes">How the text differed from the plain form.</param>

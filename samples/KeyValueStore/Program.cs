@@ -228,7 +228,7 @@ internal static class Program
         await using var stream = File.OpenRead(file);
         var (count, clock) = (0, Stopwatch.StartNew());
         var summary = await new Importer(client).RunAsync(
-            await SavedText.OpenAsync(PipeReader.Create(stream), cancellationToken),
+            await SavedText.OpenAsync(PipeReader.Create(stream), codePage: null, cancellationToken),
             line =>
             {
                 count++;

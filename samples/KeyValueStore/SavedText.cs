@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
+using System.Text.Unicode;
 
 namespace KeyValueStore;
 
@@ -45,19 +46,25 @@ internal sealed class SavedText
     public static SavedText Raw(PipeReader lines) => new(lines) { IsRaw = true };
 
     /// <summary>Finds out how a text was saved.</summary>
+    /// <param name="codePage">The encoding that the sender names, such as windows-1252. A byte order mark goes first.</param>
     /// <exception cref="UsageException">It can't be meant as it is; nothing was taken from it.</exception>
-    public static async Task<SavedText> OpenAsync(PipeReader lines, CancellationToken cancellationToken)
+    public static async Task<SavedText> OpenAsync(
+        PipeReader lines,
+        string? codePage,
+        CancellationToken cancellationToken
+    )
     {
         var notes = new List<string>();
         var head = await PeekAsync(lines, cancellationToken);
         var (encoding, mark) = EncodingOf(head);
-        if (encoding is not null)
+        var named = encoding is null && mark == 0 && codePage is not null ? FindCodePage(codePage) : null;
+        if ((encoding ?? named) is { } other)
         {
             await SkipAsync(lines, mark, cancellationToken);
             lines = PipeReader.Create(
-                Encoding.CreateTranscodingStream(lines.AsStream(leaveOpen: true), encoding, new UTF8Encoding(false))
+                Encoding.CreateTranscodingStream(lines.AsStream(leaveOpen: true), other, new UTF8Encoding(false))
             );
-            notes.Add("read as UTF-16");
+            notes.Add($"read as {named?.WebName ?? "UTF-16"}");
             head = await PeekAsync(lines, cancellationToken);
         }
         else if (mark > 0)
@@ -75,7 +82,7 @@ internal sealed class SavedText
 
         var text = new SavedText(lines) { LineEnd = isOldMac ? (byte)'\r' : (byte)'\n' };
         text._notes.AddRange(notes);
-        return text.FindObjection(head) is { } objection
+        return (text.FindCodePageText(head) ?? text.FindObjection(head)) is { } objection
             ? throw new UsageException($"{objection} Nothing was stored.")
             : text;
     }
@@ -168,6 +175,22 @@ internal sealed class SavedText
             : (null, 0);
     }
 
+    // Null for UTF-8, whose bytes are taken as they are.
+    private static Encoding? FindCodePage(string name)
+    {
+        try
+        {
+            var found = CodePagesEncodingProvider.Instance.GetEncoding(name) ?? Encoding.GetEncoding(name);
+            return found is UTF8Encoding ? null : found;
+        }
+        catch (Exception exception) when (exception is ArgumentException or NotSupportedException)
+        {
+            throw new UsageException(
+                $"'{name}' is no encoding that is known here; windows-1252 is one. Nothing was stored."
+            );
+        }
+    }
+
     private static bool HasZeros(ReadOnlySpan<byte> bytes, int at)
     {
         for (var i = 0; i < bytes.Length; i++)
@@ -179,6 +202,25 @@ internal sealed class SavedText
         }
 
         return true;
+    }
+
+    // The bytes don't tell which code page a text has, so none is guessed. Control characters show an export with binary
+    // values, which is no text and is taken as it is.
+    private string? FindCodePageText(byte[] head)
+    {
+        var status = Utf8.ToUtf16(
+            head,
+            new char[head.Length],
+            out var valid,
+            out _,
+            replaceInvalidSequences: false,
+            isFinalBlock: false
+        );
+        return status is OperationStatus.InvalidData && !head.Any(each => each is < 0x20 and not (9 or 10 or 13))
+            ? $"Line {head.AsSpan(0, valid).Count(LineEnd) + 1} has the byte 0x{head[valid]:X2}, which is not UTF-8; the text "
+                + "may be in a code page such as Windows-1252. Save it as UTF-8, or send it to "
+                + $"/import?encoding=windows-1252. {ByteForByte}"
+            : null;
     }
 
     private string? FindObjection(byte[] head)

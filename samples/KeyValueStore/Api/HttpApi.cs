@@ -258,30 +258,13 @@ internal sealed partial class HttpApi(
     {
         context.Features.Get<IHttpMaxRequestBodySizeFeature>()!.MaxRequestBodySize = null;
         var body = context.Request.BodyReader;
-        var text = isRaw ? SavedText.Raw(body) : await SavedText.OpenAsync(body, context.RequestAborted);
+        var text = isRaw
+            ? SavedText.Raw(body)
+            : await SavedText.OpenAsync(body, context.Request.Query["encoding"], context.RequestAborted);
         context.Response.ContentType = "text/plain";
-        var output = context.Response.BodyWriter;
-        var summary = await new Importer(client).RunAsync(
-            text,
-            async line =>
-            {
-                // A line that begins with a tab is no key: keys have theirs escaped.
-                if (line.Error is not null)
-                {
-                    Encoding.UTF8.GetBytes($"\tline {line.Number} {line.Error}", output);
-                }
-                else
-                {
-                    LineFormat.Escape(line.Key, output);
-                }
-
-                Encoding.UTF8.GetBytes("\n", output);
-                await output.FlushAsync(context.RequestAborted);
-            },
-            context.RequestAborted
-        );
-        Encoding.UTF8.GetBytes($"\t{summary}\n", output);
-        await output.FlushAsync(context.RequestAborted);
+        var answer = new ImportAnswer(context.Response, context.RequestAborted);
+        var importer = new Importer(client) { OnSenderWaits = answer.SendAsync };
+        await answer.EndAsync(await importer.RunAsync(text, answer.AddAsync, context.RequestAborted));
     }
 
     private async Task ExportAsync(HttpContext context)

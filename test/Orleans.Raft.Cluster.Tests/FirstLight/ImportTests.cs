@@ -58,6 +58,8 @@ public sealed class ImportTests : IDisposable
 
         await AssertRefusedAsync(sample);
         await AssertRawAsync(sample);
+        await AssertCodePagesAsync(sample);
+        await AssertFailuresAsync(sample);
         Assert.DoesNotContain("error", sample.Output, StringComparison.Ordinal);
     }
 
@@ -71,6 +73,10 @@ public sealed class ImportTests : IDisposable
         using var answers = new StreamReader(stream);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         await stream.WriteAsync("POST /import HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n"u8.ToArray());
+        await stream.WriteAsync("7\r\nkey\t\\x\n\r\n"u8.ToArray());
+        while ((await answers.ReadLineAsync(limit.Token))!.StartsWith("\tline 1 ", StringComparison.Ordinal) is false)
+        { }
+
         for (var line = 0; line < 5; line++)
         {
             await stream.WriteAsync(Encoding.ASCII.GetBytes($"7\r\nkey{line}\tv\n\r\n"));
@@ -114,6 +120,40 @@ public sealed class ImportTests : IDisposable
         Assert.Contains("raw\tone\\r\n", Encoding.UTF8.GetString(export), StringComparison.Ordinal);
         Assert.Equal(HttpStatusCode.OK, (await ImportAsync(sample, export)).Status);
         Assert.Equal(export, await sample.Client.GetByteArrayAsync("/export"));
+    }
+
+    private static async Task AssertCodePagesAsync(SampleProcess sample)
+    {
+        byte[] file = [.. "plain\ttea\ncoded\tcaf"u8, 0xe9, (byte)' ', 0x80, .. "2\n"u8];
+        var (status, answer) = await ImportAsync(sample, file);
+        Assert.Equal(HttpStatusCode.BadRequest, status);
+        Assert.Contains("Line 2 has the byte 0xE9", answer, StringComparison.Ordinal);
+        Assert.DoesNotContain("plain", await sample.Client.GetStringAsync("/export"), StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.BadRequest, (await ImportAsync(sample, file, "?encoding=none")).Status);
+
+        (_, answer) = await ImportAsync(sample, file, "?encoding=windows-1252");
+        Assert.Contains("read as windows-1252", answer, StringComparison.Ordinal);
+        Assert.Equal("café €2", await sample.Client.GetStringAsync("/kv/coded"));
+
+        // An export with binary values is no text.
+        (status, answer) = await ImportAsync(sample, [.. "binary\t"u8, 1, 0xff, 0xe9, (byte)'\n']);
+        Assert.Equal(HttpStatusCode.OK, status);
+        Assert.Contains("from line 1 on, are not UTF-8", answer, StringComparison.Ordinal);
+        Assert.Equal([1, 0xff, 0xe9], await sample.Client.GetByteArrayAsync("/kv/binary"));
+    }
+
+    private static async Task AssertFailuresAsync(SampleProcess sample)
+    {
+        var (status, answer) = await ImportAsync(sample, "no tab\nnor here\n"u8.ToArray());
+        Assert.Equal(HttpStatusCode.BadRequest, status);
+        Assert.Contains("\tline 2 no tab", answer, StringComparison.Ordinal);
+        Assert.Contains("imported 0, failed 2,", answer, StringComparison.Ordinal);
+
+        (status, answer) = await ImportAsync(sample, "bad\t\\x\ngood\tvalue\n"u8.ToArray());
+        Assert.Equal(HttpStatusCode.OK, status);
+        Assert.Contains("\tline 1 a backslash", answer, StringComparison.Ordinal);
+        Assert.Contains("imported 1, failed 1,", answer, StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.OK, (await ImportAsync(sample, [])).Status);
     }
 
     private static string Windows(string text) => text.Replace("\n", "\r\n", StringComparison.Ordinal);
