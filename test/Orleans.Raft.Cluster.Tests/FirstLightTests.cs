@@ -4,6 +4,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests;
 
 [Trait("Pace", "Light")]
+[Trait("Suite", "Quick")]
 public sealed class FirstLightTests
 {
     [Fact]

@@ -6,6 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Package.Tests;
 
 /// <summary>The C# examples of all pages compile against the public API.</summary>
+[Trait("Suite", "Quick")]
 public sealed partial class ExampleTests
 {
     /// <summary>

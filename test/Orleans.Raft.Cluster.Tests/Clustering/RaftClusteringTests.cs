@@ -23,6 +23,7 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IDisposable
 
     [Fact]
     [Trait("Pace", "Light")]
+    [Trait("Suite", "Quick")]
     public async Task Three_silos_in_one_process_start_at_once_serve_grains_and_a_client_and_the_last_one_stops_soon()
     {
         Place();

@@ -13,6 +13,7 @@ public sealed class KeyValueStoreTests : IDisposable
     public void Dispose() => Directory.Delete(_data, recursive: true);
 
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task Every_record_acknowledged_before_a_kill_in_mid_import_is_there_after_the_next_start()
     {
         var records = await ReadRecordsAsync();

@@ -9,6 +9,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 
 /// <summary>What people build on grain storage, on three silos with ours underneath.</summary>
 [Trait("Pace", "Light")]
+[Trait("Suite", "Quick")]
 public sealed partial class EcosystemTests(ProvidersFixture fixture) : IClassFixture<ProvidersFixture>
 {
     [Fact]

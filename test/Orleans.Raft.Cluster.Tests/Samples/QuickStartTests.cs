@@ -3,6 +3,7 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Samples;
 
+[Trait("Suite", "Quick")]
 public sealed class QuickStartTests
 {
     [Fact]

@@ -11,6 +11,7 @@ namespace Orleans.Raft.Storage.Tests.Faults;
 /// Power cuts before every single disk operation of a history: what was acknowledged is there, what was not is there
 /// whole or not at all.
 /// </summary>
+[Trait("Suite", "Slow")]
 public sealed class CrashEverywhereTests(ITestOutputHelper output)
 {
     private static readonly LogStoreSettings Settings = new("/disk", "service", "silo-1");

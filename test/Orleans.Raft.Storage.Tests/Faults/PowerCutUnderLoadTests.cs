@@ -13,6 +13,7 @@ namespace Orleans.Raft.Storage.Tests.Faults;
 /// Power cuts at operations of chance while eight groups write at once and the keeper makes, lists, moves and recycles
 /// beside the writer: interleavings that the histories without threads don't have. The disk goes through many lives.
 /// </summary>
+[Trait("Suite", "Slow")]
 public sealed class PowerCutUnderLoadTests(ITestOutputHelper output)
 {
     private const int Groups = 8;

@@ -8,6 +8,7 @@ namespace Orleans.Raft.Storage.Tests.Kills;
 /// Real processes, a real disk, SIGKILL. More of it: <c>dotnet run --project test/Orleans.Raft.Storage.Tests -- kill
 /// --rounds 300 [--seed N]</c>.
 /// </summary>
+[Trait("Suite", "Slow")]
 public sealed class KillTests(ITestOutputHelper output)
 {
     [Fact]

@@ -12,6 +12,7 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 /// many inputs: <c>ORLEANS_RAFT_FUZZ_INPUTS</c> (20,000); another <c>ORLEANS_RAFT_FUZZ_SEED</c> makes other ones.
 /// </summary>
 [Collection(nameof(AloneCollection))]
+[Trait("Suite", "Slow")]
 public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private static readonly int Inputs = Number("ORLEANS_RAFT_FUZZ_INPUTS", 20_000);

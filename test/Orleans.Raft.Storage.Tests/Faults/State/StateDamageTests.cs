@@ -10,6 +10,7 @@ namespace Orleans.Raft.Storage.Tests.Faults;
 /// Bytes of RocksDB's files flipped: refusal, a failed read, or no effect; never other rows than were written.
 /// ORLEANS_RAFT_STATE_FLIPS=100000 flips every byte, ORLEANS_RAFT_STATE_SEED repeats a run.
 /// </summary>
+[Trait("Suite", "Slow")]
 public sealed class StateDamageTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly Guid StoreId = Guid.NewGuid();
