@@ -274,15 +274,26 @@ internal sealed partial class GroupClient
             }
 
             Abandon_NeedsGate(command, command.OpenAttempts == 0 ? "unavailable" : "unknown");
-            command.Answer.TrySetException(
-                command.OpenAttempts == 0
-                    ? _settings.Errors.Unavailable(
-                        $"{_group}: no leader took the command within {_settings.Budget}; it was not done. Is a "
-                            + $"majority of the group's silos running? {DescribeTarget_NeedsGate()}"
-                    )
-                    : Unknown(command, $"no answer came within {_settings.Budget}")
-            );
+            command.Answer.TrySetException(Expired_NeedsGate(command, now));
         }
+    }
+
+    private Exception Expired_NeedsGate(PendingCommand command, TimeSpan now)
+    {
+        var shortage = now - _shortageAt < _settings.Budget ? _shortage : null;
+        if (command.OpenAttempts > 0)
+        {
+            var cause = shortage is null ? "" : $", because {shortage}";
+            return Unknown(command, $"no answer came within {_settings.Budget}{cause}");
+        }
+
+        return _settings.Errors.Unavailable(
+            shortage is null
+                ? $"{_group}: no leader took the command within {_settings.Budget}; it was not done. Is a "
+                    + $"majority of the group's silos running? {DescribeTarget_NeedsGate()}"
+                : $"{_group}: the command was not done, because {shortage}. Free space on that volume or enlarge it; "
+                    + "writes then resume without a restart."
+        );
     }
 
     private void Abandon_NeedsGate(PendingCommand command, string outcome)

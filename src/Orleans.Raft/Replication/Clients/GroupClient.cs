@@ -38,6 +38,10 @@ internal sealed partial class GroupClient : IGroupClientPort
     // whole queue.
     private bool _isProbing;
 
+    // The full disks that a refusal has named since a command was last done, and when.
+    private string? _shortage;
+    private TimeSpan _shortageAt;
+
     private long _session;
     private Guid _nonce;
     private long _nextSequence = 1;
@@ -180,7 +184,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             }
 
             // The answer shows that a replica takes commands, although it does not say which.
-            _isProbing = false;
+            (_isProbing, _shortage) = (false, null);
             Settle_NeedsGate(command);
             if (!isExpired)
             {
@@ -212,6 +216,11 @@ internal sealed partial class GroupClient : IGroupClientPort
             if (_tasks is not null)
             {
                 TakeBack_NeedsGate(by, refused);
+            }
+
+            if (refused.Shortage is not null)
+            {
+                (_shortage, _shortageAt) = (refused.Shortage, _clock.Now);
             }
 
             _registerAgainAt = default;
@@ -255,7 +264,7 @@ internal sealed partial class GroupClient : IGroupClientPort
                     (RefusalKind)refusal.Kind,
                     refusal.Leader,
                     refusal.Term,
-                    new RefusedCommands(refusal.Session, refusal.Sequences)
+                    new RefusedCommands(refusal.Session, refusal.Sequences) { Shortage = refusal.Shortage }
                 );
                 break;
             case ChannelItemKind.ReadAnswer:

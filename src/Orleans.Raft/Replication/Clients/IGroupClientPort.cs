@@ -27,6 +27,9 @@ internal enum RefusalKind : byte
 /// <param name="Sequences">Sequence numbers of the commands.</param>
 internal readonly record struct RefusedCommands(long Session, long[] Sequences)
 {
+    /// <summary>The full disks that are the reason, for the caller's error; null for any other reason.</summary>
+    public string? Shortage { get; init; }
+
     /// <summary>No command is known to be refused.</summary>
     public static RefusedCommands None { get; } = new(0, []);
 

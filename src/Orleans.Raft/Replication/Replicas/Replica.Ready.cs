@@ -122,6 +122,7 @@ internal sealed partial class Replica
                 break;
             case ChannelItemKind.Wake:
                 WakeUp(isLeaderLost: false, wokenBy: silo);
+                FullDisks.OnReport(_context, item);
                 break;
             default:
                 _context.Drop(DropReason.Malformed, silo, $"item of kind {item.Kind}");
@@ -184,9 +185,10 @@ internal sealed partial class Replica
             Volatile.Write(ref _leaderCommit, Math.Max(_leaderCommit, message.Commit));
         }
 
-        if (message.Type == MessageType.MsgApp && message.Entries.Count > 0 && Silo.Store.IsFull)
+        if (message.Type == MessageType.MsgApp && Silo.Store.IsFull && !FullDisks.IsNeededToLead(message))
         {
             // Back-pressure stops admission, never the loop (docs/safety.md#back-pressure); the leader repeats.
+            FullDisks.Report(_context, peer);
             return;
         }
 

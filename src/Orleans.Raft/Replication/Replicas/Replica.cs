@@ -120,7 +120,12 @@ internal sealed partial class Replica : IReplicaLoop
 
     private ReplicaTasks Tasks =>
         _tasks ??= new ReplicaTasks(
-            new ReplicaProposals(_context, () => _state.Sessions, () => IsApplyStalled),
+            new ReplicaProposals(
+                _context,
+                () => _state.Sessions,
+                () => IsApplyStalled,
+                () => FullDisks.WhyNoRoom(_context, this)
+            ),
             new ReplicaReads(_context, _state.QueryAsync, () => _confState.Voters.Length > 1),
             new SnapshotSender(_context),
             new SnapshotReceiver(_context, Delete)

@@ -16,6 +16,12 @@ internal sealed class ReplicaPeer(ReplicaId id, string silo)
 
     /// <summary>The last Ready of which the channel refused entries for it.</summary>
     public long RefusedIn { get; set; }
+
+    /// <summary>Its last report of a full disk (<see cref="FullDisks"/>).</summary>
+    public string? Shortage { get; set; }
+
+    /// <summary>The tick at which <see cref="Shortage"/> expires.</summary>
+    public long ShortUntilTick { get; set; }
 }
 
 /// <summary>
@@ -28,6 +34,9 @@ internal sealed class ReplicaPeers(IEnumerable<GroupMember> members)
 
     /// <summary>All that are known.</summary>
     public IReadOnlyList<ReplicaPeer> All => _all;
+
+    /// <summary>The latest <see cref="ReplicaPeer.ShortUntilTick"/> of them.</summary>
+    public long ShortUntilTick { get; set; }
 
     /// <summary>Finds a replica by its number.</summary>
     public bool TryFind(ReplicaId id, [NotNullWhen(true)] out ReplicaPeer? peer)

@@ -10,7 +10,13 @@ namespace Orleans.Raft.Replication;
 /// <param name="context">The replica.</param>
 /// <param name="sessions">The answers to earlier commands; read anew each time, since a snapshot replaces them.</param>
 /// <param name="isApplyStalled">True while the replica can't apply what is committed, and takes no more.</param>
-internal sealed class ReplicaProposals(ReplicaContext context, Func<SessionTable> sessions, Func<bool> isApplyStalled)
+/// <param name="whyNoRoom">The full disks that keep commands from being committed; null while there is room.</param>
+internal sealed class ReplicaProposals(
+    ReplicaContext context,
+    Func<SessionTable> sessions,
+    Func<bool> isApplyStalled,
+    Func<string?> whyNoRoom
+)
 {
     // Tags and numbers of an answer among others.
     private const int AnswerOverhead = 40;
@@ -74,6 +80,12 @@ internal sealed class ReplicaProposals(ReplicaContext context, Func<SessionTable
         if (context.Soft.Role != RaftRole.Leader)
         {
             Refuse(silo, RefusalKind.NotLeader, RefusedBy(batch.Commands));
+            return;
+        }
+
+        if (whyNoRoom() is { } shortage)
+        {
+            Refuse(silo, RefusalKind.Busy, RefusedBy(batch.Commands) with { Shortage = shortage });
             return;
         }
 
@@ -215,7 +227,10 @@ internal sealed class ReplicaProposals(ReplicaContext context, Func<SessionTable
             return;
         }
 
-        var body = new RefusalBody((int)kind, leader, context.SoftTerm, refused.Session, refused.Sequences);
+        var body = new RefusalBody((int)kind, leader, context.SoftTerm, refused.Session, refused.Sequences)
+        {
+            Shortage = refused.Shortage,
+        };
         context.TrySend(silo, ReplicaId.None, ChannelItemKind.Refusal, ClientCodec.Encode(body));
     }
 

@@ -90,7 +90,7 @@ internal enum ChannelItemKind
     /// <summary>A leader lets its idle group sleep.</summary>
     Sleep = 8,
 
-    /// <summary>A replica has woken.</summary>
+    /// <summary>A replica has woken. With a body: it drops entries, and the text describes its full disk.</summary>
     Wake = 9,
 }
 

@@ -21,7 +21,11 @@ internal readonly record struct CommandAnswer(long Sequence, bool IsExpired, Rea
 /// <param name="Term">Its term.</param>
 /// <param name="Session">Whose commands.</param>
 /// <param name="Sequences">Commands that were definitely not proposed; empty where that is unknown.</param>
-internal readonly record struct RefusalBody(int Kind, ReplicaId Leader, long Term, long Session, long[] Sequences);
+internal readonly record struct RefusalBody(int Kind, ReplicaId Leader, long Term, long Session, long[] Sequences)
+{
+    /// <summary>The full disks that are the reason; null for any other reason.</summary>
+    public string? Shortage { get; init; }
+}
 
 /// <summary>A leader's message that its group sleeps.</summary>
 /// <param name="Term">Its term.</param>

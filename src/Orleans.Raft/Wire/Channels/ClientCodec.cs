@@ -25,6 +25,7 @@ internal static class ClientCodec
             Term = (ulong)body.Term,
             Session = (ulong)body.Session,
             Sequences = { body.Sequences.Select(static sequence => (ulong)sequence) },
+            Shortage = body.Shortage ?? "",
         }.ToByteArray();
 
     /// <summary>Encodes a leader's message that its group sleeps.</summary>
@@ -84,6 +85,9 @@ internal static class ClientCodec
                 read.Session.ToNumber(),
                 [.. read.Sequences.Select(SchemaBytes.ToNumber)]
             )
+            {
+                Shortage = read.Shortage.Length == 0 ? null : read.Shortage,
+            }
         );
 
     /// <summary>Reads a query; its data is a slice of the input.</summary>
