@@ -12,6 +12,8 @@ internal static class TestProgram
         {
             case ["writer", var directory, var seed]:
                 return await WriterProcess.RunAsync(directory, int.Parse(seed, CultureInfo.InvariantCulture));
+            case ["rewrite", var directory]:
+                return await Resources.SmallMemoryTests.RewriteAsync(directory);
             case ["kill", .. var options]:
                 var chosen = Option(options, "--seed") ?? Environment.TickCount;
                 Console.WriteLine($"seed {chosen}");

@@ -140,7 +140,10 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         CancellationToken cancellationToken
     )
     {
-        var directory = new LogStoreSettings(settings.Directory, settings.ServiceId, settings.Process.Name);
+        var directory = new LogStoreSettings(settings.Directory, settings.ServiceId, settings.Process.Name)
+        {
+            IsSmall = true,
+        };
         var store = await stores.OpenAsync(directory, cancellationToken).ConfigureAwait(false);
         IStateStore? states = null;
         try

@@ -1,6 +1,12 @@
+using Orleans.Raft.Storage.Engine;
+
 namespace Orleans.Configuration;
 
 /// <summary>Settings of the engine: the durable log of all groups of a silo, and the state store beside it.</summary>
+/// <remarks>
+/// Sizes that you do not set are reduced on a small volume, and in a process with little memory. The properties show
+/// the defaults for a large machine. A value that you set is used as it is.
+/// </remarks>
 public sealed class RaftEngineOptions
 {
     /// <summary>Default of <see cref="SegmentBytes"/>.</summary>
@@ -27,12 +33,35 @@ public sealed class RaftEngineOptions
     /// <summary>Default of <see cref="IdleMark"/>.</summary>
     public static readonly TimeSpan DefaultIdleMark = TimeSpan.FromMilliseconds(50);
 
+    internal SizeOption Segment { get; } = new(DefaultSegmentBytes);
+
+    internal SizeOption Queued { get; } = new(DefaultMaxQueuedBytes);
+
+    internal SizeOption Cache { get; } = new(DefaultCacheBytes);
+
+    internal SizeOption StateMemory { get; } = new(DefaultStateMemoryBytes);
+
+    internal SizeOption StateWriteBuffer { get; } = new(DefaultStateWriteBufferBytes);
+
+    /// <summary>Size of the files that the state store's compactions write.</summary>
+    internal long StateFileBytes { get; init; } = DefaultSegmentBytes;
+
+    /// <summary>Bytes of rows that may wait in managed memory for the state store's writer.</summary>
+    internal long StatePendingBytes { get; init; } = StateOverlay.DefaultMaxBytes;
+
+    /// <summary>Whether the directory has a <see cref="Ballast"/>.</summary>
+    internal bool HasBallast { get; init; }
+
     /// <summary>
     /// Size of a segment file of the log. The first ones are smaller, from 1 MiB on, so that a log that is hardly used
     /// takes little room.
     /// </summary>
-    /// <value>Defaults to 64 MiB. At least 64 KiB.</value>
-    public long SegmentBytes { get; set; } = DefaultSegmentBytes;
+    /// <value>Defaults to 64 MiB, or at most 1/64 of the volume. 64 KiB to 1 GiB.</value>
+    public long SegmentBytes
+    {
+        get => Segment.Read();
+        set => Segment.Write(value);
+    }
 
     /// <summary>How much is gathered into one write and one fsync.</summary>
     /// <value>Defaults to 4 MiB.</value>
@@ -41,15 +70,23 @@ public sealed class RaftEngineOptions
     /// <summary>
     /// The number of queued bytes at which the log reports itself full, so that no more proposals are admitted.
     /// </summary>
-    /// <value>Defaults to 64 MiB.</value>
-    public long MaxQueuedBytes { get; set; } = DefaultMaxQueuedBytes;
+    /// <value>Defaults to 64 MiB, or at most 1/32 of the memory that is available to .NET.</value>
+    public long MaxQueuedBytes
+    {
+        get => Queued.Read();
+        set => Queued.Write(value);
+    }
 
     /// <summary>
     /// Memory for recent entries, so that sending and applying them doesn't read the disk. An entry from another silo
     /// keeps the message that delivered it in memory, and the whole message is counted.
     /// </summary>
-    /// <value>Defaults to 64 MiB.</value>
-    public long CacheBytes { get; set; } = DefaultCacheBytes;
+    /// <value>Defaults to 64 MiB, or at most 1/32 of the memory that is available to .NET.</value>
+    public long CacheBytes
+    {
+        get => Cache.Read();
+        set => Cache.Write(value);
+    }
 
     /// <summary>
     /// Idle time after which the log writes a mark that all earlier batches are durable. Until then, a damaged last
@@ -62,19 +99,30 @@ public sealed class RaftEngineOptions
     /// Native memory of the state store: cached blocks and unflushed writes together. The garbage collector does not
     /// see it.
     /// </summary>
-    /// <value>Defaults to 128 MiB.</value>
-    public long StateMemoryBytes { get; set; } = DefaultStateMemoryBytes;
+    /// <value>Defaults to 128 MiB, or at most 1/16 of the memory that is available to .NET.</value>
+    public long StateMemoryBytes
+    {
+        get => StateMemory.Read();
+        set => StateMemory.Write(value);
+    }
 
     /// <summary>
     /// Bytes of writes after which the state store flushes by itself. Unflushed writes are replayed from the log after
     /// a crash, so this also determines how much of the log must be kept.
     /// </summary>
-    /// <value>Defaults to 16 MiB.</value>
-    public long StateWriteBufferBytes { get; set; } = DefaultStateWriteBufferBytes;
+    /// <value>
+    /// Defaults to 16 MiB, or at most a quarter of the default <see cref="StateMemoryBytes"/> and 1/128 of the volume.
+    /// </value>
+    public long StateWriteBufferBytes
+    {
+        get => StateWriteBuffer.Read();
+        set => StateWriteBuffer.Write(value);
+    }
 
     /// <summary>
-    /// Space kept free on the data directory's volume. With less free space the silo refuses commands as busy, and its
-    /// leaders hand over to silos that have room. It resumes by itself when space is free again.
+    /// Space kept free on the data directory's volume. With less free space the silo rejects writes, cuts its logs,
+    /// and hands its leadership to silos that have room. It resumes by itself when space is free again. The membership
+    /// table may use the reserve, so that the silo can still restart.
     /// </summary>
     /// <value>Defaults to 128 MiB, and is never more than a tenth of the volume. 0 keeps nothing free.</value>
     public long ReserveBytes { get; set; } = DefaultReserveBytes;

@@ -17,6 +17,9 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
         _time = time ?? TimeProvider.System;
     }
 
+    /// <summary>Whether directories get a <see cref="Ballast"/>: those of silos do, those that tools open don't.</summary>
+    internal bool KeepsBallast { get; init; }
+
     /// <inheritdoc/>
     public ValueTask<ILogStore> OpenAsync(LogStoreSettings settings, CancellationToken cancellationToken)
     {
@@ -28,7 +31,7 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
         // Recovery reads files and may take a second, so it must not block the caller's thread.
         return new(Task.Run(Open, cancellationToken));
 
-        ILogStore Open() => WalLogStore.Open(PhysicalFileSystem.Instance, settings, _options, _time);
+        ILogStore Open() => WalLogStore.Open(PhysicalFileSystem.Instance, settings, OptionsFor(settings), _time);
     }
 
     /// <summary>
@@ -47,7 +50,29 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
         return new(Task.Run(Open, cancellationToken));
 
         IStateStore Open() =>
-            RocksStateStore.Open(new WalPaths(settings.Directory).StateDirectory, log.Identity.StoreId, _options);
+            RocksStateStore.Open(
+                new WalPaths(settings.Directory).StateDirectory,
+                log.Identity.StoreId,
+                OptionsFor(settings)
+            );
+    }
+
+    private RaftEngineOptions OptionsFor(LogStoreSettings settings)
+    {
+        // A new directory will be on the volume of its nearest parent.
+        var existing = Path.GetFullPath(settings.Directory);
+        while (!Directory.Exists(existing) && Path.GetDirectoryName(existing) is { } parent)
+        {
+            existing = parent;
+        }
+
+        return EngineSizes.Fit(
+            _options,
+            PhysicalFileSystem.Instance.GetRoom(existing).Total,
+            GC.GetGCMemoryInfo().TotalAvailableMemoryBytes,
+            settings.IsSmall,
+            KeepsBallast
+        );
     }
 
     // '~' is not expanded: an existing folder of that name may hold data, and the silo would then start empty.

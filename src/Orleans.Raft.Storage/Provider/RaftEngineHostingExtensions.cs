@@ -44,7 +44,10 @@ public static class RaftEngineHostingExtensions
         services.TryAddSingleton(static provider => new StorageEngine(
             provider.GetRequiredService<IOptions<RaftEngineOptions>>().Value,
             provider.GetService<TimeProvider>()
-        ));
+        )
+        {
+            KeepsBallast = true,
+        });
         services.TryAddSingleton<ILogStoreFactory>(static provider => provider.GetRequiredService<StorageEngine>());
         services.TryAddSingleton<IStateStoreFactory>(static provider => provider.GetRequiredService<StorageEngine>());
         return services;

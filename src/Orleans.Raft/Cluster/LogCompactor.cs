@@ -1,3 +1,4 @@
+using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
 
@@ -13,33 +14,53 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
+    // A round is due early when the logs exceed their budget and have grown by this part of it.
+    private const int GrowthPart = 8;
+
+    // Holds true while a round is due.
+    private readonly Channel<bool> _due = Channel.CreateBounded<bool>(1);
     private readonly HashSet<(RaftGroupId, long)> _reported = [];
+    private Task _flushing = Task.CompletedTask;
     private int _rounds;
 
+    // Ticker only: the least size of the logs since it last made a round due.
+    private long _leastLiveBytes;
+
     /// <summary>Runs rounds until the silo stops.</summary>
-    public Task RunAsync(CancellationToken stopping) =>
-        RoundLoop.RunAsync(
-            Interval,
-            settings.Time,
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        await using var timer = settings.Time.CreateTimer(_ => _due.Writer.TryWrite(true), null, Interval, Interval);
+        await RoundLoop.RunAsync(
+            _due.Reader.ReadAsync,
             RunOnceAsync,
             exception => LogCompactionFailed(settings.Logger, settings.Silo, exception),
             stopping
         );
+    }
+
+    /// <summary>Makes a round due at once if the logs grow fast: a small volume fills within one interval.</summary>
+    public void OnTick(LogStoreStatus status)
+    {
+        var total = LogBudget.TotalOf(settings, status);
+        _leastLiveBytes = Math.Min(_leastLiveBytes, status.LiveBytes);
+        if (status.LiveBytes > total && status.LiveBytes - _leastLiveBytes > total / GrowthPart)
+        {
+            _leastLiveBytes = status.LiveBytes;
+            _due.Writer.TryWrite(true);
+        }
+    }
 
     /// <summary>One round.</summary>
     public async Task RunOnceAsync(CancellationToken stopping)
     {
-        // Divides one budget among the logs, since thousands of small logs can fill a disk or all memory. The minimum
-        // keeps a follower that is briefly behind from needing a snapshot.
-        shared.MaxLogBytes = Math.Max(
-            settings.LeastCompactionBytes,
-            settings.CompactionBytes / Math.Max(16, groups.Replicas.Count())
-        );
+        var status = shared.Store.GetStatus();
+        var budget = LogBudget.Of(settings, status, groups.Replicas.Count());
+        shared.MaxLogBytes = budget.Share;
 
         // A sleeping replica's log does not grow, so only every 15th round checks it, in case an earlier flush failed.
         // Hanging replicas are left out: each would delay all others by a request timeout.
-        var looksAtAll = _rounds++ % 15 == 0;
-        var damaged = shared.Store.GetStatus().DamagedGroups;
+        var looksAtAll = _rounds++ % 15 == 0 || budget.IsExceeded;
+        var damaged = status.DamagedGroups;
         var due = groups
             .Replicas.Where(replica =>
                 replica is { Fault: null, IsHanging: false }
@@ -90,8 +111,22 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
 
         if (saved.Count > 0)
         {
-            await shared.StateStore.FlushAsync(stopping);
+            await FlushAsync(stopping);
             saved.ForEach(replica => replica.PostCompact(keepsTail: !damaged.Contains(replica.Group)));
+        }
+    }
+
+    private async Task FlushAsync(CancellationToken stopping)
+    {
+        _flushing = _flushing.IsCompleted ? shared.StateStore.FlushAsync(stopping).AsTask() : _flushing;
+        try
+        {
+            await _flushing.WaitAsync(Interval, settings.Time, stopping);
+        }
+        catch (TimeoutException)
+        {
+            // On a full volume the flush waits for the room that a cut frees. Replicas cut only below what the state
+            // store has on disk, so they need not wait for it.
         }
     }
 

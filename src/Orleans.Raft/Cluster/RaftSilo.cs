@@ -375,7 +375,9 @@ internal sealed partial class RaftSilo
         Groups.Tick(slot);
         if (slot == 0)
         {
-            Disk.Watch();
+            var status = _store.GetStatus();
+            Disk.Watch(status);
+            Compactor.OnTick(status);
             Router.WatchSilos(Channels);
             Channels.PostTick();
             Exit.FailCallsWithoutMajority();

@@ -110,6 +110,12 @@ internal sealed record RaftSiloSettings
     /// <summary>Bytes that all logs may take together before they are cut.</summary>
     public long CompactionBytes { get; init; } = 4L << 30;
 
+    /// <summary>False while <see cref="CompactionBytes"/> is a default, which a small volume lowers further.</summary>
+    public bool HasConfiguredCompactionBytes { get; init; }
+
+    /// <summary>Bytes that logs without a volume may take together, whatever their number.</summary>
+    public long LogMemoryBytes { get; init; } = long.MaxValue;
+
     /// <summary>Bytes that each log may take, however many logs share <see cref="CompactionBytes"/>.</summary>
     public long LeastCompactionBytes { get; init; } = 16 << 20;
 

@@ -181,9 +181,11 @@ public sealed class RaftOptions
     /// <summary>
     /// Bytes that the logs of all replicas of this silo may take together before they are cut. Each has an equal share
     /// of it, a sixteenth at most, and 16 MiB at least (<see cref="InMemory"/> 4 MiB): with more replicas than that
-    /// leaves room for, they take more.
+    /// leaves room for, they take more. Whatever is set, logs are cut before they take half of the space that is left
+    /// for them on the volume.
     /// </summary>
-    /// <value>Null, which is 4 GiB, or 512 MiB <see cref="InMemory"/>; 64 MiB to 16 TiB.</value>
+    /// <value>Null, which is 4 GiB and at most a sixth of that space; <see cref="InMemory"/>, 512 MiB and at most an
+    /// eighth of the memory that is available to .NET. 64 MiB to 16 TiB.</value>
     public long? CompactionBytes { get; set; }
 
     /// <summary>

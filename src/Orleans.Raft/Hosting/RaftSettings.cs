@@ -71,6 +71,10 @@ internal static class RaftSettings
             CompactionEntries = options.CompactionEntries,
             TailEntries = options.CompactionTailEntries,
             CompactionBytes = options.CompactionBytes ?? usualBytes,
+            HasConfiguredCompactionBytes = options.CompactionBytes is not null,
+            LogMemoryBytes = options is { InMemory: true, CompactionBytes: null }
+                ? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8
+                : long.MaxValue,
             LeastCompactionBytes = leastBytes,
             Time = services.GetRequiredService<TimeProvider>(),
             Metrics = new RaftMetrics(services.GetRequiredService<IMeterFactory>().Create(RaftMetrics.Name)),

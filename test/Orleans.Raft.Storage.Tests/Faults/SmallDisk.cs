@@ -29,6 +29,14 @@ internal sealed class SmallDisk : IDisposable
     public void Resize(int kilobytes) =>
         Assert.Equal("", Run("mount", "-o", $"remount,{Size(kilobytes)}", _mountPoint.Path));
 
+    /// <summary>Shrinks it until so many kilobytes are free. False if its files grew by more meanwhile.</summary>
+    public bool TryLeave(int kilobytes)
+    {
+        var volume = new DriveInfo(_mountPoint.Path);
+        var used = (int)((volume.TotalSize - volume.AvailableFreeSpace) >> 10);
+        return Run("mount", "-o", $"remount,{Size(used + kilobytes)}", _mountPoint.Path) == "";
+    }
+
     /// <summary>The volume turns read-only, as after an error of the disk.</summary>
     public void MakeReadOnly() => Assert.Equal("", Run("mount", "-o", "remount,ro", _mountPoint.Path));
 

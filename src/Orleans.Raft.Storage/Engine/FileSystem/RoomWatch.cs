@@ -16,6 +16,10 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
 
     private volatile string? _shortage;
     private volatile string? _refusal;
+    private long _room;
+
+    /// <summary>Free bytes above the reserve; null if the volume does not report its free space.</summary>
+    public long? Room => Volatile.Read(ref _room) is var room and < long.MaxValue ? room : null;
 
     /// <summary>True while space is short and only essential writes are allowed. Cheap.</summary>
     public bool IsShort => _shortage is not null;
@@ -38,6 +42,7 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
     {
         var (free, total) = files.GetRoom(directory);
         var kept = Math.Min(reserve, total / LeastPart);
+        Volatile.Write(ref _room, free == long.MaxValue ? free : Math.Max(0, free - kept));
 
         // Hysteresis: a shortage ends only a little above the reserve, or it would flip with every file.
         var least = IsShort ? kept + (kept / 8) : kept;

@@ -104,6 +104,17 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
         TakeIn(paths.Segment(segment.Id), segment.Size, keep);
     }
 
+    /// <summary>Deletes the files that wait to be used again.</summary>
+    public void DeleteSpares()
+    {
+        for (var i = _spares.Count - 1; i >= 0; i--)
+        {
+            files.Delete(_spares[i].Path);
+            _spares.RemoveAt(i);
+            CountSpares();
+        }
+    }
+
     /// <summary>
     /// At the opening: throws if a segment after the manifest's last one holds a batch, which means that the manifest
     /// is an old copy.

@@ -12,6 +12,9 @@ internal sealed partial class SegmentStore
     // Allowance for headers and padding when the oldest segment's entries are moved, on top of an eighth of their size.
     private const int MoveSlack = 4 << 10;
 
+    // While the directory shrinks, segments are emptied if that frees this part of their size.
+    private const double WorthEmptying = 0.75;
+
     /// <summary>Bytes that are moved in one sync batch: small, because all writes wait for it.</summary>
     public int ChunkBytes => (int)Math.Clamp(segmentBytes / 8, 4 << 10, 256 << 10);
 
@@ -52,7 +55,9 @@ internal sealed partial class SegmentStore
     {
         lock (_lock)
         {
-            return ShouldEmptyOldest_NeedsLock() ? _segments[0] : null;
+            return ShouldEmptyOldest_NeedsLock() || (IsShrinking && Cleaning_NeedsLock(isCheapOnly: true).ToMove >= 0)
+                ? _segments[0]
+                : null;
         }
     }
 
@@ -158,12 +163,14 @@ internal sealed partial class SegmentStore
     /// worth emptying. Moving a full segment takes slightly more room than it frees, because each new segment begins
     /// with the state of all groups.
     /// </summary>
+    /// <param name="isCheapOnly">True to look for segments of any size that are mostly dead instead.</param>
     /// <returns>Bytes to move, or -1 if no moving gains a segment; and the bytes that the directory grows by before it
     /// gets smaller.</returns>
-    private (long ToMove, long Deficit) Cleaning_NeedsLock()
+    private (long ToMove, long Deficit) Cleaning_NeedsLock(bool isCheapOnly = false)
     {
         var room = Math.Max(1, segmentBytes - SegmentHeader.Size - Volatile.Read(ref _carryBytes));
         double moved = 0,
+            emptied = 0,
             gained = 0,
             deficit = 0;
         for (var i = 0; i + 1 < _segments.Count && _segments[i + 1].FirstSequence != 0 && !_segments[i].IsStuck; i++)
@@ -172,6 +179,7 @@ internal sealed partial class SegmentStore
             double live = segment.LiveBytes;
             moved += live;
             double size = segment.Size + segment.IndexBytes;
+            emptied += size;
             // The first bound is an estimate that ignores unused space at the ends of segments. Without the second
             // bound, the same entries would be moved for ever.
             var packed = Math.Clamp(
@@ -183,7 +191,7 @@ internal sealed partial class SegmentStore
                 size - (live * segmentBytes / room) - (segment.IndexBytes * live / segment.WriteOffset),
                 size * (1 - packed)
             );
-            if (gained >= segmentBytes)
+            if (gained >= (isCheapOnly ? emptied * WorthEmptying : segmentBytes))
             {
                 return ((long)moved, (long)deficit);
             }

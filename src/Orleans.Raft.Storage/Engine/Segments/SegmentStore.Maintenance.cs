@@ -20,12 +20,60 @@ internal sealed partial class SegmentStore
     {
         lock (_maintenance)
         {
-            MaintainOnce(bytes);
+            try
+            {
+                MaintainOnce(bytes);
+            }
+            catch (NoRoomException) when (Active is not null)
+            {
+                // New files come first in a round, so the room for them may be in segments that are still to go.
+                if (!TryFreeRoom())
+                {
+                    throw;
+                }
+
+                MaintainOnce(bytes);
+            }
+
             if (IsReadyFromSpare())
             {
                 // A segment was just recycled; its file becomes the next segment.
                 MaintainOnce(bytes);
             }
+
+            if (IsShrinking)
+            {
+                files.DeleteSpares();
+            }
+        }
+    }
+
+    /// <summary>Deletes spare files and segments without live entries. False if there are none.</summary>
+    private bool TryFreeRoom()
+    {
+        var (spares, unused) = (files.SpareBytes, CountUnused());
+        files.DeleteSpares();
+        if (unused > 0)
+        {
+            WriteManifest(made: null, unused);
+            lock (_lock)
+            {
+                Retire_NeedsLock(unused);
+            }
+
+            Recycle();
+        }
+
+        return spares > 0 || unused > 0;
+    }
+
+    private void Retire_NeedsLock(int unused)
+    {
+        _retired.AddRange(_segments.Take(unused));
+        _segments.RemoveRange(0, unused);
+        while (_toIndex.TryPeek(out var waiting) && waiting.Segment.Id < _segments[0].Id)
+        {
+            _toIndex.Dequeue();
         }
     }
 
@@ -49,8 +97,7 @@ internal sealed partial class SegmentStore
         {
             _ready = made ?? _ready;
             _unlisted = null;
-            _retired.AddRange(_segments.Take(unused));
-            _segments.RemoveRange(0, unused);
+            Retire_NeedsLock(unused);
         }
 
         Recycle();

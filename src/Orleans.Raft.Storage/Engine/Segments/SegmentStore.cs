@@ -31,6 +31,8 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
     // Size of the state of all groups, with which each segment begins. Moved entries can't use this space.
     private long _carryBytes;
 
+    private volatile bool _isShrinking;
+
     /// <summary>Raised by the writer when there is something for maintenance to do.</summary>
     public event Action? MaintenanceNeeded;
 
@@ -42,6 +44,16 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
 
     /// <summary>True while the writer waits for a file.</summary>
     public bool IsAwaited => files.IsAwaited;
+
+    /// <summary>
+    /// While true, the directory is made as small as is cheaply possible, even within its budget: no spare file is
+    /// kept, and segments that are mostly dead are emptied.
+    /// </summary>
+    public bool IsShrinking
+    {
+        get => _isShrinking;
+        set => _isShrinking = value;
+    }
 
     /// <summary>The segment being written. Writer only.</summary>
     public Segment Active { get; private set; } = null!;

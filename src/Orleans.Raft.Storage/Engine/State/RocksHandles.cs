@@ -7,6 +7,7 @@ internal sealed class RocksHandles : IDisposable
 {
     private const int MaxOpenFiles = 512;
     private const int WriteBuffers = 3;
+    private const int FilesInFirstLevel = 4;
     private const int BloomBits = 10;
     private const double MemoryBloomShare = 0.02;
     private const ulong BlockSize = 8 << 10;
@@ -16,6 +17,7 @@ internal sealed class RocksHandles : IDisposable
 
     // Limited, because opening the database reads the whole manifest into memory.
     private const ulong ManifestBytes = 4 << 20;
+    private const nuint ManifestStep = 64 << 10;
 
     private readonly Cache _cache;
     private IntPtr _bufferManager;
@@ -36,10 +38,15 @@ internal sealed class RocksHandles : IDisposable
             .SetMaxWriteBufferNumber(WriteBuffers)
             .SetCompression(Compression.Lz4)
             .SetLevelCompactionDynamicLevelBytes(true)
+            .SetTargetFileSizeBase((ulong)options.StateFileBytes)
+            .SetMaxBytesForLevelBase((ulong)options.StateFileBytes * FilesInFirstLevel)
             .SetKeepLogFileNum(EventLogs)
             .SetMaxLogFileSize(EventLogBytes)
             .SetMaxManifestFileSize(ManifestBytes)
             .SetBlockBasedTableFactory(table);
+
+        // Otherwise a new manifest claims 4 MiB at once, which a store that opens on a full volume needs for its log.
+        Native.Instance.rocksdb_options_set_manifest_preallocation_size(Options.Handle, ManifestStep);
 
         // A Bloom filter for the memtable: a new grain's row is looked up four times across three replicas, and a miss
         // is the slowest search of unflushed rows.

@@ -32,7 +32,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     private readonly ReadOptions _persisted = new ReadOptions().SetReadTier(PersistedTier);
     private readonly WriteOptions _writeOptions = new WriteOptions().DisableWal(1);
     private readonly SemaphoreSlim _flushing = new(1);
-    private readonly StateOverlay _overlay = new();
+    private readonly StateOverlay _overlay;
     private readonly Thread _writer;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -42,9 +42,10 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     private static readonly TimeSpan StallPause = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan RoomPause = TimeSpan.FromMilliseconds(100);
 
-    private RocksStateStore(string path, RocksHandles handles, RocksDb database, RoomWatch room)
+    private RocksStateStore(string path, RocksHandles handles, RocksDb database, RaftEngineOptions options)
     {
-        _room = room;
+        _room = new RoomWatch(PhysicalFileSystem.Instance, path, options.ReserveBytes);
+        _overlay = new StateOverlay { MaxBytes = options.StatePendingBytes };
         _path = path;
         _handles = handles;
         _database = database;
@@ -101,8 +102,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
         try
         {
             database = RocksDb.Open(handles.Options, path);
-            var room = new RoomWatch(PhysicalFileSystem.Instance, path, options.ReserveBytes);
-            var store = new RocksStateStore(path, handles, database, room);
+            var store = new RocksStateStore(path, handles, database, options);
             store.Claim(storeId, tables);
             store._writer.Start();
             return store;

@@ -9,6 +9,9 @@ namespace Orleans.Raft.Storage.Engine;
 /// </summary>
 internal sealed class StateOverlay
 {
+    /// <summary>Default of <see cref="MaxBytes"/>.</summary>
+    public const long DefaultMaxBytes = 32 << 20;
+
     /// <summary>Once this many bytes wait, they are written without further gathering.</summary>
     private const long GatheredBytes = 4 << 20;
 
@@ -32,7 +35,7 @@ internal sealed class StateOverlay
     private TaskCompletionSource? _room;
 
     /// <summary>Bytes that may wait; beyond, a write completes only when there is room again.</summary>
-    public long MaxBytes { get; init; } = 32 << 20;
+    public long MaxBytes { get; init; } = DefaultMaxBytes;
 
     /// <summary>True once it takes no more changes.</summary>
     public bool IsClosed => Volatile.Read(ref _isClosed);

@@ -18,6 +18,7 @@ internal sealed class WalLogStore : ILogStore
     private readonly Thread _keeper;
     private readonly SegmentMover _mover;
     private readonly RoomWatch _room;
+    private readonly Ballast? _ballast;
 
     // Writer only: the writes taken from the queue, how many of them are answered, and whether the log ends with a
     // durability mark.
@@ -39,6 +40,8 @@ internal sealed class WalLogStore : ILogStore
     private WalLogStore(IFileSystem files, LogStoreSettings settings, RaftEngineOptions options, TimeProvider time)
     {
         _options = options;
+        _ballast = options.HasBallast ? new Ballast(files, settings.Directory) : null;
+        _ballast?.ReleaseIfNeeded();
         var opener = new WalOpener(files, settings.Directory, options);
         (_log, _directoryLock) = opener.Open(settings.ServiceId, settings.SiloName);
         _cutTail = opener.CutTail;
@@ -133,6 +136,7 @@ internal sealed class WalLogStore : ILogStore
             LiveBytes = figures.LiveBytes,
             DamagedGroups = _log.DamagedGroups,
             Shortage = _room.Shortage,
+            RoomBytes = _room.Room,
         };
     }
 
@@ -253,17 +257,16 @@ internal sealed class WalLogStore : ILogStore
                     return;
                 }
 
+                _ballast?.Adjust();
                 _room.Look();
+                _log.Segments.IsShrinking = _room.IsShort;
                 if ((!isAsked && !_room.IsShort) || !TryMaintain())
                 {
                     // Nothing to do, or no room; the next round checks again.
                     continue;
                 }
 
-                while (!_isStopping && TryEmptyOldest() && TryMaintain())
-                {
-                    _room.Look();
-                }
+                while (!_isStopping && TryEmptyOldest() && TryMaintain()) { }
             }
         }
         catch (Exception e)
@@ -284,6 +287,7 @@ internal sealed class WalLogStore : ILogStore
                 _room.OnMade();
             }
 
+            _room.Look();
             return true;
         }
         catch (NoRoomException refusal)

@@ -17,4 +17,11 @@ public interface ILogStoreFactory
 /// <param name="Directory">Data directory of this silo only.</param>
 /// <param name="ServiceId">The Orleans service the data belongs to; a directory of another service is refused.</param>
 /// <param name="SiloName">The silo's stable name; a directory of another silo is refused.</param>
-public sealed record LogStoreSettings(string Directory, string ServiceId, string SiloName);
+public sealed record LogStoreSettings(string Directory, string ServiceId, string SiloName)
+{
+    /// <summary>
+    /// True for the store of the membership table. It holds little, shares volume and memory with the silo's main
+    /// store, and must still take writes when that one is short of room.
+    /// </summary>
+    internal bool IsSmall { get; init; }
+}

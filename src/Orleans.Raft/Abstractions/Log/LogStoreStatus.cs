@@ -20,6 +20,9 @@ public sealed record LogStoreStatus
     /// </summary>
     public string? Shortage { get; init; }
 
+    /// <summary>Bytes that may still be written to the volume before a shortage; null where that is unknown.</summary>
+    internal long? RoomBytes { get; init; }
+
     /// <summary>Sequence of the last durable sync batch.</summary>
     public long LastSequence { get; init; }
 

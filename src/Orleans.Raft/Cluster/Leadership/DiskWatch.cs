@@ -40,9 +40,8 @@ internal sealed partial class DiskWatch(
     public bool IsStalled => store.GetStatus().OldestPendingAge >= settings.ElectionTimeout / 2;
 
     /// <summary>Looks at the disk. Called with each tick.</summary>
-    public void Watch()
+    public void Watch(LogStoreStatus status)
     {
-        var status = store.GetStatus();
         var now = settings.Clock.Now;
         WatchRoom(status, now);
         if (status.Failure is not null || (!IsStalled && _fullSince is null))
