@@ -17,7 +17,11 @@ internal sealed partial class MetaMachine
         {
             if (placement.StayingOn(silo.Silo) is { } lost)
             {
-                placements[placement.Group] = Add(MarkLeaving(placement, lost), silo.Silo, silo.Store);
+                placements[placement.Group] = CatalogMoves.Add(
+                    CatalogMoves.MarkLeaving(placement, lost),
+                    silo.Silo,
+                    silo.Store
+                );
             }
         }
 
@@ -29,24 +33,21 @@ internal sealed partial class MetaMachine
 
     private string? Move(CommandPosition position, MetaCommand command)
     {
-        var placements = _catalog.Placements;
+        var moved = _catalog;
         foreach (var change in command.Changes)
         {
-            var placement = CatalogGroups.PlacementOf(_catalog with { Placements = placements }, change.Group);
-            var refusal = placement is null ? $"there is no group {change.Group}" : TryMove(ref placement, change);
-            if (refusal is not null)
+            if (CatalogMoves.TryMove(ref moved, change) is { } refusal)
             {
                 return refusal;
             }
-
-            placements = placements.SetItem(change.Group, placement!);
         }
 
+        var placements = moved.Placements;
         foreach (var named in (string[])[command.Retire, command.Admit])
         {
             if (named.Length > 0 && _catalog.PlaceOf(named) < 0)
             {
-                return $"the silo {named} has not introduced itself yet; start it first";
+                return CatalogMoves.DescribeUnknown(named);
             }
         }
 
@@ -63,44 +64,6 @@ internal sealed partial class MetaMachine
         }
 
         return null;
-    }
-
-    private string? TryMove(ref GroupPlacement placement, PlacementChange change)
-    {
-        foreach (var silo in change.Add)
-        {
-            var place = _catalog.PlaceOf(silo);
-            if (place < 0)
-            {
-                return $"the silo {silo} has not introduced itself yet; start it first";
-            }
-
-            var store = _catalog.Silos[place].Store;
-            if (
-                placement.Replicas.Any(replica =>
-                    replica.Silo == silo && (!replica.IsLeaving || replica.Store == store)
-                )
-            )
-            {
-                return $"{change.Group} has a replica on {silo} already, or one that is still leaving";
-            }
-
-            placement = Add(placement, silo, store);
-        }
-
-        foreach (var silo in change.Leave)
-        {
-            if (placement.StayingOn(silo) is not { } leaving)
-            {
-                return $"{change.Group} has no replica on {silo}";
-            }
-
-            placement = MarkLeaving(placement, leaving);
-        }
-
-        return placement.Replicas.Any(replica => !replica.IsLeaving)
-            ? null
-            : $"{change.Group} would have no replica left";
     }
 
     private void Forget(CommandPosition position, RaftGroupId group, ReplicaId replica)
@@ -120,21 +83,6 @@ internal sealed partial class MetaMachine
         };
         Change(_catalog with { Version = position.Index, Placements = _catalog.Placements.SetItem(group, left) });
     }
-
-    private static GroupPlacement Add(GroupPlacement placement, string silo, Guid store) =>
-        placement with
-        {
-            NextReplica = placement.NextReplica + 1,
-            Replicas = placement.Replicas.Add(
-                new PlacedReplica(new ReplicaId(placement.NextReplica), silo, store, false)
-            ),
-        };
-
-    private static GroupPlacement MarkLeaving(GroupPlacement placement, PlacedReplica replica) =>
-        placement with
-        {
-            Replicas = placement.Replicas.Replace(replica, replica with { IsLeaving = true }),
-        };
 
     private ImmutableArray<SiloBinding> SetRetired(
         ImmutableArray<SiloBinding> silos,
