@@ -568,6 +568,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             RequestTimeout = _settings.RequestTimeout,
             ReplacementDelay = _settings.ReplacementDelay,
             AnyLeadsFirst = true,
+            HasFixedSilos = true,
             LastResort =
                 "empty the clustering directories of all voters and start them together: silos write the table anew",
             MaxWaiting = 2048,

@@ -74,8 +74,10 @@ internal sealed partial class RaftSilo
         );
 
         Control = new ControlGroup(groups, finder, progress, settings.Errors);
-        Requests = new ClusterRequests(settings, finder, Control, members, Peers);
         Record = new SiloRecord(settings.Silo, store);
+        Roster = new SiloRoster(settings, Record, Catalog, members, Peers);
+        Survey = new CopySurvey(settings, Catalog, Roster, members, Peers);
+        Requests = new ClusterRequests(settings, finder, Control, Roster, members, Peers);
         Join = new ClusterJoin(settings, store, Record, members, Peers, progress);
         Introduction = new StoreIntroduction(
             settings,
@@ -89,15 +91,15 @@ internal sealed partial class RaftSilo
             progress
         );
         _keeper = new ReplicaKeeper(settings, store, states, Record, Catalog, groups, finder, Replicas, progress);
-        var skipper = new CommandSkipper(settings, store, groups, _keeper, Control, progress);
-        var creator = new FamilyCreator(settings, Control, members, Peers, progress);
-        _follower = new CatalogFollower(settings, Record, Catalog, Introduction, _keeper, skipper, creator);
+        _follower = NewFollower();
 
         Exit = new SiloExit(settings, groups, Channels, members, Successors);
         Disk = new DiskWatch(settings, store, groups, Successors);
         Compactor = new LogCompactor(settings, Shared, groups);
         _placement = new PlacementController(settings, Catalog, groups, Control, Peers, progress);
         _balancer = settings.LeaderBalancingInterval is { } interval ? NewBalancer(interval) : null;
+        Channels.Dropped += Router.Forget;
+        Channels.Dropped += members.Forget;
         Router.ProcessChanged += (peer, source) => members.Heard(peer, source.Address);
         store.Failed += Disk.OnFailed;
         states.Failed += Disk.OnFailed;
@@ -120,6 +122,12 @@ internal sealed partial class RaftSilo
 
     /// <summary>Reads and changes the catalog.</summary>
     public ControlGroup Control { get; }
+
+    /// <summary>Knows which silos are holders, and which have left.</summary>
+    public SiloRoster Roster { get; }
+
+    /// <summary>Knows which groups of the cluster lack copies.</summary>
+    public CopySurvey Survey { get; }
 
     /// <summary>Writes down what operators ask for.</summary>
     public ClusterRequests Requests { get; }
@@ -220,6 +228,7 @@ internal sealed partial class RaftSilo
             FollowAsync(),
             _settings.Compacts ? Compactor.RunAsync(_stopping.Token) : Task.CompletedTask,
             _placement.RunAsync(_stopping.Token),
+            _settings.HasFixedSilos ? Task.CompletedTask : Survey.RunAsync(_stopping.Token),
             _balancer is null ? Task.CompletedTask : BalanceAsync(_balancer)
         );
     }
@@ -280,13 +289,30 @@ internal sealed partial class RaftSilo
         }
     }
 
-    private async Task<PeerAnswer> AnswerItselfAsync(PeerRequest request) =>
-        request.QuestionCase switch
+    private async Task<PeerAnswer> AnswerItselfAsync(PeerRequest request)
+    {
+        var answer = request.QuestionCase switch
         {
             PeerRequest.QuestionOneofCase.Bootstrap => new PeerAnswer { Bootstrap = Join.Answer() },
             PeerRequest.QuestionOneofCase.Catalog => new PeerAnswer { Catalog = Catalog.Answer(request.Catalog) },
             _ => await _requests.AnswerAsync(request),
         };
+        answer.Claim = (uint)Roster.OwnClaim;
+        return answer;
+    }
+
+    private CatalogFollower NewFollower() =>
+        new(
+            _settings,
+            Record,
+            Catalog,
+            Introduction,
+            _keeper,
+            new CommandSkipper(_settings, _store, Groups, _keeper, Control, Progress),
+            _settings.HasFixedSilos ? null : new CatalogUpkeep(_settings, Control, Roster, _members, Channels),
+            new FamilyCreator(_settings, Control, Roster, Progress),
+            Progress
+        );
 
     private async Task FollowAsync()
     {
@@ -450,6 +476,7 @@ internal sealed partial class RaftSilo
             MaxBatchBytes = _settings.MaxEntryBytes,
             MaxRequestBytes = _settings.MaxRequestBytes,
             MaxWaiting = _settings.MaxWaiting,
+            EntryFormatOf = family == CatalogGroups.MetaId.Name ? MetaCodec.EntryFormatOf : null,
             FirstRequest = ReplicaFactory.RandomNumber() >> 1,
             Metrics = _settings.Metrics,
         };

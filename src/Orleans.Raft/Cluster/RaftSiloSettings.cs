@@ -30,6 +30,18 @@ internal sealed record RaftSiloSettings
     /// </summary>
     public IReadOnlyCollection<string> Voters { get; init; } = [];
 
+    /// <summary>Whether the silo is a holder; null leaves that to the rules of <see cref="Holders"/>.</summary>
+    public bool? HoldsReplicas { get; init; }
+
+    /// <summary>True when the silo keeps its data in a directory that its configuration names.</summary>
+    public bool HasConfiguredDirectory { get; init; }
+
+    /// <summary>
+    /// True when only requests change the set of silos, as among the voters of the membership table. Such a cluster has
+    /// no holders, forgets no silo, and does not survey its copies.
+    /// </summary>
+    public bool HasFixedSilos { get; init; }
+
     /// <summary>Families of groups, by name.</summary>
     public IReadOnlyDictionary<string, FamilySettings> Families { get; init; } =
         new Dictionary<string, FamilySettings>();

@@ -81,6 +81,15 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     public RaftHealth GetHealth() =>
         _parts?.Health.Report() ?? new RaftHealth { Silo = Silo, Waits = _progress.Waiting };
 
+    /// <summary>What is wrong in this silo, and what the groups of the whole cluster lack.</summary>
+    public async Task<RaftHealth> GetHealthWithClusterAsync(CancellationToken cancellationToken)
+    {
+        var cluster = _parts is { } parts
+            ? await parts.Opened.Survey.JudgeAnewAsync(cancellationToken)
+            : CopyFindings.None;
+        return GetHealth() with { Cluster = cluster };
+    }
+
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {

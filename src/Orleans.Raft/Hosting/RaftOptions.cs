@@ -82,6 +82,17 @@ public sealed class RaftOptions
     /// <value>Null, which means <c>raft-data/{silo}</c>.</value>
     public string? DataDirectory { get; set; }
 
+    /// <summary>
+    /// Whether this silo is a holder: a silo that may be given replicas. Set it to true on silos with a lasting volume,
+    /// and to false on silos that come and go. A silo that is no holder still runs grains and uses all providers.
+    /// Turning it off moves no replica away; <c>IRaftManagementGrain.RemoveSiloAsync</c> does that.
+    /// </summary>
+    /// <value>Null: the silo is a holder if it founded the cluster, if <c>AddSiloAsync</c> was called for it, if the
+    /// <c>Voters</c> of <c>UseRaftClustering</c> name it and <see cref="InitialSilos"/> is empty, or if its name is a
+    /// founder's with another trailing number (<c>db-7</c> beside <c>db-0</c>) and <see cref="DataDirectory"/> is
+    /// set.</value>
+    public bool? HoldsReplicas { get; set; }
+
     /// <summary>Keeps everything in memory. Danger: a silo that stops has lost its replicas.</summary>
     /// <value>False.</value>
     public bool InMemory { get; set; }

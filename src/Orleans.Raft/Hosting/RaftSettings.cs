@@ -39,6 +39,8 @@ internal static class RaftSettings
             Address = silo.SiloAddress.ToParsableString(),
             ServiceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
             DataDirectory = options.DataDirectory ?? Path.Combine(DataRoot, silo.Name),
+            HoldsReplicas = options.HoldsReplicas,
+            HasConfiguredDirectory = options is { InMemory: false, DataDirectory: not null },
             InitialSilos = [.. options.InitialSilos],
             Voters = services.GetService<ClusteringVoters>()?.SeenBy(silo.Name) ?? [],
             Families = families.Values.ToDictionary(

@@ -32,6 +32,18 @@ internal static class FeatureLevels
     /// </summary>
     public const int SlotsOfGrains = 5;
 
+    /// <summary>
+    /// The control group takes <see cref="CatalogChange"/>s. The catalog notes which silos are holders, and forgets
+    /// silos that have left.
+    /// </summary>
+    public const int Holders = 6;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = SlotsOfGrains;
+    public const int Known = Holders;
+
+    /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
+    public static string? WhyTooNew(int level) =>
+        level <= Known
+            ? null
+            : $"the cluster's feature level is {level}, and this silo's binaries know only {Known}. Upgrade this silo";
 }

@@ -114,7 +114,10 @@ public sealed class HealthTests
             await silos.StopAsync(silo);
             await silos.StartAsync(silo);
             var checks = silos[silo].GetRequiredService<HealthCheckService>();
-            await Until.AsyncTrue(() => checks.CheckHealthAsync(), report => report.Status == HealthStatus.Healthy);
+            await Until.AsyncTrue(
+                () => checks.CheckHealthAsync(check => check.Tags.Contains("ready")),
+                report => report.Status == HealthStatus.Healthy
+            );
         }
 
         var orders = silos[1].GetRequiredService<IRaftGroupFactory>().GetGroup("orders", 0);

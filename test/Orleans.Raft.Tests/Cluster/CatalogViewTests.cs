@@ -75,6 +75,27 @@ public sealed class CatalogViewTests : IClusterMembers, IPeers
         Assert.Contains("another Raft cluster", _progress.WaitsFor, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(5, 0, true)]
+    [InlineData(6, 0, false)]
+    [InlineData(6, 6, true)]
+    [InlineData(FeatureLevels.Known + 1, FeatureLevels.Known + 1, false)]
+    public async Task A_catalog_is_taken_only_if_both_silos_know_its_level(int level, int knownThere, bool isTaken)
+    {
+        var catalog = ByteString.CopyFrom(MetaCodec.Encode(Catalog(7) with { FeatureLevel = level }));
+        _readyAnswer = new PeerAnswer
+        {
+            Catalog = new CatalogAnswer
+            {
+                Catalog = catalog,
+                IsComplete = true,
+                KnownLevel = knownThere,
+            },
+        };
+        await _catalog.FetchAsync(Genesis);
+        Assert.Equal((isTaken, isTaken), (_catalog.Current is not null, _progress.HasCatalog));
+    }
+
     [Fact]
     public void What_the_own_replica_knew_still_counts_when_it_is_removed()
     {

@@ -18,7 +18,8 @@ public sealed class RaftSiloTests : IAsyncLifetime
 {
     // The first one's name contains the name of a refusal.
     private static readonly string[] Names = ["Learner1", "s2", "s3"];
-    private readonly Dictionary<string, Node> _nodes = new(StringComparer.Ordinal);
+    private readonly ConcurrentQueue<byte[]> _batches = new();
+    private readonly ConcurrentDictionary<string, Node> _nodes = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, FamilySettings> _families = new(StringComparer.Ordinal);
 
     // Asked for each batch, with its receiver.
@@ -29,7 +30,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     {
         foreach (var name in Names)
         {
-            _nodes.Add(name, new Node(this, name));
+            _nodes[name] = new Node(this, name);
         }
 
         await Task.WhenAll(_nodes.Values.Select(node => node.StartAsync()));
@@ -241,6 +242,111 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Of_removals_at_the_same_time_one_is_refused_and_the_last_silo_stays_in_service()
+    {
+        var silo = _nodes["s2"].Silo;
+        await UntilAsync(() => silo.Catalog.Current!.Silos.All(static binding => binding.Claim == HolderClaim.None));
+
+        // No replica leaves meanwhile, so each silo can make its request. All plan before the first is decided.
+        _nodes.Values.ToList().ForEach(node => node.Silo.Progress.IsSettled = false);
+        var removals = Names.Select(name => silo.Requests.RetireAsync(name, default)).ToArray();
+        var refusal = await Assert.ThrowsAsync<RaftException>(() => Task.WhenAll(removals));
+        Assert.Contains("only replica", refusal.Message, StringComparison.Ordinal);
+        _ = Assert.Single(removals, static removal => removal.IsFaulted);
+        Assert.Single(Holders.Of(await silo.Control.ReadAsync(default)));
+    }
+
+    [Fact]
+    public async Task A_change_of_the_catalog_is_in_an_entry_of_a_format_at_which_older_binaries_stop()
+    {
+        var leader = await LeaderAsync();
+        var other = _nodes.Values.First(node => node != leader).Silo;
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, 40)
+                .Select(i =>
+                    i % 4 == 1
+                        ? (i % 8 == 1 ? other : leader.Silo).Control.ProposeAsync(new CatalogChange(null, []), default)
+                        : other.Control.ProposeAsync(new MetaCommand(), default)
+                )
+        );
+        var batches = _batches
+            .SelectMany(static batch => ChannelCodec.Read(batch).Items)
+            .Where(static item => item.Kind is ChannelItemKind.Message)
+            .SelectMany(static item => item.ReadMessage().Entries.AsSpan().ToArray())
+            .Where(static entry => entry.Type == EntryType.EntryNormal && entry.Data.Length > 0)
+            .Select(static entry => CommandCodec.Decode(entry.Data))
+            .ToLookup(static batch => batch.Commands.Any(static command => MetaCodec.IsChange(command.Payload)));
+        Assert.Equal([2], batches[true].Select(static batch => batch.Format).Distinct());
+        Assert.Equal([1], batches[false].Select(static batch => batch.Format).Distinct());
+    }
+
+    [Fact]
+    public async Task Silos_stop_applying_the_catalog_at_a_level_that_they_do_not_know_and_ask_for_an_upgrade()
+    {
+        var silo = _nodes["s2"].Silo;
+        var later = new SiloBinding(default, "later", Guid.NewGuid(), 1, Guid.NewGuid())
+        {
+            FeatureLevel = FeatureLevels.Known + 1,
+        };
+        await silo.Control.ProposeAsync(new MetaCommand { Announce = later }, default);
+        await UntilAsync(() => silo.Catalog.Current!.Silos[..3].All(static binding => binding.Claim != default));
+        await silo.Control.ProposeAsync(
+            new CatalogChange(null, [.. Names.Select(name => new CatalogStep.Retire(name))]),
+            default
+        );
+
+        await UntilAsync(() =>
+            _nodes.Values.All(node => node.Silo.Progress.Waiting?.Contains("Upgrade this silo") is true)
+        );
+        using var giveUp = new CancellationTokenSource();
+        var admission = silo.Control.ProposeAsync(new MetaCommand { Admit = "s2" }, giveUp.Token);
+        await UntilAsync(() =>
+            _nodes.Values.Any(node => node.Replica.WhyNotReady(1000)?.Contains("must be upgraded") is true)
+        );
+        await giveUp.CancelAsync();
+        await Assert.ThrowsAnyAsync<Exception>(() => admission);
+        Assert.All(_nodes.Values, node => Assert.True(node.Silo.Catalog.Current!.BindingOf("s2")!.IsRetired));
+    }
+
+    [Fact]
+    public async Task A_running_silo_that_was_forgotten_introduces_itself_again()
+    {
+        var worker = new Node(this, "worker");
+        _nodes[worker.Name] = worker;
+        await worker.StartAsync();
+        var silo = _nodes["s2"].Silo;
+        await UntilAsync(() =>
+            worker.Silo.Progress.IsSettled && silo.Catalog.Current!.BindingOf("worker")?.Claim == HolderClaim.None
+        );
+        await silo.Control.ProposeAsync(new CatalogChange(null, [new CatalogStep.Forget("worker")]), default);
+        var forgottenAt = (await silo.Control.ReadAsync(default)).Version;
+        await UntilAsync(() =>
+            silo.Catalog.Current is { } known
+            && known.Version >= forgottenAt
+            && known.BindingOf("worker")?.Claim == HolderClaim.None
+        );
+        Assert.Null(worker.Silo.Progress.Waiting);
+    }
+
+    [Fact]
+    public async Task A_channel_that_was_dropped_works_again_when_the_same_process_answers()
+    {
+        var (here, there) = (_nodes["s2"].Silo, _nodes["s3"].Silo);
+
+        // Each handshake that gets no answer raises the session, and s3 still receives them.
+        _isUnreachable = static (node, batch) => node.Name == "s2" && ChannelCodec.Read(batch).Header.FromSilo == "s3";
+        var dropped = here.Channels.To("s3")!;
+        await UntilAsync(() => dropped.Session > 2 && dropped.SilentSince is not null);
+        here.Channels.Drop("s3");
+        await UntilAsync(() => here.Channels.To("s3") != dropped);
+        Assert.True(here.Channels.To("s3")!.Session > dropped.Session);
+
+        _isUnreachable = static (_, _) => false;
+        await UntilAsync(() => here.Channels.IsAlive("s3") && there.Channels.IsAlive("s2"));
+    }
+
+    [Fact]
     public async Task A_leader_changes_no_members_by_a_catalog_that_may_be_older_than_its_start()
     {
         // As after a restart: the silos have a catalog, and none has followed one with its introduction.
@@ -431,7 +537,9 @@ public sealed class RaftSiloTests : IAsyncLifetime
         public void Heard(string silo, string? address) => Assert.Equal(silo, address);
 
         public async Task<PeerAnswer?> AskAsync(string address, PeerRequest request) =>
-            await _test._nodes[address].Silo.AnswerAsync(request.Clone());
+            _test._nodes.TryGetValue(address, out var node)
+                ? await node.Silo.AnswerAsync(request.Clone())
+                : new PeerAnswer { Failure = $"{address} does not run" };
 
         public void Send(string peer, byte[] batch)
         {
@@ -441,6 +549,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
                 throw new IOException($"{peer} has closed the connection.");
             }
 
+            _test._batches.Enqueue(batch);
             node._scheduler.Post(_ => node.Silo.Channels.Receive(batch), null);
         }
     }

@@ -469,7 +469,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         await _stages.Values[1].OnStart(CancellationToken.None);
         Assert.Equal(1, await _host.Finder.CountAsync("orders", CancellationToken.None));
         Assert.Equal(["s1"], Assert.Single(_host.Finder.Created).Silos.AsEnumerable());
-        Assert.Equal([false, true, true], CatalogHere().Silos.Select(silo => silo.IsGone));
+        Assert.True(SpinWait.SpinUntil(() => CatalogHere().Silos.Length == 1, TimeSpan.FromSeconds(20)));
         await _host.DisposeAsync();
     }
 
@@ -522,10 +522,10 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         int here,
         int factor,
         int spared
-    ) => Assert.Equal(spared, FamilyCreator.CountAbsentHolders(here, factor));
+    ) => Assert.Equal(spared, FamilyPlanner.CountAbsentHolders(here, factor));
 
     [Fact]
-    public async Task A_silo_that_has_only_just_gone_stays_in_service_though_the_one_that_misses_it_has_run_for_long()
+    public async Task A_silo_that_has_only_just_gone_is_not_forgotten_though_the_one_that_misses_it_has_run_for_long()
     {
         await FoundAsync("s1");
         await AnnounceAsync("worker");
@@ -534,19 +534,12 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         _time.Leap(TimeSpan.FromHours(2));
         _host.StartOn(PoolScheduler.Instance);
         await _stages.Values[1].OnStart(CancellationToken.None);
-        Assert.True(
-            SpinWait.SpinUntil(
-                () =>
-                    _host.Opened.Progress.WaitsFor.StartsWith("worker may", StringComparison.Ordinal)
-                    || _host.Finder.Created.Any(),
-                TimeSpan.FromSeconds(20)
-            )
-        );
-        Assert.Empty(_host.Finder.Created);
-
-        _time.Leap(TimeSpan.FromHours(2));
         Assert.Equal(1, await _host.Finder.CountAsync("orders", CancellationToken.None));
         Assert.Equal(["s1"], Assert.Single(_host.Finder.Created).Silos.AsEnumerable());
+        Assert.NotNull(CatalogHere().BindingOf("worker"));
+
+        _time.Leap(TimeSpan.FromHours(2));
+        Assert.True(SpinWait.SpinUntil(() => CatalogHere().BindingOf("worker") is null, TimeSpan.FromSeconds(20)));
         await _host.DisposeAsync();
     }
 
@@ -583,6 +576,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     [Fact]
     public async Task Who_asks_for_the_catalog_in_the_middle_of_an_entry_hears_of_all_that_the_entry_changes()
     {
+        _replacementDelay = TimeSpan.FromHours(1);
         var meta = await RunFamilyAsync(groups: 1);
         var gate = new Lock();
         var heard = CatalogHere();

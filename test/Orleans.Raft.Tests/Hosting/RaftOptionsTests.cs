@@ -52,6 +52,7 @@ public sealed class RaftOptionsTests
             ["InitialSilos:0"] = "a",
             ["InitialSilos:1"] = "b",
             ["DataDirectory"] = "/data",
+            ["HoldsReplicas"] = "false",
             ["InMemory"] = "true",
             ["TickInterval"] = "00:00:00.1",
             ["ElectionTicks"] = "30",

@@ -12,9 +12,9 @@ namespace Orleans.Raft.Storage.Clustering;
 /// State of the control group that holds the membership table: the catalog, which says which stores vote, and the
 /// table. The first byte marks commands and queries of the table; all others go to the catalog.
 /// </summary>
-internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMachine
+internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMachine, ILeveledStateMachine
 {
-    // The protobuf tag of a bytes field that no message of the catalog has.
+    // The protobuf tag of a bytes field whose number is reserved in the catalog's commands.
     private const byte Mark = (15 << 3) | 2;
 
     private readonly MetaMachine _catalog;
@@ -47,6 +47,9 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
 
     /// <summary>Set when the stored table has turned out to be another cluster's; read from any thread.</summary>
     public string? OtherCluster { get; private set; }
+
+    /// <inheritdoc/>
+    public int FeatureLevel => _catalog.FeatureLevel;
 
     /// <summary>Marks a command of the table, so that it can be proposed to the group.</summary>
     public static byte[] Wrap(ReadOnlySpan<byte> command) => [Mark, .. command];

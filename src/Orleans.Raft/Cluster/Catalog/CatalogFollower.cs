@@ -14,7 +14,9 @@ namespace Orleans.Raft.Cluster;
 /// <param name="introduction">Introduces the silo's store.</param>
 /// <param name="keeper">Makes and erases replicas.</param>
 /// <param name="skipper">Passes over commands.</param>
+/// <param name="upkeep">Keeps the catalog's list of silos current; null where the silos are fixed.</param>
 /// <param name="creator">Has new families created.</param>
+/// <param name="progress">Receives the reason when the silo can't follow the catalog.</param>
 internal sealed partial class CatalogFollower(
     RaftSiloSettings settings,
     SiloRecord record,
@@ -22,13 +24,14 @@ internal sealed partial class CatalogFollower(
     StoreIntroduction introduction,
     ReplicaKeeper keeper,
     CommandSkipper skipper,
-    FamilyCreator creator
+    CatalogUpkeep? upkeep,
+    FamilyCreator creator,
+    SiloProgress progress
 )
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private int _rounds;
-    private bool _isTooNew;
 
     /// <summary>Follows the catalog until the silo stops.</summary>
     public async Task RunAsync(CancellationToken stopping)
@@ -50,18 +53,23 @@ internal sealed partial class CatalogFollower(
             await catalog.FetchAsync(record.Value.Genesis);
         }
 
+        if (FeatureLevels.WhyTooNew(catalog.FeatureLevel) is { } reason)
+        {
+            if (progress.Failure is null)
+            {
+                progress.WaitsFor = progress.Failure = reason;
+                LogClusterTooNew(settings.Logger, settings.Silo, catalog.FeatureLevel, FeatureLevels.Known);
+            }
+
+            return;
+        }
+
         if (catalog.Current is not { } known)
         {
             return;
         }
 
         introduction.Check(known);
-        if (known.FeatureLevel > FeatureLevels.Known && !_isTooNew)
-        {
-            _isTooNew = true;
-            LogClusterTooNew(settings.Logger, settings.Silo, known.FeatureLevel, FeatureLevels.Known);
-        }
-
         await keeper.FollowAsync(known, stopping);
         introduction.OnFollowed();
         await skipper.FollowAsync(known, stopping);
@@ -69,6 +77,7 @@ internal sealed partial class CatalogFollower(
         if (introduction.IsDone)
         {
             await introduction.ReadmitAsync(known, stopping);
+            await (upkeep?.RunAsync(known, stopping) ?? Task.CompletedTask);
             await creator.RunAsync(known, stopping);
         }
     }
@@ -76,8 +85,8 @@ internal sealed partial class CatalogFollower(
     [LoggerMessage(
         EventId = (int)RaftEvent.NeedsUpgrade,
         Level = LogLevel.Error,
-        Message = "Raft on {Silo}: the cluster's feature level is {Level}, and this silo's binaries know {Known}. Its "
-            + "replicas stop where they meet something newer. Upgrade the silo."
+        Message = "Raft on {Silo}: the cluster's feature level is {Level}, and this silo's binaries know {Known}. It "
+            + "no longer follows the catalog, and its replicas stop where they meet something newer. Upgrade the silo."
     )]
     private static partial void LogClusterTooNew(ILogger logger, string silo, int level, int known);
 }

@@ -33,6 +33,7 @@ internal static class CatalogGroups
 
     /// <summary>
     /// Completes a planned family: spreads it over all silos in service, with at most one replica of a group on each.
+    /// This is how <see cref="MetaCommand.Create"/> is applied, holders or not.
     /// </summary>
     public static CatalogFamily Create(Catalog catalog, CatalogFamily planned)
     {
@@ -67,6 +68,13 @@ internal static class CatalogGroups
     /// <summary>Where the replicas of all groups are.</summary>
     public static IEnumerable<GroupPlacement> Placements(Catalog catalog) =>
         All(catalog).Select(group => PlacementOf(catalog, group)!);
+
+    /// <summary>The silos that have a replica, leaving or not.</summary>
+    public static HashSet<string> Occupied(Catalog catalog) =>
+        Placements(catalog)
+            .SelectMany(static placement => placement.Replicas)
+            .Select(static replica => replica.Silo)
+            .ToHashSet(StringComparer.Ordinal);
 
     /// <summary>A silo's place among the catalog's silos; -1 if it is not there.</summary>
     public static int PlaceOf(this Catalog catalog, string silo)

@@ -27,9 +27,13 @@ internal sealed class CatalogView(
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile Catalog? _own;
     private volatile Catalog? _fetched;
+    private volatile int _refusedLevel;
 
     /// <summary>The newest catalog that is known; null before there is one.</summary>
     public Catalog? Current => _own is { } own && own.Version >= (_fetched?.Version ?? -1) ? own : _fetched;
+
+    /// <summary>The cluster's feature level as far as it is known, also from catalogs that were too new to take.</summary>
+    public int FeatureLevel => Math.Max(_refusedLevel, Current?.FeatureLevel ?? 0);
 
     /// <summary>True while the silo's own replica of the control group follows the catalog.</summary>
     public bool IsFollowed => _own is not null;
@@ -58,9 +62,15 @@ internal sealed class CatalogView(
         _own = null;
     }
 
-    /// <summary>Takes a catalog from elsewhere, unless a newer one is known.</summary>
+    /// <summary>Takes a catalog from elsewhere, unless a newer one is known or these binaries can't read all of it.</summary>
     public void Take(Catalog catalog)
     {
+        if (catalog.FeatureLevel > FeatureLevels.Known)
+        {
+            _refusedLevel = catalog.FeatureLevel;
+            return;
+        }
+
         if (catalog.Version > (Current?.Version ?? -1))
         {
             _fetched = catalog;
@@ -76,6 +86,7 @@ internal sealed class CatalogView(
                     ? UnsafeByteOperations.UnsafeWrap(MetaCodec.Encode(catalog))
                     : ByteString.Empty,
             IsComplete = progress.HasCatalog,
+            KnownLevel = FeatureLevels.Known,
         };
 
     /// <summary>
@@ -129,10 +140,17 @@ internal sealed class CatalogView(
                 return false;
             }
 
+            if (catalog.FeatureLevel > Math.Max(answer.KnownLevel, FeatureLevels.SlotsOfGrains))
+            {
+                // That silo has dropped the fields that it does not know (docs/safety.md#catalog-changes).
+                progress.WaitsFor = $"the silo {name} must be upgraded, and its copy of the catalog is incomplete";
+                return false;
+            }
+
             Take(catalog);
         }
 
-        progress.HasCatalog |= answer.IsComplete;
+        progress.HasCatalog |= answer.IsComplete && _refusedLevel == 0;
         return answer.IsComplete;
     }
 

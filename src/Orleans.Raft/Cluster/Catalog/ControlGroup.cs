@@ -16,38 +16,68 @@ internal sealed class ControlGroup(GroupRegistry groups, GroupFinder finder, Sil
     /// <summary>True while this silo knows a leader of the group.</summary>
     public bool HasLeader => groups.TryFind(CatalogGroups.MetaId, out var group) && !group.Client.Leader.IsNone;
 
+    /// <summary>True while this silo's replica leads the group.</summary>
+    public bool IsLeader => groups.ReplicaOf(CatalogGroups.MetaId) is { IsLeader: true };
+
     /// <summary>Proposes a command. <c>IsDecided</c> is false if no majority has answered in time.</summary>
-    public async Task<(bool IsDecided, string? Refusal)> TryProposeAsync(
-        MetaCommand command,
-        CancellationToken stopping
-    ) =>
-        await TryAsync(client => client.ProposeAsync(MetaCodec.Encode(command), stopping), stopping) is { } answer
-            ? (true, MetaMachine.RefusalOf(answer))
-            : (false, null);
+    public Task<(bool IsDecided, string? Refusal)> TryProposeAsync(MetaCommand command, CancellationToken stopping) =>
+        TryProposeAsync(MetaCodec.Encode(command), stopping);
+
+    /// <inheritdoc cref="TryProposeAsync(MetaCommand, CancellationToken)"/>
+    public Task<(bool IsDecided, string? Refusal)> TryProposeAsync(CatalogChange change, CancellationToken stopping) =>
+        TryProposeAsync(MetaCodec.Encode(change), stopping);
 
     /// <summary>The catalog as decided by now; null where no majority has answered in time.</summary>
     public async Task<Catalog?> TryReadAsync(CancellationToken stopping) =>
         await TryAsync(client => client.ReadAsync(default, stopping), stopping) is { } answer
-            ? MetaCodec.ReadCatalog(answer)
+        && MetaCodec.ReadCatalog(answer) is { FeatureLevel: <= FeatureLevels.Known } catalog
+            ? catalog
             : null;
 
     /// <summary>Proposes what an operator asks for. Completes when it is decided, not when it is carried out.</summary>
-    public async Task ProposeAsync(MetaCommand command, CancellationToken cancellationToken)
+    public async Task ProposeAsync(MetaCommand command, CancellationToken cancellationToken) =>
+        ThrowIfRefused(await DecideAsync(MetaCodec.Encode(command), cancellationToken));
+
+    /// <summary>The same for a change. False if it is outdated, and has to be planned again.</summary>
+    public async Task<bool> ProposeAsync(CatalogChange change, CancellationToken cancellationToken)
     {
-        var group = await finder.FindAsync(CatalogGroups.MetaId, cancellationToken);
-        var answer = await group.Client.ProposeAsync(MetaCodec.Encode(command), cancellationToken);
-        if (MetaMachine.RefusalOf(answer) is { } refusal)
+        var refusal = await DecideAsync(MetaCodec.Encode(change), cancellationToken);
+        if (refusal is CatalogChanges.Outdated)
         {
-            throw errors.Refused(refusal + ". Nothing was changed.");
+            return false;
         }
+
+        ThrowIfRefused(refusal);
+        return true;
     }
 
     /// <summary>The catalog as decided by now.</summary>
     public async Task<Catalog> ReadAsync(CancellationToken cancellationToken)
     {
         var group = await finder.FindAsync(CatalogGroups.MetaId, cancellationToken);
-        return MetaCodec.ReadCatalog(await group.Client.ReadAsync(default, cancellationToken));
+        var catalog = MetaCodec.ReadCatalog(await group.Client.ReadAsync(default, cancellationToken));
+        ThrowIfRefused(FeatureLevels.WhyTooNew(catalog.FeatureLevel));
+        return catalog;
     }
+
+    private void ThrowIfRefused(string? refusal)
+    {
+        if (refusal is not null)
+        {
+            throw errors.Refused(refusal + ". Nothing was changed.");
+        }
+    }
+
+    private async Task<string?> DecideAsync(byte[] command, CancellationToken cancellationToken)
+    {
+        var group = await finder.FindAsync(CatalogGroups.MetaId, cancellationToken);
+        return MetaMachine.RefusalOf(await group.Client.ProposeAsync(command, cancellationToken));
+    }
+
+    private async Task<(bool IsDecided, string? Refusal)> TryProposeAsync(byte[] command, CancellationToken stopping) =>
+        await TryAsync(client => client.ProposeAsync(command, stopping), stopping) is { } answer
+            ? (true, MetaMachine.RefusalOf(answer))
+            : (false, null);
 
     private async Task<ReadOnlyMemory<byte>?> TryAsync(
         Func<GroupClient, Task<ReadOnlyMemory<byte>>> call,

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
@@ -9,7 +10,7 @@ namespace Orleans.Raft.Cluster;
 /// to which silo. The answer to a command is a byte for success or refusal; after a refusal the reason
 /// follows.
 /// </summary>
-internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachine
+internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachine, ILeveledStateMachine
 {
     private static readonly byte[] Accepted = [1];
 
@@ -21,6 +22,9 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
     /// <summary>The catalog as applied here.</summary>
     public Catalog Catalog => _catalog;
 
+    /// <inheritdoc/>
+    public int FeatureLevel => _catalog.FeatureLevel;
+
     /// <summary>Why a command was not done, or null if it was.</summary>
     public static string? RefusalOf(ReadOnlyMemory<byte> answer) =>
         answer.Span.SequenceEqual(Accepted) ? null : Encoding.UTF8.GetString(answer.Span[1..]);
@@ -31,6 +35,11 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
         MetaCommand value;
         try
         {
+            if (MetaCodec.IsChange(command))
+            {
+                return Apply(position, MetaCodec.ReadChange(command));
+            }
+
             value = MetaCodec.ReadCommand(command);
         }
         catch (WireFormatException exception)
@@ -60,13 +69,20 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
     public ReadOnlyMemory<byte> Query(ReadOnlyMemory<byte> query) => MetaCodec.Encode(_catalog);
 
     /// <inheritdoc/>
-    public void Snapshot(IBufferWriter<byte> output) => output.Write(MetaCodec.Encode(_catalog));
+    public void Snapshot(IBufferWriter<byte> output) => output.Write(MetaCodec.EncodeSaved(_catalog));
 
     /// <inheritdoc/>
     public void Restore(ReadOnlySequence<byte> snapshot)
     {
+        var saved = MetaCodec.ReadCatalog(snapshot.ToArray());
+        if (FeatureLevels.WhyTooNew(saved.FeatureLevel) is { } reason)
+        {
+            // Reading has dropped the fields that these binaries don't know. The next save would lose them for good.
+            throw new NotSupportedException($"The saved catalog can't be loaded: {reason}.");
+        }
+
         // A state that was saved before a recovery names the former cluster.
-        Change(MetaCodec.ReadCatalog(snapshot.ToArray()) with { Cluster = _catalog.Cluster });
+        Change(saved with { Cluster = _catalog.Cluster });
     }
 
     /// <summary>
@@ -79,6 +95,18 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
     }
 
     private static byte[] Refusal(string reason) => Encoding.UTF8.GetBytes('\0' + reason);
+
+    private byte[] Apply(CommandPosition position, CatalogChange change)
+    {
+        var catalog = _catalog;
+        if (CatalogChanges.TryApply(ref catalog, change, position.Index) is { } refusal)
+        {
+            return Refusal(refusal);
+        }
+
+        Change(Raised(catalog));
+        return Accepted;
+    }
 
     // The first command for a family decides its numbers. A silo that is configured differently logs the difference.
     private void Create(CommandPosition position, CatalogFamily family)
@@ -109,7 +137,7 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
         var place = _catalog.PlaceOf(silo.Silo);
         if (place < 0)
         {
-            var added = _catalog.Silos.Add(silo with { Replica = default });
+            var added = _catalog.Silos.Add(silo with { Replica = default, Claim = default, IsAdded = false });
             Change(Raised(_catalog with { Version = position.Index, Silos = added }));
             return null;
         }

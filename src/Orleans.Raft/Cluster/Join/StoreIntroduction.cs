@@ -124,10 +124,15 @@ internal sealed partial class StoreIntroduction(
 
     /// <summary>
     /// Checks whether another process has taken over the name or the store since this process introduced itself: with a
-    /// copied directory, or as a replacement.
+    /// copied directory, or as a replacement. A silo that the catalog has forgotten meanwhile introduces itself again.
     /// </summary>
     public void Check(Catalog known)
     {
+        if (_hasSeenItself && known.BindingOf(settings.Silo) is null)
+        {
+            (_hasSeenItself, IsDone) = (false, false);
+        }
+
         if (progress.Refusal is not null || known.BindingOf(settings.Silo) is not { } binding)
         {
             return;

@@ -36,6 +36,12 @@ internal interface IClusterMembers
     /// <summary>Whether a silo is dead, or not in membership.</summary>
     bool IsGone(string silo);
 
+    /// <summary>Whether membership still lists a silo, and lists it as dead.</summary>
+    bool IsDead(string silo) => false;
+
+    /// <summary>Drops the address that a silo has sent, since the silo has left.</summary>
+    void Forget(string silo) { }
+
     /// <summary>Takes the address that a silo has sent, which often arrives before membership shows it.</summary>
     void Heard(string silo, string? address);
 }

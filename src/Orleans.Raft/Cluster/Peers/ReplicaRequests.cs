@@ -26,7 +26,10 @@ internal sealed class ReplicaRequests(
         {
             return request.QuestionCase switch
             {
-                PeerRequest.QuestionOneofCase.Report => new PeerAnswer { Report = await ReportAsync(request.Report) },
+                PeerRequest.QuestionOneofCase.Report => new PeerAnswer
+                {
+                    Report = await ReportAsync(request.Report, request.IsBrief),
+                },
                 PeerRequest.QuestionOneofCase.Transfer => new PeerAnswer
                 {
                     Outcome = await TransferAsync(request.Transfer),
@@ -42,7 +45,7 @@ internal sealed class ReplicaRequests(
         }
     }
 
-    private async Task<SiloReport> ReportAsync(string group)
+    private async Task<SiloReport> ReportAsync(string group, bool isBrief)
     {
         IEnumerable<Replica> asked =
             group.Length == 0 ? groups.Replicas
@@ -52,7 +55,12 @@ internal sealed class ReplicaRequests(
         {
             Silo = settings.Silo,
             Waits = progress.Waiting ?? "",
-            Replicas = { await Task.WhenAll(asked.Select(ReportAsync)) },
+            Replicas =
+            {
+                isBrief
+                    ? asked.Select(static replica => replica.ReportBriefly())
+                    : await Task.WhenAll(asked.Select(ReportAsync)),
+            },
         };
     }
 

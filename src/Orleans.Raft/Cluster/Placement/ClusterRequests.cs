@@ -6,18 +6,20 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Operators' requests: to take silos into or out of service, and to skip commands. Each request is written into the
-/// catalog as desired state, and carried out afterwards.
+/// Operators' requests: to take silos into or out of service, to move replicas, and to skip commands. Each request is
+/// written into the catalog as desired state, and carried out afterwards.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="finder">Finds the groups that are named.</param>
 /// <param name="control">Reads and changes the catalog.</param>
+/// <param name="roster">Knows which silos are holders.</param>
 /// <param name="members">Knows which silos run.</param>
 /// <param name="peers">Fetches the replicas' state.</param>
 internal sealed partial class ClusterRequests(
     RaftSiloSettings settings,
     GroupFinder finder,
     ControlGroup control,
+    SiloRoster roster,
     IClusterMembers members,
     PeerClient peers
 )
@@ -25,27 +27,58 @@ internal sealed partial class ClusterRequests(
     /// <summary>How many replicas a family's groups should have, as this silo is configured.</summary>
     public int FactorOf(string family) => settings.Families.GetValueOrDefault(family)?.ReplicationFactor ?? 0;
 
-    /// <summary>Takes a silo into service. Returns how many replicas it will be given.</summary>
+    /// <summary>Takes a silo into service and makes it a holder. Returns how many replicas it will be given.</summary>
     public async Task<int> AdmitAsync(string silo, CancellationToken cancellationToken)
     {
-        var catalog = await control.ReadAsync(cancellationToken);
-        var changes = SiloPlanner.Admit(catalog, silo, FactorOf, settings.Errors);
-        await control.ProposeAsync(new MetaCommand { Changes = changes, Admit = silo }, cancellationToken);
-        return changes.Length;
+        var (catalog, request) = await StoreAsync(
+            catalog => new() { Changes = SiloPlanner.Admit(catalog, silo, FactorOf, settings.Errors), Admit = silo },
+            cancellationToken
+        );
+        if (catalog.FeatureLevel < FeatureLevels.Holders && Holders.Candidates(catalog).Contains(silo))
+        {
+            LogAddedUnnoted(settings.Logger, silo);
+        }
+
+        return request.Changes.Length;
     }
 
     /// <summary>Takes a silo out of service. Returns how many replicas it will lose.</summary>
     public async Task<int> RetireAsync(string silo, CancellationToken cancellationToken)
     {
-        var changes = Retire(await control.ReadAsync(cancellationToken), silo);
-        await control.ProposeAsync(new MetaCommand { Changes = changes, Retire = silo }, cancellationToken);
-        if (changes.Count(static change => change.Add.IsEmpty) is var lacking and > 0)
+        var (catalog, request) = await StoreAsync(
+            // A silo that has left and was forgotten is out of service already.
+            catalog =>
+                catalog.BindingOf(silo) is null && members.IsDead(silo)
+                    ? new()
+                    : new() { Changes = Retire(catalog, silo), Retire = silo },
+            cancellationToken
+        );
+        if (request.Changes.Count(static change => change.Add.IsEmpty) is var lacking and > 0)
         {
             LogFewerReplicas(settings.Logger, silo, lacking);
         }
 
-        await RelieveRetiredAsync(silo, changes, cancellationToken);
-        return changes.Length;
+        WarnOfOthers(catalog, request.Changes);
+        if (catalog.FeatureLevel < FeatureLevels.Holders)
+        {
+            await RelieveRetiredAsync(silo, request.Changes, cancellationToken);
+        }
+
+        return request.Changes.Length;
+    }
+
+    /// <summary>Moves replicas of one group.</summary>
+    public async Task PlaceAsync(PlacementChange change, CancellationToken cancellationToken)
+    {
+        var (catalog, _) = await StoreAsync(
+            catalog =>
+            {
+                SiloPlanner.RequireHolders(catalog, change, settings.Errors);
+                return new() { Changes = [change] };
+            },
+            cancellationToken
+        );
+        WarnOfOthers(catalog, [change]);
     }
 
     /// <summary>
@@ -94,6 +127,67 @@ internal sealed partial class ClusterRequests(
         }
     }
 
+    // Plans a request from the current catalog and stores it; returns both. The command names the catalog's version, so
+    // of two requests that were planned from one catalog the second is planned again (docs/safety.md#catalog-changes).
+    // Until all silos know such commands, it is stored unconditionally.
+    private async Task<(Catalog Catalog, MetaCommand Request)> StoreAsync(
+        Func<Catalog, MetaCommand> plan,
+        CancellationToken cancellationToken
+    )
+    {
+        var end = settings.Clock.Now + settings.RequestTimeout;
+        do
+        {
+            var catalog = await roster.WithClaimsAsync(await control.ReadAsync(cancellationToken));
+            var request = plan(catalog);
+            if (catalog.FeatureLevel < FeatureLevels.Holders)
+            {
+                await control.ProposeAsync(request, cancellationToken);
+                return (catalog, request);
+            }
+
+            if (
+                await control.ProposeAsync(new CatalogChange(catalog.Version, [.. StepsOf(request)]), cancellationToken)
+            )
+            {
+                return (catalog, request);
+            }
+        } while (settings.Clock.Now < end);
+
+        throw settings.Errors.Busy(
+            $"Other requests have kept changing the catalog for {settings.RequestTimeout}. Ask again when fewer "
+                + "replicas are moving. Nothing was changed."
+        );
+    }
+
+    private static IEnumerable<CatalogStep> StepsOf(MetaCommand request)
+    {
+        foreach (var change in request.Changes)
+        {
+            yield return new CatalogStep.Move(change);
+        }
+
+        if (request.Admit.Length > 0)
+        {
+            yield return new CatalogStep.Admit(request.Admit);
+        }
+
+        if (request.Retire.Length > 0)
+        {
+            yield return new CatalogStep.Retire(request.Retire);
+        }
+    }
+
+    private void WarnOfOthers(Catalog catalog, ImmutableArray<PlacementChange> changes)
+    {
+        var holders = Holders.Of(catalog).ToHashSet(StringComparer.Ordinal);
+        var others = changes.SelectMany(static change => change.Add).Where(silo => !holders.Contains(silo));
+        foreach (var (silo, count) in others.CountBy(static silo => silo, StringComparer.Ordinal))
+        {
+            LogPlacedOnOther(settings.Logger, silo, count);
+        }
+    }
+
     private async Task<string?> FindObstacleAsync(Catalog catalog, SkippedCommand request)
     {
         var holders = catalog.MayRun(request.Group).ToArray();
@@ -121,8 +215,8 @@ internal sealed partial class ClusterRequests(
             (report.StoppedEntry, report.StoppedOffset) == (request.Index, request.Offset);
     }
 
-    // Silos that are removed at the same time may have been given each other's replicas. The last request detects that,
-    // and moves those replicas on.
+    // Without versions in commands, silos that are removed at the same time may have been given each other's replicas.
+    // The last request detects that, and moves those replicas on.
     private async Task RelieveRetiredAsync(
         string silo,
         ImmutableArray<PlacementChange> changes,
@@ -160,7 +254,7 @@ internal sealed partial class ClusterRequests(
     {
         try
         {
-            var changes = Retire(catalog, silo);
+            var changes = Retire(await roster.WithClaimsAsync(catalog), silo);
             successors.UnionWith(changes.SelectMany(change => change.Add));
             await control.ProposeAsync(new MetaCommand { Changes = changes }, cancellationToken);
             return null;
@@ -181,4 +275,20 @@ internal sealed partial class ClusterRequests(
             + "it. AddSiloAsync gives them to a silo that has none of the group."
     )]
     private static partial void LogFewerReplicas(ILogger logger, string silo, int groups);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.PlacedOnOther,
+        Level = LogLevel.Warning,
+        Message = "{Silo} is given {Replicas} replicas although it is no holder. If it has a lasting volume, call "
+            + "AddSiloAsync for it. If not, add a holder and call RemoveSiloAsync for {Silo} before it stops for good."
+    )]
+    private static partial void LogPlacedOnOther(ILogger logger, string silo, int replicas);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.AddedUnnoted,
+        Level = LogLevel.Warning,
+        Message = "{Silo} gets its replicas, but can't be recorded as a holder while some silos run an older release. "
+            + "Call AddSiloAsync for it again after the upgrade, or set RaftOptions.HoldsReplicas = true on it."
+    )]
+    private static partial void LogAddedUnnoted(ILogger logger, string silo);
 }

@@ -23,6 +23,7 @@ internal static class SiloPlanner
         IGroupErrors errors
     )
     {
+        RequireWilling(catalog.BindingOf(silo), errors);
         var changes = ImmutableArray.CreateBuilder<PlacementChange>();
         foreach (var family in CatalogGroups.All(catalog).GroupBy(group => group.Name, StringComparer.Ordinal))
         {
@@ -53,15 +54,15 @@ internal static class SiloPlanner
     }
 
     /// <summary>
-    /// Plans the removal of a silo. Each of its replicas moves to the least loaded silo that has no replica of that
-    /// group, if there is such a silo.
+    /// Plans the removal of a silo. Each of its replicas moves to the least loaded holder that has no replica of that
+    /// group. If there is none, it moves to another running silo, provided that a majority of the group stays on holders.
     /// </summary>
     /// <param name="catalog">What is decided.</param>
     /// <param name="silo">The silo that goes.</param>
     /// <param name="isAlive">Whether a silo runs.</param>
     /// <param name="errors">Makes the errors. Refused: the silo holds a group's only replica, and no other silo can
-    /// take it. Busy: the silos that could take a replica don't run, or their former replica is still leaving; going on
-    /// would leave the group with fewer replicas.</param>
+    /// take it, or the group would have no majority on holders. Busy: the holders that could take a replica don't run,
+    /// or their former replica is still leaving; going on would leave the group with fewer replicas.</param>
     public static ImmutableArray<PlacementChange> Retire(
         Catalog catalog,
         string silo,
@@ -71,30 +72,21 @@ internal static class SiloPlanner
     {
         var placements = CatalogGroups.Placements(catalog).ToArray();
         var load = LoadOf(placements);
-        var others = catalog
-            .Silos.Where(other => !other.IsRetired && other.Silo != silo)
-            .Select(other => other.Silo)
-            .ToArray();
-        var successors = others.Where(isAlive).ToArray();
+        var holders = Holders.Of(catalog).Where(other => other != silo).ToArray();
+        var successors = holders.Where(isAlive).ToArray();
+
+        // The newest first: it is the likeliest to have been started as the replacement. Using one silo for all groups
+        // leaves the operator one silo to add or remove.
+        var others = Holders.Candidates(catalog).Where(other => other != silo && isAlive(other)).Reverse().ToArray();
         var changes = ImmutableArray.CreateBuilder<PlacementChange>();
         foreach (var placement in placements.Where(placement => placement.StayingOn(silo) is not null))
         {
-            var free = others.Where(other => !placement.IsOn(other)).ToArray();
+            var free = holders.Where(other => !placement.IsOn(other)).ToArray();
             var successor = free.Where(successors.Contains).MinBy(other => load.GetValueOrDefault(other));
-            if (successor is null && successors.FirstOrDefault(other => IsLeaving(placement, other)) is { } former)
+            if (successor is null)
             {
-                throw StillLeaving(placement, former, errors);
-            }
-
-            // A replica on a silo that does not run may leave without a successor: two silos that are gone for good
-            // must not keep each other in service.
-            if (successor is null && free.Length > 0 && isAlive(silo))
-            {
-                throw errors.Busy(
-                    $"{placement.Group} has a replica on {silo}, and no silo that could take it runs: "
-                        + $"{string.Join(", ", free)}. Start one of them or another silo, or remove them first, then ask "
-                        + $"again. Nothing was changed."
-                );
+                RequireNoHolderLater(placement, silo, isAlive(silo) ? free : [], successors, errors);
+                successor = others.FirstOrDefault(other => !placement.IsOn(other));
             }
 
             if (successor is null && placement.Staying().Count() == 1)
@@ -105,7 +97,9 @@ internal static class SiloPlanner
                 );
             }
 
-            changes.Add(new PlacementChange(placement.Group, successor is null ? [] : [successor], [silo]));
+            var change = new PlacementChange(placement.Group, successor is null ? [] : [successor], [silo]);
+            RequireHolders(catalog, change, errors);
+            changes.Add(change);
             if (successor is not null)
             {
                 load[successor] = load.GetValueOrDefault(successor) + 1;
@@ -114,6 +108,44 @@ internal static class SiloPlanner
 
         return changes.ToImmutable();
     }
+
+    /// <summary>
+    /// Refuses a move to a silo that is no holder, unless a majority of the group stays on holders: then the group
+    /// survives the loss of all other silos (docs/safety.md#holders).
+    /// </summary>
+    public static void RequireHolders(Catalog catalog, PlacementChange change, IGroupErrors errors)
+    {
+        var others = change.Add.Select(catalog.BindingOf).OfType<SiloBinding>().Where(silo => !Holders.Includes(silo));
+        if (others.FirstOrDefault() is not { } other || CatalogMoves.TryMove(ref catalog, change) is not null)
+        {
+            // An impossible move is refused by the control group, with its own reason.
+            return;
+        }
+
+        RequireWilling(other, errors);
+        var staying = catalog.PlacementOf(change.Group)!.Staying().Select(static replica => replica.Silo).ToArray();
+        if (staying.Intersect(Holders.Of(catalog)).Count() <= staying.Length / 2)
+        {
+            throw errors.Refused(
+                $"{change.Group} would be on {string.Join(", ", staying)}, with no majority on holders. If "
+                    + $"{other.Silo} has a lasting volume, call AddSiloAsync for it first, or start it with "
+                    + "RaftOptions.HoldsReplicas = true. Nothing was changed."
+            );
+        }
+    }
+
+    /// <summary>
+    /// Replicas that the control group should have because a family has them: the most that all groups of one family
+    /// have. A family that survives two failures is of little use while its catalog survives one.
+    /// </summary>
+    public static int LargestFactor(Catalog catalog) =>
+        CatalogGroups
+            .Placements(catalog)
+            .Where(static placement => placement.Group != CatalogGroups.MetaId)
+            .GroupBy(static placement => placement.Group.Name, StringComparer.Ordinal)
+            .Select(static family => family.Min(static placement => placement.Staying().Count()))
+            .DefaultIfEmpty()
+            .Max();
 
     /// <summary>Groups with fewer replicas than they should have, each with the silos of its replicas.</summary>
     public static IReadOnlyDictionary<RaftGroupId, string[]> FindLacking(
@@ -137,6 +169,41 @@ internal static class SiloPlanner
             .SelectMany(placement => placement.Staying())
             .Select(replica => replica.Silo)
             .FirstOrDefault(silo => silos.Contains(silo) && catalog.BindingOf(silo)!.IsRetired);
+
+    private static void RequireWilling(SiloBinding? silo, IGroupErrors errors)
+    {
+        if (silo is { Claim: HolderClaim.Declines })
+        {
+            throw errors.Refused(
+                $"{silo.Silo} takes no replicas: its RaftOptions.HoldsReplicas is false. Nothing was changed."
+            );
+        }
+    }
+
+    // Throws if a holder could take the replica later. For a silo that does not run, absent holders are not passed in:
+    // two silos that are gone for good must not keep each other in service.
+    private static void RequireNoHolderLater(
+        GroupPlacement placement,
+        string silo,
+        string[] absent,
+        string[] running,
+        IGroupErrors errors
+    )
+    {
+        if (running.FirstOrDefault(other => IsLeaving(placement, other)) is { } former)
+        {
+            throw StillLeaving(placement, former, errors);
+        }
+
+        if (absent.Length > 0)
+        {
+            throw errors.Busy(
+                $"{placement.Group} has a replica on {silo}, and no silo that could take it runs: "
+                    + $"{string.Join(", ", absent)}. Start one of them or another holder, or remove them first, then "
+                    + "ask again. Nothing was changed."
+            );
+        }
+    }
 
     private static void TakeShare(
         ImmutableArray<PlacementChange>.Builder changes,
@@ -178,8 +245,12 @@ internal static class SiloPlanner
     {
         if (group == CatalogGroups.MetaId)
         {
-            var founders = catalog.Silos.Count(silo => !silo.Replica.IsNone);
-            return Math.Max(founders, CatalogGroups.DefaultReplicationFactor);
+            return catalog
+                .Families.Select(family => FactorOf(catalog, new RaftGroupId(family.Name, 0), configured))
+                .Append(LargestFactor(catalog))
+                .Append(catalog.Silos.Count(static silo => silo.IsFounder))
+                .Append(CatalogGroups.DefaultReplicationFactor)
+                .Max();
         }
 
         var family = catalog.Families.First(family => family.Name == group.Name);

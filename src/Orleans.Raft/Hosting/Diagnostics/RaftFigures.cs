@@ -54,14 +54,25 @@ internal static class RaftFigures
             OfChannels(channel => channel.PeerIncarnation.IsDefault ? 0 : 1)
         );
 
+        metrics.Show(
+            "orleans-raft-under-replicated",
+            "{group}",
+            "Groups of the whole cluster that lack a working copy.",
+            () => silo.Survey.Judge().UnderReplicated.Length
+        );
+        metrics.Show(
+            "orleans-raft-without-majority",
+            "{group}",
+            "Groups of the whole cluster of which no majority runs.",
+            () => silo.Survey.Judge().WithoutMajority.Length
+        );
+
+        // Leaves out silent silos that the cluster can do without: an alert on their channels would never end.
         IEnumerable<KeyValuePair<string, double>> OfChannels(Func<ChannelSender, double> figure) =>
             silo
-                .Channels.Senders.Where(channel => channel.Value.SilentSince is null || !HasLeft(channel.Key))
+                .Channels.Senders.Where(channel =>
+                    channel.Value.SilentSince is null || silo.Roster.IsNeeded(channel.Key)
+                )
                 .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
-
-        // Leaves removed silos out: an alert on the channel to such a silo would never end.
-        bool HasLeft(string peer) =>
-            silo.Catalog.Current?.BindingOf(peer) is { IsRetired: true }
-            && groups.All.All(group => group.Descriptor.ReplicaOn(peer).IsNone);
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Hosting;
 
@@ -43,6 +44,9 @@ internal sealed record RaftHealth
     /// </summary>
     public string? FewCopies { get; init; }
 
+    /// <summary>What the groups of the whole cluster lack. It does not concern this silo's readiness.</summary>
+    public CopyFindings Cluster { get; init; } = CopyFindings.None;
+
     /// <summary>True when a restart or a human is needed.</summary>
     public bool IsBroken => StoreFailure is not null || Shortage is not null || IsStalled || Faulted.Count > 0;
 
@@ -66,6 +70,7 @@ internal sealed record RaftHealth
             Faulted.Count == 0 ? null : $"{Faulted.Count} replicas have faulted: {faulted}",
             Waits is null ? null : $"it waits: {Waits}",
             NotReady.Count == 0 ? null : $"{NotReady.Count} replicas are not caught up: {behind}",
+            .. Cluster.Describe(),
             FewCopies,
         ];
         var wrongs = findings.OfType<string>().ToArray();

@@ -6,13 +6,13 @@ namespace Orleans.Raft.Hosting;
 internal sealed class RaftHealthCheck(RaftHost host, bool asksReadiness) : IHealthCheck
 {
     /// <inheritdoc/>
-    public Task<HealthCheckResult> CheckHealthAsync(
+    public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context,
         CancellationToken cancellationToken = default
     )
     {
         ArgumentNullException.ThrowIfNull(context);
-        var health = host.GetHealth();
+        var health = asksReadiness ? host.GetHealth() : await host.GetHealthWithClusterAsync(cancellationToken);
         var data = new Dictionary<string, object>(StringComparer.Ordinal)
         {
             ["silo"] = health.Silo,
@@ -28,14 +28,30 @@ internal sealed class RaftHealthCheck(RaftHost host, bool asksReadiness) : IHeal
             data[$"not ready {group}"] = why;
         }
 
+        foreach (var (silo, trouble) in health.Cluster.Silos)
+        {
+            data[$"silo {silo}"] = trouble;
+        }
+
+        if (!asksReadiness)
+        {
+            data["underReplicated"] = health.Cluster.UnderReplicated.Length;
+            data["withoutMajority"] = health.Cluster.WithoutMajority.Length;
+        }
+
         var isWell = asksReadiness ? health.IsReady : !health.IsBroken;
 
         // A silo that fails the liveness check is restarted. So a fault that survives restarts only degrades the check:
         // otherwise all silos, which stop at the same command, would be restarted for ever.
         var status =
-            isWell ? (asksReadiness || health.FewCopies is null ? HealthStatus.Healthy : HealthStatus.Degraded)
+            isWell
+                ? (
+                    asksReadiness || health is { FewCopies: null, Cluster.IsWell: true }
+                        ? HealthStatus.Healthy
+                        : HealthStatus.Degraded
+                )
             : asksReadiness || health.MayRestartHelp ? context.Registration.FailureStatus
             : HealthStatus.Degraded;
-        return Task.FromResult(new HealthCheckResult(status, health.Describe(), data: data));
+        return new HealthCheckResult(status, health.Describe(), data: data);
     }
 }

@@ -77,20 +77,24 @@ internal sealed class RaftHealthReporter(
             return null;
         }
 
-        var free = catalog
-            .Silos.Where(binding => !binding.IsRetired && silos.FindActive(binding.Silo) is not null)
-            .Select(binding => binding.Silo)
-            .ToArray();
+        var holders = Holders.Of(catalog).Where(silos.IsActive).ToArray();
+        return Advise(lacking, holders, "although there are silos enough")
+            ?? Advise(
+                lacking,
+                [.. Holders.Candidates(catalog).Where(silos.IsActive)],
+                "although other silos run, which are no holders. If they have lasting volumes"
+            );
+    }
+
+    private static string? Advise(Lacking lacking, string[] free, string remark)
+    {
         var helped = lacking.Groups.Where(group => free.Except(group.Value).Any()).ToArray();
+        var silos = helped.SelectMany(group => free.Except(group.Value)).Distinct().Order(StringComparer.Ordinal);
         return helped.Length == 0
             ? null
             : $"{helped.Length} groups have fewer copies than configured, {helped[0].Key} only on "
-                + $"{string.Join(", ", helped[0].Value)}, although there are silos enough: call "
-                + "IRaftManagementGrain.AddSiloAsync for "
-                + string.Join(
-                    ", ",
-                    helped.SelectMany(group => free.Except(group.Value)).Distinct().Order(StringComparer.Ordinal)
-                );
+                + $"{string.Join(", ", helped[0].Value)}, {remark}: call IRaftManagementGrain.AddSiloAsync for "
+                + string.Join(", ", silos);
     }
 
     private sealed record Lacking(Catalog Catalog, IReadOnlyDictionary<RaftGroupId, string[]> Groups);

@@ -22,7 +22,10 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     [Alias("GetGroup")]
     Task<RaftGroupStatus> GetGroupAsync(string name, int index);
 
-    /// <summary>All silos that the cluster knows: those in membership, and those that are bound to a store.</summary>
+    /// <summary>
+    /// All silos that the cluster knows: those that start or run, and those that are bound to a store. A silo that is no
+    /// holder and has no replica is forgotten once it has been gone for <c>RaftOptions.ReplacementDelay</c>.
+    /// </summary>
     [Alias("GetSilos")]
     Task<ImmutableArray<RaftSiloStatus>> GetSilosAsync();
 
@@ -63,28 +66,30 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     Task ReplaceReplicaAsync(string name, int index, string oldSilo, string newSilo);
 
     /// <summary>
-    /// Takes a silo into service. The silo gets a replica of each group that has too few, and its share of the other
+    /// Takes a silo into service and makes it a holder. The silo gets a replica of each group that has too few, and its share of the other
     /// replicas, taken from the silos that hold the most. Completes when the desired state is stored; the status of
     /// silos and groups shows the progress.
     /// </summary>
     /// <returns>Number of replicas that it will be given.</returns>
-    /// <exception cref="RaftException">The silo has not run yet; nothing was changed.</exception>
+    /// <exception cref="RaftException">The silo has not run yet, or its <c>HoldsReplicas</c> is false; nothing was changed.</exception>
     /// <exception cref="RaftBusyException">A former replica on the silo is still leaving; nothing was changed. Try
     /// again when all groups are whole.</exception>
     [Alias("AddSilo")]
     Task<int> AddSiloAsync(string silo);
 
     /// <summary>
-    /// Takes a silo out of service. Each of its replicas moves to a silo that has none of that group; if there is no
-    /// such silo, the replica is removed. Completes when the desired state is stored. Once the silo holds no replica it
-    /// can be stopped for good; if it is a voter of <c>UseRaftClustering</c>, give its vote to another silo first.
+    /// Takes a silo out of service. Each of its replicas moves to a holder that has none of that group. If there is no
+    /// such holder, it moves to another running silo, with a warning; if there is none either, the replica is removed.
+    /// Completes when the desired state is stored. Once the silo holds no replica it can be stopped for good; if it is
+    /// a voter of <c>UseRaftClustering</c>, give its vote to another silo first.
     /// </summary>
     /// <returns>Number of replicas that it will lose.</returns>
-    /// <exception cref="RaftException">The silo is not known, or holds the only replica of a group; nothing was
-    /// changed.</exception>
-    /// <exception cref="RaftBusyException">An earlier move is still under way, or the silos that could take a replica
-    /// over do not run, and nothing was changed: ask again when all groups are whole. Or other silos were removed at
-    /// the same time; then the message names the one that is to be removed once more.</exception>
+    /// <exception cref="RaftException">The silo is not known or holds the only replica of a group, or a group would
+    /// have no majority on holders; nothing was changed.</exception>
+    /// <exception cref="RaftBusyException">An earlier move is still under way, or the holders that could take a replica
+    /// over do not run, and nothing was changed: ask again when all groups are fully replicated. During an upgrade it
+    /// may also mean that other silos were removed at the same time; then the message names the one that is to be
+    /// removed once more.</exception>
     [Alias("RemoveSilo")]
     Task<int> RemoveSiloAsync(string silo);
 

@@ -55,13 +55,15 @@ internal sealed class RaftManagement(
         return [.. groups.Select(group => StatusMerge.Of(group, byGroup[group.Id.ToString()]))];
     }
 
-    /// <summary>All silos as of now: those in membership, and those that the catalog knows.</summary>
+    /// <summary>All silos as of now: those that start or run, and those that the catalog knows.</summary>
     public async Task<IReadOnlyList<RaftSiloStatus>> GetSilosAsync()
     {
         var members = silos.Members;
-        var catalog = raft.Catalog.Current;
+        var catalog = raft.Catalog.Current is { } known ? await raft.Roster.WithClaimsAsync(known) : null;
         var names = members
-            .Keys.Concat((catalog?.Silos ?? []).Select(silo => silo.Silo))
+            .Where(member => member.Value.Status != SiloStatus.Dead || catalog is null)
+            .Select(static member => member.Key)
+            .Concat((catalog?.Silos ?? []).Select(silo => silo.Silo))
             .Distinct(StringComparer.Ordinal)
             .Order(StringComparer.Ordinal)
             .ToArray();
@@ -81,7 +83,10 @@ internal sealed class RaftManagement(
                         ?? 0,
                     catalog is null ? null : Math.Max(CountPlaced(catalog, name), report?.Replicas.Count ?? 0),
                     report?.Waits ?? ""
-                );
+                )
+                {
+                    IsHolder = catalog?.BindingOf(name) is { } binding && Holders.Includes(binding),
+                };
             }),
         ];
     }
@@ -140,7 +145,7 @@ internal sealed class RaftManagement(
         CancellationToken cancellationToken
     )
     {
-        await raft.Control.ProposeAsync(new MetaCommand { Changes = [change] }, cancellationToken);
+        await raft.Requests.PlaceAsync(change, cancellationToken);
         using var timer = new PeriodicTimer(settings.TickInterval * 4, settings.Time);
         while (true)
         {

@@ -62,8 +62,8 @@ internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
         StatusTable.Of(await host.Management.GetSilosAsync(), await host.Management.GetStatusAsync());
 
     private Task PlaceAsync(string name, int index, ImmutableArray<string> add, ImmutableArray<string> leave) =>
-        host.Opened.Control.ProposeAsync(
-            new MetaCommand { Changes = [new PlacementChange(host.Groups.GetGroup(name, index).Id, add, leave)] },
+        host.Opened.Requests.PlaceAsync(
+            new PlacementChange(host.Groups.GetGroup(name, index).Id, add, leave),
             CancellationToken.None
         );
 }

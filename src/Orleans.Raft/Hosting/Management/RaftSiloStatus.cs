@@ -25,6 +25,12 @@ public sealed record RaftSiloStatus(
     string Waits
 )
 {
+    /// <summary>
+    /// True when the silo is a holder: it may be given replicas. See <c>RaftOptions.HoldsReplicas</c>.
+    /// </summary>
+    [Id(0)]
+    public bool IsHolder { get; init; }
+
     /// <summary>One line: <c>s1 Active 127.0.0.1:11111@3 leads=6 replicas=17</c>.</summary>
     public string Describe() =>
         string.Create(

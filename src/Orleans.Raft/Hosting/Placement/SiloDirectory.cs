@@ -85,7 +85,13 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
     }
 
     /// <inheritdoc/>
-    public bool IsGone(string silo) => Members.GetValueOrDefault(silo) is not { Status: not SiloStatus.Dead };
+    public bool IsGone(string silo) => !LivingOf(Membership.CurrentSnapshot).Contains(silo);
+
+    /// <inheritdoc/>
+    public bool IsDead(string silo) => Members.GetValueOrDefault(silo) is { Status: SiloStatus.Dead };
+
+    /// <inheritdoc/>
+    public void Forget(string silo) => _heard.TryRemove(silo, out _);
 
     /// <summary>
     /// The address that a silo most likely has now; of several, that of the latest start. Null if none is known.

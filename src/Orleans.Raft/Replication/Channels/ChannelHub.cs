@@ -15,8 +15,15 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     private volatile SiloPhase _phase;
     private volatile bool _isClosed;
 
+    // Above the sessions of all channels that were dropped: a peer ignores sessions below the last that it has seen, and
+    // the peer of a dropped channel may turn out to be alive.
+    private long _firstSession = 1;
+
     /// <summary>Raised on any thread when the channels need the next tick soon, also after an idle time.</summary>
     public event Action? TicksNeeded;
+
+    /// <summary>Raised on the channels' scheduler when the channel to a silo was dropped.</summary>
+    public event Action<string>? Dropped;
 
     /// <summary>The sending halves, for ticks and figures.</summary>
     public IEnumerable<KeyValuePair<string, ChannelSender>> Senders => _senders;
@@ -85,6 +92,25 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
 
     /// <summary>Whether a silo answers on its channel.</summary>
     public bool IsAlive(string peer) => To(peer) is { SilentSince: null };
+
+    /// <summary>
+    /// Drops the channel to a silo that has left, unless it answers. The next batch to or from that silo makes a new one.
+    /// </summary>
+    public void Drop(string peer) =>
+        _open?.Scheduler.Post(
+            _ =>
+            {
+                if (_senders.TryGetValue(peer, out var sender) && sender.SilentSince is not null)
+                {
+                    // Leaves room for sessions that work which is still queued for the sender begins.
+                    Volatile.Write(ref _firstSession, Math.Max(_firstSession, sender.Session + 16));
+                    _senders.TryRemove(peer, out var _);
+                    _receivers.Remove(peer);
+                    Dropped?.Invoke(peer);
+                }
+            },
+            null
+        );
 
     /// <inheritdoc/>
     public bool TrySend(string silo, in ChannelFrame frame) => To(silo)?.TrySend(frame) ?? false;
@@ -176,7 +202,15 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
             ? sender
             : _senders.GetOrAdd(
                 peer,
-                new ChannelSender(peer, open.Settings, open.Transport, open.Scheduler, clock, events)
+                new ChannelSender(
+                    peer,
+                    open.Settings,
+                    open.Transport,
+                    open.Scheduler,
+                    clock,
+                    events,
+                    Volatile.Read(ref _firstSession)
+                )
             );
 
     private sealed record Opening(ChannelSettings Settings, IChannelTransport Transport, IReplicaScheduler Scheduler);

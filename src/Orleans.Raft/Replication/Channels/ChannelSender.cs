@@ -42,7 +42,7 @@ internal sealed class ChannelSender
     private readonly ChannelFlow _flow;
     private readonly ChannelDeadline _deadline;
     private readonly ChannelParts _parts;
-    private readonly OpenBatches _open = new();
+    private readonly OpenBatches _open;
     private readonly ReceivedBatches _received = new();
 
     // The peer's incarnation once it has a batch of this session; default while the channel is broken.
@@ -65,9 +65,11 @@ internal sealed class ChannelSender
         IChannelTransport transport,
         IReplicaScheduler scheduler,
         IReplicaClock clock,
-        IChannelEvents events
+        IChannelEvents events,
+        long firstSession = 1
     )
     {
+        _open = new OpenBatches(firstSession);
         _peer = peer;
         _settings = settings;
         _transport = transport;
@@ -83,6 +85,9 @@ internal sealed class ChannelSender
 
     /// <summary>Frames that were refused, lost with a break, or addressed to an incarnation that is over.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
+
+    /// <summary>The number of its present session. Read on the channels' scheduler.</summary>
+    public long Session => _open.Session;
 
     /// <summary>Bytes of load waiting or on their way.</summary>
     public long WindowBytes

@@ -17,7 +17,7 @@ internal readonly record struct OpenBatch(
 );
 
 /// <summary>The batches of a channel that are on their way. Used under the channel's lock.</summary>
-internal sealed class OpenBatches
+internal sealed class OpenBatches(long firstSession = 1)
 {
     // A receipt of the slowest tolerated peer may arrive this many sessions late.
     private const int MaxLate = 5;
@@ -30,7 +30,7 @@ internal sealed class OpenBatches
     private readonly List<(long Session, OpenBatch Batch)> _late = [];
 
     /// <summary>Grows when batches were lost.</summary>
-    public long Session { get; private set; } = 1;
+    public long Session { get; private set; } = firstSession;
 
     /// <summary>All that are on their way.</summary>
     public int Count => _batches.Count;

@@ -124,12 +124,14 @@ internal sealed partial class GroupClient
         }
 
         var commands = new Command[batch.Count];
+        var format = CommandCodec.FirstFormat;
         for (var i = 0; i < commands.Length; i++)
         {
             commands[i] = new Command(_session, batch[i].Sequence, _lowWater, batch[i].Data);
+            format = Math.Max(format, _settings.EntryFormatOf?.Invoke(batch[i].Data) ?? format);
         }
 
-        var bytes = CommandCodec.Encode(commands);
+        var bytes = CommandCodec.Encode(commands, format);
         if (_isProbing)
         {
             batch[0].Encoded = bytes;

@@ -50,6 +50,9 @@ internal sealed record GroupClientSettings
     /// </summary>
     public long FirstRequest { get; init; } = 1;
 
+    /// <summary>The least format of an entry with a given command; null if the first format serves all.</summary>
+    public Func<ReadOnlyMemory<byte>, int>? EntryFormatOf { get; init; }
+
     /// <summary>Commands waiting at once; more are refused.</summary>
     public int MaxWaiting { get; init; } = 100_000;
 

@@ -165,6 +165,21 @@ internal enum RaftEvent
     /// <summary>A configuration key is null, which is not the option's default.</summary>
     NullSetting = 181143,
 
+    /// <summary>Silos that have left were deleted from the catalog.</summary>
+    SilosForgotten = 181071,
+
+    /// <summary>A request has placed replicas on a silo that is no holder.</summary>
+    PlacedOnOther = 181072,
+
+    /// <summary>A new family can't be created yet.</summary>
+    FamilyWaits = 181073,
+
+    /// <summary>The control group gets further replicas.</summary>
+    ControlGroupGrows = 181074,
+
+    /// <summary>A silo was added before the catalog could note that.</summary>
+    AddedUnnoted = 181075,
+
     /// <summary>A configuration key names no option.</summary>
     UnknownSetting = 181080,
 

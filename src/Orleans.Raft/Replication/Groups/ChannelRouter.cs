@@ -40,8 +40,8 @@ internal sealed partial class ChannelRouter(
     // The process that sends on each silo's channel; used on the channels' scheduler only.
     private readonly Dictionary<string, PeerProcess> _processes = new(StringComparer.Ordinal);
 
-    // Silos that the groups count as lost; used by the ticker only.
-    private readonly HashSet<string> _lost = new(StringComparer.Ordinal);
+    // Silos that the groups count as lost.
+    private readonly ConcurrentDictionary<string, bool> _lost = new(StringComparer.Ordinal);
 
     /// <summary>Raised on the channels' scheduler when the first batch of a silo's new process arrives.</summary>
     public event Action<string, PeerProcess>? ProcessChanged;
@@ -62,13 +62,21 @@ internal sealed partial class ChannelRouter(
             // time, or the silo's process is known to be gone.
             if (channel.SilentSince is not { } since)
             {
-                _lost.Remove(peer);
+                _lost.TryRemove(peer, out _);
             }
-            else if (clock.Now - since >= lostAfter && _lost.Add(peer))
+            else if (clock.Now - since >= lostAfter && _lost.TryAdd(peer, true))
             {
                 PostSiloChanged(peer, isLost: true);
             }
         }
+    }
+
+    /// <summary>Forgets a silo whose channel was dropped. Runs on the channels' scheduler.</summary>
+    public void Forget(string peer)
+    {
+        _reached.TryRemove(peer, out _);
+        _lost.TryRemove(peer, out _);
+        _processes.Remove(peer);
     }
 
     /// <inheritdoc/>

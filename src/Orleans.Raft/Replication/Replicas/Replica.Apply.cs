@@ -162,7 +162,7 @@ internal sealed partial class Replica
     // sent to it as before, so that the group keeps its majority, but it applies nothing more and answers no reads.
     private string? WhyApplyBlocked(in Entry entry, in CommandBatch batch)
     {
-        if (batch.Format > CommandCodec.Format)
+        if (batch.Format > CommandCodec.Format || _state.FeatureLevel > FeatureLevels.Known)
         {
             ReplicaEvents.LogNeedsUpgrade(_context.Logger, Group, Id, Node.Term, entry.Id);
             return $"must be upgraded: entry {entry.Id} has a newer format than this silo reads";

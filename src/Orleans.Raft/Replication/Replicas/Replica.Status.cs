@@ -99,6 +99,26 @@ internal sealed partial class Replica
     /// <exception cref="RaftException">It has faulted or stopped.</exception>
     public Task<ReplicaReport> ReportAsync() => AskAsync(Report);
 
+    /// <summary>
+    /// Whether the replica is a working copy, from any thread and without waiting for the replica, which may hang.
+    /// </summary>
+    public ReplicaReport ReportBriefly()
+    {
+        var state = _confState;
+        return new ReplicaReport
+        {
+            Group = Group.ToString(),
+            Replica = Id.Value,
+            Voters = { state.Voters.Union(state.VotersOutgoing).Select(static voter => voter.Value) },
+            Applied = Volatile.Read(ref _applied),
+            Fault =
+                _fault is null && !IsHanging ? ""
+                : _fault is null ? "hangs"
+                : "has faulted",
+            HeldUp = _fault is null ? WhyNotReady(GroupRuntime.ReadyLag) ?? "" : "",
+        };
+    }
+
     // True while committed entries can't be applied: the silo must be upgraded, or the backing storage exceeds
     // MaxBacklog or StallLimit.
     private bool IsApplyStalled => _applyBlockedReason is not null || StalledFor is not null;

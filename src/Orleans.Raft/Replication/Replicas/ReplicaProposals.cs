@@ -114,7 +114,7 @@ internal sealed class ReplicaProposals(
         }
 
         var bytes = fresh.Sum(static command => (long)CommandCodec.Size(command));
-        _gathered.Add(new GatheredCommands(silo, fresh, bytes, fresh.Count == count ? data : default));
+        _gathered.Add(new GatheredCommands(silo, fresh, batch.Format, bytes, fresh.Count == count ? data : default));
         _gatheredBytes += bytes;
     }
 
@@ -265,7 +265,10 @@ internal sealed class ReplicaProposals(
     {
         var data = gathered is [{ Encoded.IsEmpty: false } alone]
             ? alone.Encoded
-            : CommandCodec.Encode(gathered.SelectMany(static part => part.Commands).ToArray());
+            : CommandCodec.Encode(
+                gathered.SelectMany(static part => part.Commands).ToArray(),
+                gathered.Max(static part => part.Format)
+            );
         var result = Append(data);
         if (result.IsAccepted)
         {
@@ -406,11 +409,13 @@ internal sealed class ReplicaProposals(
     /// <summary>Commands of one batch that go into the next entry.</summary>
     /// <param name="Silo">The silo that gets the answers; null is this silo.</param>
     /// <param name="Commands">The commands.</param>
+    /// <param name="Format">The format that their entry needs.</param>
     /// <param name="Bytes">Bytes that they take in an entry.</param>
     /// <param name="Encoded">Their bytes as received, if these can be the data of an entry; else empty.</param>
     private readonly record struct GatheredCommands(
         string? Silo,
         List<Command> Commands,
+        int Format,
         long Bytes,
         ReadOnlyMemory<byte> Encoded
     );

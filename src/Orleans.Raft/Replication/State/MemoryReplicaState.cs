@@ -23,6 +23,9 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
     public override long SavedBytes => Volatile.Read(ref _savedBytes);
 
     /// <inheritdoc/>
+    public override int FeatureLevel => (_machine as ILeveledStateMachine)?.FeatureLevel ?? 0;
+
+    /// <inheritdoc/>
     public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command) =>
         _machine.Apply(position, command);
 

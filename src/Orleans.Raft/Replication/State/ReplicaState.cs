@@ -26,6 +26,9 @@ internal abstract class ReplicaState(IStateStore store, long generation)
     /// <summary>Bytes that were saved last, where saving is a step of its own; read from any thread.</summary>
     public virtual long SavedBytes => 0;
 
+    /// <summary>The feature level that the state requires of binaries that change it; 0 for none.</summary>
+    public virtual int FeatureLevel => 0;
+
     /// <summary>The silo's state store.</summary>
     protected IStateStore Store { get; } = store;
 

@@ -9,8 +9,17 @@ namespace Orleans.Raft.Wire;
 /// </summary>
 internal static class CommandCodec
 {
-    /// <summary>The format that this code writes, and the highest that it reads.</summary>
-    public const int Format = 1;
+    /// <summary>The format of entries that every release applies.</summary>
+    public const int FirstFormat = 1;
+
+    /// <summary>
+    /// The format of an entry with a <see cref="CatalogChange"/>. Its layout is that of the first; the number only makes
+    /// binaries stop that would misread the command.
+    /// </summary>
+    public const int CatalogChangesFormat = 2;
+
+    /// <summary>The highest format that this code reads.</summary>
+    public const int Format = CatalogChangesFormat;
 
     private const int FormatField = 1;
     private const int CommandsField = 2;
@@ -21,13 +30,19 @@ internal static class CommandCodec
     public static int Size(in Command command) => WireWriter.BytesFieldSize(WireWriter.Size(command, WriteCommand));
 
     /// <summary>Encodes a batch.</summary>
-    public static byte[] Encode(ReadOnlySpan<Command> commands) => WireWriter.Encode(commands, WriteCommands);
+    public static byte[] Encode(ReadOnlySpan<Command> commands, int format = FirstFormat)
+    {
+        // The batch begins with the format's tag and its value, one byte each.
+        var bytes = WireWriter.Encode(commands, WriteCommands);
+        bytes[1] = (byte)format;
+        return bytes;
+    }
 
     /// <summary>Encodes the registration of a session, which is an entry of its own.</summary>
     public static byte[] Encode(SessionRegistration registration) =>
         new Schema.CommandBatch
         {
-            Format = Format,
+            Format = FirstFormat,
             Registration = new() { Nonce = registration.Nonce.ToBytes(), Silo = registration.Silo },
         }.ToByteArray();
 
@@ -35,7 +50,7 @@ internal static class CommandCodec
     /// Encodes a mark, which is an entry of its own: every replica takes a checksum of its state there.
     /// </summary>
     public static byte[] EncodeMark(Guid mark) =>
-        new Schema.CommandBatch { Format = Format, Mark = mark.ToBytes() }.ToByteArray();
+        new Schema.CommandBatch { Format = FirstFormat, Mark = mark.ToBytes() }.ToByteArray();
 
     /// <summary>
     /// Reads all data of an entry at once, so that no entry is applied in part. Leaders call it before they propose,
@@ -48,7 +63,7 @@ internal static class CommandCodec
     {
         room?.Clear();
         var reader = new WireReader(input, "CommandBatch");
-        var batch = new CommandBatch(room ?? new(1)) { Format = Format };
+        var batch = new CommandBatch(room ?? new(1)) { Format = FirstFormat };
         while (reader.Next())
         {
             switch (reader.Field)
@@ -82,7 +97,7 @@ internal static class CommandCodec
 
     private static void WriteCommands(ref WireWriter writer, in ReadOnlySpan<Command> commands)
     {
-        writer.Number(FormatField, Format);
+        writer.Number(FormatField, FirstFormat);
         foreach (ref readonly var command in commands)
         {
             writer.Nested(CommandsField, command, WriteCommand);

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Wire;
 /// Encodes and reads the catalog's values and commands, and what silos keep beside their logs (<c>meta.proto</c>),
 /// through the generated classes. Equal values give equal bytes.
 /// </summary>
-internal static class MetaCodec
+internal static partial class MetaCodec
 {
     /// <summary>Encodes a genesis.</summary>
     public static byte[] Encode(Genesis value) => ToSchema(value).ToByteArray();
@@ -27,6 +27,7 @@ internal static class MetaCodec
             },
             FeatureLevel = (uint)value.FeatureLevel,
             Skipped = { value.Skipped.Select(ToSchema) },
+            ControlFactor = (uint)value.ControlFactor,
         }.ToByteArray();
 
     /// <summary>Encodes a command.</summary>
@@ -131,12 +132,15 @@ internal static class MetaCodec
             [.. read.Silos.Select(ToValue)],
             [.. read.Families.Select(ToValue)],
             ImmutableDictionary<RaftGroupId, GroupPlacement>.Empty.SetItems(
-                read.Placements.Select(ToValue).Select(placement => KeyValuePair.Create(placement.Group, placement))
+                read.Placements.Where(static placement => placement.Group != Barrier)
+                    .Select(ToValue)
+                    .Select(placement => KeyValuePair.Create(placement.Group, placement))
             )
         )
         {
             FeatureLevel = read.FeatureLevel.ToCount(),
             Skipped = [.. read.Skipped.Select(ToValue)],
+            ControlFactor = read.ControlFactor.ToCount(),
         };
 
     private static MetaCommand ToValue(Schema.MetaCommand read) =>
@@ -167,6 +171,8 @@ internal static class MetaCodec
             IsRetired = value.IsRetired,
             FeatureLevel = (uint)value.FeatureLevel,
             IsGone = value.IsGone,
+            Claim = (uint)value.Claim,
+            IsAdded = value.IsAdded,
         };
 
     private static SiloBinding ToValue(Schema.SiloBinding read) =>
@@ -181,6 +187,8 @@ internal static class MetaCodec
             IsRetired = read.IsRetired,
             FeatureLevel = read.FeatureLevel.ToCount(),
             IsGone = read.IsGone,
+            Claim = ToClaim(read.Claim),
+            IsAdded = read.IsAdded,
         };
 
     private static Schema.CatalogFamily ToSchema(CatalogFamily value) =>

@@ -22,6 +22,15 @@ internal sealed record SiloBinding(ReplicaId Replica, string Silo, Guid Store, l
     /// The highest feature level that the silo's binaries know, as it last reported; 0 before its first report.
     /// </summary>
     public int FeatureLevel { get; init; }
+
+    /// <summary>What the silo's configuration says about holding replicas, as it last declared.</summary>
+    public HolderClaim Claim { get; init; }
+
+    /// <summary>An operator has added the silo, and not removed it since.</summary>
+    public bool IsAdded { get; init; }
+
+    /// <summary>The silo took part in the cluster's bootstrap.</summary>
+    public bool IsFounder => !Replica.IsNone;
 }
 
 /// <summary>
@@ -112,6 +121,9 @@ internal sealed record Catalog(
 
     /// <summary>Commands that groups skip, and requests to skip that are not decided yet.</summary>
     public ImmutableArray<SkippedCommand> Skipped { get; init; } = [];
+
+    /// <summary>The number of replicas to which the control group was last raised automatically; 0 if never.</summary>
+    public int ControlFactor { get; init; }
 }
 
 /// <summary>
@@ -153,7 +165,10 @@ internal sealed record SkippedCommand(RaftGroupId Group, long Index, int Offset)
 /// <param name="Leave">Silos whose replica goes.</param>
 internal sealed record PlacementChange(RaftGroupId Group, ImmutableArray<string> Add, ImmutableArray<string> Leave);
 
-/// <summary>A command of the meta group. The parts that are set say what it does.</summary>
+/// <summary>
+/// A command of the meta group that all releases know. The parts that are set say what it does. Logs are replayed, so
+/// its verdicts never change and it gets no new parts: new rules are steps of a <see cref="CatalogChange"/>.
+/// </summary>
 internal sealed record MetaCommand
 {
     /// <summary>

@@ -1,0 +1,139 @@
+using System.Diagnostics;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Applies a <see cref="CatalogChange"/> to a catalog. It checks only what keeps the catalog consistent. Which silo
+/// should hold what is the proposer's decision, and the catalog's version shows that the decision is still current
+/// (docs/safety.md#catalog-changes).
+/// </summary>
+internal static class CatalogChanges
+{
+    /// <summary>The refusal of a change that was planned from an earlier catalog. The proposer plans again.</summary>
+    public const string Outdated = "the catalog has changed meanwhile";
+
+    /// <summary>Applies all steps and returns null, or returns why not; then the catalog is unchanged.</summary>
+    /// <param name="catalog">The catalog.</param>
+    /// <param name="change">The change.</param>
+    /// <param name="index">Index of the change's entry.</param>
+    public static string? TryApply(ref Catalog catalog, CatalogChange change, long index)
+    {
+        if (catalog.FeatureLevel < FeatureLevels.Holders)
+        {
+            return "some silos run older binaries; upgrade them first";
+        }
+
+        if (change.IfVersion is { } version && version != catalog.Version)
+        {
+            return Outdated;
+        }
+
+        var next = catalog with { Version = index };
+        foreach (var step in change.Steps)
+        {
+            if (TryApply(ref next, step) is { } refusal)
+            {
+                return refusal;
+            }
+        }
+
+        catalog = next;
+        return null;
+    }
+
+    private static string? TryApply(ref Catalog catalog, CatalogStep step)
+    {
+        switch (step)
+        {
+            case CatalogStep.Declare declare:
+                return TryUpdate(ref catalog, declare.Silo, silo =>
+                    silo.Process == declare.Process ? silo with { Claim = declare.Claim } : silo
+                );
+            case CatalogStep.Create create:
+                return TryCreate(ref catalog, create.Family);
+            case CatalogStep.Move move:
+                return CatalogMoves.TryMove(ref catalog, move.Change);
+            case CatalogStep.Admit admit:
+                return TryUpdate(ref catalog, admit.Silo, static silo =>
+                    silo with
+                    {
+                        IsRetired = false,
+                        IsGone = false,
+                        IsAdded = true,
+                    }
+                );
+            case CatalogStep.Retire retire:
+                return TryUpdate(ref catalog, retire.Silo, static silo =>
+                    silo with
+                    {
+                        IsRetired = true,
+                        IsGone = false,
+                        IsAdded = false,
+                    }
+                );
+            case CatalogStep.Forget forget:
+                return TryForget(ref catalog, forget.Silo);
+            case CatalogStep.SetControlFactor set:
+                catalog = catalog with { ControlFactor = set.Factor };
+                return null;
+            default:
+                throw new UnreachableException();
+        }
+    }
+
+    private static string? TryUpdate(ref Catalog catalog, string silo, Func<SiloBinding, SiloBinding> update)
+    {
+        var place = catalog.PlaceOf(silo);
+        if (place < 0)
+        {
+            return CatalogMoves.DescribeUnknown(silo);
+        }
+
+        catalog = catalog with { Silos = catalog.Silos.SetItem(place, update(catalog.Silos[place])) };
+        return null;
+    }
+
+    private static string? TryCreate(ref Catalog catalog, CatalogFamily family)
+    {
+        var known = catalog;
+        if (known.Families.Any(other => other.Name == family.Name))
+        {
+            return $"the groups {family.Name} exist already";
+        }
+
+        if (family.Silos.FirstOrDefault(silo => known.PlaceOf(silo) < 0) is { } unknown)
+        {
+            return CatalogMoves.DescribeUnknown(unknown);
+        }
+
+        if (
+            family.ReplicationFactor < 1
+            || family.ReplicationFactor > family.Silos.Length
+            || family.Silos.Distinct(StringComparer.Ordinal).Count() < family.Silos.Length
+        )
+        {
+            return $"the groups {family.Name} need {family.ReplicationFactor} different silos, and at least one";
+        }
+
+        catalog = known with { Families = known.Families.Add(family with { Incarnation = known.Version }) };
+        return null;
+    }
+
+    // A founder stays: the control group's first placement is derived from the founders' bindings.
+    private static string? TryForget(ref Catalog catalog, string silo)
+    {
+        if (catalog.BindingOf(silo) is not { } binding)
+        {
+            return null;
+        }
+
+        if (binding.IsFounder || CatalogGroups.Occupied(catalog).Contains(silo))
+        {
+            return $"the silo {silo} is a founder or has replicas";
+        }
+
+        catalog = catalog with { Silos = catalog.Silos.Remove(binding) };
+        return null;
+    }
+}

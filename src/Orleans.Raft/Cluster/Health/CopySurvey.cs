@@ -1,0 +1,105 @@
+using System.Collections.Concurrent;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Keeps track of which replicas of the whole cluster work, for this silo's health check and gauges.
+/// <para>
+/// A silo's own replicas say little about the cluster: a follower does not know that another follower is dead, and a
+/// worker has no replica at all. So each silo asks every silo with replicas for a brief report, every few seconds and
+/// when its health is checked, and compares the answers with the catalog. No leader or majority is involved, so the
+/// survey also works during the outages that it is to show.
+/// </para>
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="catalog">Says where replicas should be.</param>
+/// <param name="roster">Knows which silos have replicas.</param>
+/// <param name="members">Knows which silos are gone.</param>
+/// <param name="peers">Asks the others.</param>
+internal sealed class CopySurvey(
+    RaftSiloSettings settings,
+    CatalogView catalog,
+    SiloRoster roster,
+    IClusterMembers members,
+    PeerClient peers
+)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+
+    // A health check waits this long for new answers, and then uses the last ones. Liveness probes often allow a second.
+    private static readonly TimeSpan CheckWait = TimeSpan.FromMilliseconds(300);
+
+    // Checks that follow each other within this time share a round.
+    private static readonly TimeSpan LeastPause = TimeSpan.FromMilliseconds(100);
+
+    private readonly ConcurrentDictionary<string, PeerAnswer> _answers = new(StringComparer.Ordinal);
+    private readonly Lock _gate = new();
+    private Task _round = Task.CompletedTask;
+    private TimeSpan? _roundBegan;
+    private volatile bool _hasAnswers;
+
+    /// <summary>Surveys until the silo stops.</summary>
+    public Task RunAsync(CancellationToken stopping) =>
+        RoundLoop.RunAsync(
+            Interval,
+            settings.Time,
+            token => JoinRoundAsync().WaitAsync(token),
+            exception =>
+                RoundLoop.LogFailed(settings.Logger, settings.Silo, "asking for the state of replicas", exception),
+            stopping
+        );
+
+    /// <summary>The findings by the last answers; none before the first round has ended.</summary>
+    public CopyFindings Judge() => _hasAnswers ? Compare() : CopyFindings.None;
+
+    /// <summary>The findings after a new round, or after a short wait for it.</summary>
+    public async Task<CopyFindings> JudgeAnewAsync(CancellationToken cancellationToken)
+    {
+        await JoinRoundAsync()
+            .WaitAsync(CheckWait, settings.Time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return Compare();
+    }
+
+    private CopyFindings Compare() =>
+        catalog.Current is { } known
+            ? CopyFindings.Of(roster.WithClaims(known, _answers), AnswerOf)
+            : CopyFindings.None;
+
+    private PeerAnswer AnswerOf(string silo) =>
+        silo != settings.Silo && members.IsGone(silo)
+            ? new PeerAnswer { Failure = "it is dead or has left the cluster" }
+            : _answers.GetValueOrDefault(silo) ?? new PeerAnswer { Failure = "it has not answered yet" };
+
+    private Task JoinRoundAsync()
+    {
+        lock (_gate)
+        {
+            if (_round.IsCompleted && !(settings.Clock.Now - _roundBegan < LeastPause) && catalog.Current is { } known)
+            {
+                _roundBegan = settings.Clock.Now;
+                _round = Task.Run(() => AskAllAsync(known));
+            }
+
+            return _round;
+        }
+    }
+
+    private async Task AskAllAsync(Catalog known)
+    {
+        var asked = roster.Occupied(known).Where(silo => silo == settings.Silo || !members.IsGone(silo)).ToArray();
+        foreach (var former in _answers.Keys.Except(asked))
+        {
+            _answers.TryRemove(former, out _);
+        }
+
+        await Task.WhenAll(
+            asked.Select(async silo =>
+                _answers[silo] = await peers.AskAsync(silo, new PeerRequest { Report = "", IsBrief = true })
+                    ?? new PeerAnswer { Failure = "it runs without Raft" }
+            )
+        );
+        _hasAnswers = true;
+    }
+}

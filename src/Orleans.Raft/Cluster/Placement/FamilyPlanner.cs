@@ -1,0 +1,73 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>Decides on which silos a new family is created, or why it has to wait.</summary>
+internal static class FamilyPlanner
+{
+    /// <summary>Plans a family. Exactly one of the results is not null.</summary>
+    /// <param name="catalog">The catalog, with the claims of all running silos.</param>
+    /// <param name="settings">The family.</param>
+    /// <param name="absent">Silos without replicas that are gone, and whether that has lasted.</param>
+    /// <param name="knows">Whether a silo runs and has registered the family.</param>
+    public static (CatalogFamily? Family, string? WaitsFor) Plan(
+        Catalog catalog,
+        FamilySettings settings,
+        IReadOnlyList<(SiloBinding Silo, bool IsLasting)> absent,
+        Func<string, bool> knows
+    )
+    {
+        var holders = Holders.Of(catalog).ToArray();
+        if (holders.Length == 0)
+        {
+            return (
+                null,
+                "no silo is in service as a holder. Call AddSiloAsync for one, or set RaftOptions.HoldsReplicas = true"
+            );
+        }
+
+        // A group with two of its three replicas on silos that never return could not decide anything, not even their
+        // replacement. The newest absent holders are kept, since they are the likeliest to return.
+        var gone = absent.Where(static silo => Holders.Includes(silo.Silo)).ToArray();
+        gone = gone[
+            ..^Math.Min(gone.Length, CountAbsentHolders(holders.Length - gone.Length, settings.ReplicationFactor))
+        ];
+        var skipped = gone.Select(static silo => silo.Silo.Silo).ToArray();
+        if (gone.Any(static silo => !silo.IsLasting))
+        {
+            return (null, $"{string.Join(", ", skipped)} may only be restarting, and would get replicas of them");
+        }
+
+        var silos = holders.Except(skipped).ToArray();
+        var factor = Math.Min(settings.ReplicationFactor, silos.Length);
+        var family = new CatalogFamily(settings.Name, settings.Groups, factor, 0, [.. silos])
+        {
+            SlotRule = SlotRule.Grain,
+        };
+        var reason =
+            silos.Length == 0 ? $"none of the holders {string.Join(", ", holders)} runs"
+            : CatalogGroups.FindLeaderless(family, knows) is { IsEmpty: false } unaware
+                ? $"{string.Join(", ", unaware)} do not know them, or do not run"
+            : catalog.FeatureLevel < FeatureLevels.Holders ? WhyNotBeforeUpgrade(catalog, family)
+            : null;
+        return reason is null ? (family, null) : (null, reason);
+    }
+
+    /// <summary>
+    /// How many absent silos still get replicas of a new family when fewer silos are present than the replication
+    /// factor: only so many that the present silos remain a majority.
+    /// </summary>
+    internal static int CountAbsentHolders(int here, int factor) => Math.Max(0, Math.Min(factor - here, here - 1));
+
+    // The only command that all silos know spreads a family over all silos in service (docs/safety.md#holders).
+    private static string? WhyNotBeforeUpgrade(Catalog catalog, CatalogFamily family)
+    {
+        var others = CatalogGroups.Create(catalog, family).Silos.Except(family.Silos).ToArray();
+        var older = catalog.Silos.Where(static silo => !silo.IsRetired && silo.FeatureLevel < FeatureLevels.Holders);
+        return others.Length == 0
+            ? null
+            : $"they would get replicas on {string.Join(", ", others)}, which are not known to be holders, as long as "
+                + $"{string.Join(", ", older.Select(static silo => silo.Silo))} have not started with this release. "
+                + "Finish the upgrade, and call RemoveSiloAsync for silos that are gone for good";
+    }
+}

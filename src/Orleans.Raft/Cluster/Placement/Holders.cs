@@ -1,0 +1,54 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Decides which silos are holders: silos that may be given replicas (docs/safety.md#holders).
+/// <para>
+/// An Orleans cluster often has two kinds of silo. Some have lasting volumes and stable names. Others are workers that
+/// an autoscaler starts and stops without telling the cluster, and their disks go with them. Both run grains and look
+/// alike in membership, so being in the cluster does not make a silo a holder. It takes a sign that the silo is meant to
+/// stay: it founded the cluster, an operator added it, or its own configuration claims so. The catalog records all
+/// three, so a holder stays one while it is dead.
+/// </para>
+/// </summary>
+internal static class Holders
+{
+    /// <summary>Whether a silo is a holder.</summary>
+    public static bool Includes(SiloBinding silo) =>
+        !silo.IsRetired
+        && silo.Claim != HolderClaim.Declines
+        && (silo.Claim == HolderClaim.Holds || silo.IsFounder || silo.IsAdded);
+
+    /// <summary>The holders, in the order in which they joined.</summary>
+    public static IEnumerable<string> Of(Catalog catalog) =>
+        catalog.Silos.Where(Includes).Select(static silo => silo.Silo);
+
+    /// <summary>Silos in service that are no holders, and that an operator could add.</summary>
+    public static IEnumerable<string> Candidates(Catalog catalog) =>
+        catalog
+            .Silos.Where(static silo => !silo.IsRetired && silo.Claim != HolderClaim.Declines && !Includes(silo))
+            .Select(static silo => silo.Silo);
+
+    /// <summary>What a silo's configuration claims.</summary>
+    public static HolderClaim ClaimOf(RaftSiloSettings settings, Genesis genesis) =>
+        settings.HoldsReplicas is { } holds ? (holds ? HolderClaim.Holds : HolderClaim.Declines)
+        : IsNamedVoter(settings, settings.Silo) ? HolderClaim.Holds
+        : settings.HasConfiguredDirectory && IsNamedLikeFounder(genesis.Silos, settings.Silo) ? HolderClaim.Holds
+        : HolderClaim.None;
+
+    /// <summary>Whether the voters of the membership table are the initial silos, and a silo is one of them.</summary>
+    public static bool IsNamedVoter(RaftSiloSettings settings, string silo) =>
+        settings.InitialSilos.Count == 0 && settings.Voters.Contains(silo, StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>Whether a name is a founder's with another trailing number, like the pods of one StatefulSet.</summary>
+    public static bool IsNamedLikeFounder(IEnumerable<SiloBinding> silos, string silo) =>
+        StemOf(silo) is { } stem
+        && silos.Any(other => other.IsFounder && other.Silo != silo && StemOf(other.Silo) == stem);
+
+    // The name without its trailing number; null if it has none.
+    private static string? StemOf(string silo) =>
+        silo.TrimEnd('0', '1', '2', '3', '4', '5', '6', '7', '8', '9') is var stem && stem.Length < silo.Length
+            ? stem
+            : null;
+}

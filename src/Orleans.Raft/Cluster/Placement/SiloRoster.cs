@@ -1,0 +1,133 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// What this silo knows of the catalog's silos beyond the catalog: claims that are not recorded yet, and how long silos
+/// have been gone.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="record">Names the cluster's founders.</param>
+/// <param name="catalog">What is decided.</param>
+/// <param name="members">Knows which silos run.</param>
+/// <param name="peers">Asks silos for their claims.</param>
+internal sealed class SiloRoster(
+    RaftSiloSettings settings,
+    SiloRecord record,
+    CatalogView catalog,
+    IClusterMembers members,
+    PeerClient peers
+)
+{
+    // When each process of a silo without replicas was first missed. Used by the catalog's follower only.
+    private Dictionary<(string Silo, Guid Process), long> _missed = [];
+    private volatile Occupancy? _occupancy;
+
+    /// <summary>What this silo's configuration claims; unknown until the silo belongs to a cluster.</summary>
+    public HolderClaim OwnClaim => record.Genesis is { } genesis ? Holders.ClaimOf(settings, genesis) : default;
+
+    /// <summary>The silos that have a replica.</summary>
+    public IReadOnlySet<string> Occupied(Catalog known)
+    {
+        if (_occupancy is not { } occupancy || !ReferenceEquals(occupancy.Catalog, known))
+        {
+            _occupancy = occupancy = new Occupancy(known, CatalogGroups.Occupied(known));
+        }
+
+        return occupancy.Silos;
+    }
+
+    /// <summary>False for a silo that the cluster can do without: it is no holder and has no replica.</summary>
+    public bool IsNeeded(string silo) =>
+        catalog.Current is not { } known
+        || Occupied(known).Contains(silo)
+        || (known.BindingOf(silo) is { } binding && Holders.Includes(binding));
+
+    /// <summary>
+    /// The silos without replicas that are gone, each with whether that has lasted for the replacement delay. A silo
+    /// that has introduced itself again is missed anew.
+    /// </summary>
+    public (SiloBinding Silo, bool IsLasting)[] FindAbsent(Catalog known)
+    {
+        var (occupied, now) = (Occupied(known), settings.Time.GetTimestamp());
+        var gone = known
+            .Silos.Where(silo =>
+                silo.Silo != settings.Silo && !occupied.Contains(silo.Silo) && members.IsGone(silo.Silo)
+            )
+            .ToArray();
+        _missed = gone.Select(static silo => (silo.Silo, silo.Process))
+            .ToDictionary(static key => key, key => _missed.GetValueOrDefault(key, now));
+        return
+        [
+            .. gone.Select(silo =>
+                (
+                    silo,
+                    settings.Time.GetElapsedTime(_missed[(silo.Silo, silo.Process)], now) >= settings.ReplacementDelay
+                )
+            ),
+        ];
+    }
+
+    /// <summary>Asks silos for their state of bootstrap; leaves out those that don't answer from their bound store.</summary>
+    public async Task<IReadOnlyDictionary<string, PeerAnswer>> AskAsync(IEnumerable<SiloBinding> silos)
+    {
+        var answers = await Task.WhenAll(
+            silos.Select(async silo =>
+                (Silo: silo, Answer: await peers.AskAsync(silo.Silo, new PeerRequest { Bootstrap = true }))
+            )
+        );
+        return answers
+            .Where(static found => found.Answer?.Bootstrap?.Store.ToIdentity() == found.Silo.Store)
+            .ToDictionary(static found => found.Silo.Silo, static found => found.Answer!, StringComparer.Ordinal);
+    }
+
+    /// <summary>Whether a silo with Raft runs that has not introduced itself to the catalog yet.</summary>
+    public async Task<string?> FindNewcomerAsync(Catalog known)
+    {
+        var unknown = (members.Others ?? []).Where(silo => known.BindingOf(silo) is null);
+        return (await Task.WhenAll(unknown.Select(peers.AskBootstrapAsync)))
+            .OfType<BootstrapAnswer>()
+            .FirstOrDefault()
+            ?.Silo;
+    }
+
+    /// <summary>
+    /// The catalog with the claims of running silos that it does not record yet: a silo declares its claim a moment after
+    /// its introduction, and during an upgrade only at the end. For planning; never stored.
+    /// </summary>
+    public async Task<Catalog> WithClaimsAsync(Catalog known) =>
+        WithClaims(
+            known,
+            await AskAsync(
+                known.Silos.Where(silo =>
+                    silo.Claim == HolderClaim.Unknown && (silo.Silo == settings.Silo || !members.IsGone(silo.Silo))
+                )
+            )
+        );
+
+    /// <summary>The same from answers that are at hand.</summary>
+    public Catalog WithClaims(Catalog known, IReadOnlyDictionary<string, PeerAnswer> answers) =>
+        known with
+        {
+            Silos =
+            [
+                .. known.Silos.Select(silo =>
+                    MetaCodec.ToClaim(answers.GetValueOrDefault(silo.Silo)?.Claim ?? 0)
+                        is not HolderClaim.Unknown
+                            and var claim
+                        ? silo with
+                        {
+                            Claim = claim,
+                        }
+                    : silo.Claim == HolderClaim.Unknown && Holders.IsNamedVoter(settings, silo.Silo)
+                        ? silo with
+                        {
+                            Claim = HolderClaim.Holds,
+                        }
+                    : silo
+                ),
+            ],
+        };
+
+    private sealed record Occupancy(Catalog Catalog, HashSet<string> Silos);
+}

@@ -1,0 +1,57 @@
+using System.Collections.Immutable;
+
+namespace Orleans.Raft.Wire;
+
+/// <summary>
+/// A command of the control group from <see cref="FeatureLevels.Holders"/> on: steps that are applied together or not at
+/// all. The proposer makes every decision and the state machine only records it, so a later release can decide
+/// differently and still replay this release's log. <see cref="MetaCommand"/> is the older kind, whose verdicts are
+/// fixed for the same reason.
+/// </summary>
+/// <param name="IfVersion">The version of the catalog from which the steps were planned. The change is refused if the
+/// catalog has another. Null for steps that hold for any catalog.</param>
+/// <param name="Steps">The steps, in order.</param>
+internal sealed record CatalogChange(long? IfVersion, ImmutableArray<CatalogStep> Steps);
+
+/// <summary>One step of a <see cref="CatalogChange"/>.</summary>
+internal abstract record CatalogStep
+{
+    private CatalogStep() { }
+
+    /// <summary>Notes what a silo's configuration says about holding replicas, if the process is still its own.</summary>
+    internal sealed record Declare(string Silo, Guid Process, HolderClaim Claim) : CatalogStep;
+
+    /// <summary>Creates a family on exactly the silos that it lists.</summary>
+    internal sealed record Create(CatalogFamily Family) : CatalogStep;
+
+    /// <summary>Moves replicas of one group.</summary>
+    internal sealed record Move(PlacementChange Change) : CatalogStep;
+
+    /// <summary>Takes a silo into service at an operator's request, which makes it a holder.</summary>
+    internal sealed record Admit(string Silo) : CatalogStep;
+
+    /// <summary>Takes a silo out of service at an operator's request.</summary>
+    internal sealed record Retire(string Silo) : CatalogStep;
+
+    /// <summary>Deletes a silo that has no replica from the catalog.</summary>
+    internal sealed record Forget(string Silo) : CatalogStep;
+
+    /// <summary>Sets <see cref="Catalog.ControlFactor"/>.</summary>
+    internal sealed record SetControlFactor(int Factor) : CatalogStep;
+}
+
+/// <summary>What a silo's own configuration says about holding replicas.</summary>
+internal enum HolderClaim
+{
+    /// <summary>The silo has not declared it yet, or its binaries don't know holders.</summary>
+    Unknown = 0,
+
+    /// <summary>Nothing: it is a holder if it is a founder or an operator has added it.</summary>
+    None = 1,
+
+    /// <summary>It is a holder.</summary>
+    Holds = 2,
+
+    /// <summary>It is no holder, even as a founder.</summary>
+    Declines = 3,
+}

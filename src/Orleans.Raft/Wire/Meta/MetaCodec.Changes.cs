@@ -1,0 +1,96 @@
+using System.Diagnostics;
+using Google.Protobuf;
+
+namespace Orleans.Raft.Wire;
+
+/// <content>
+/// What <see cref="FeatureLevels.Holders"/> has added, and how binaries of level 5 are kept from misreading it. They
+/// skip unknown fields, so they would take a <see cref="CatalogChange"/> for an empty command, and load a saved catalog
+/// without its new fields (docs/safety.md#catalog-changes).
+/// </content>
+internal static partial class MetaCodec
+{
+    // The protobuf tag of MetaCommand.change, which is the only field of such a command.
+    private const byte ChangeTag = (Schema.MetaCommand.ChangeFieldNumber << 3) | 2;
+
+    // Stands where a saved catalog has the name of a group. Binaries of level 5 fail there, and quote it.
+    private const string Barrier = "this catalog is of a newer release; upgrade this silo";
+
+    /// <summary>Whether a command of the control group is a <see cref="CatalogChange"/>.</summary>
+    public static bool IsChange(ReadOnlyMemory<byte> command) => command.Span is [ChangeTag, ..];
+
+    /// <summary>The least format of an entry with this command. Older binaries stop before such an entry.</summary>
+    public static int EntryFormatOf(ReadOnlyMemory<byte> command) =>
+        IsChange(command) ? CommandCodec.CatalogChangesFormat : CommandCodec.FirstFormat;
+
+    /// <summary>Encodes a catalog as the state of a replica, which binaries that would lose fields can't load.</summary>
+    public static byte[] EncodeSaved(Catalog value) =>
+        value.FeatureLevel < FeatureLevels.Holders
+            ? Encode(value)
+            :
+            [
+                .. Encode(value),
+                .. new Schema.Catalog { Placements = { new Schema.GroupPlacement { Group = Barrier } } }.ToByteArray(),
+            ];
+
+    /// <summary>Encodes a change as a command.</summary>
+    public static byte[] Encode(CatalogChange value) =>
+        new Schema.MetaCommand
+        {
+            Change = new() { IfVersion = (ulong)(value.IfVersion + 1 ?? 0), Steps = { value.Steps.Select(ToSchema) } },
+        }.ToByteArray();
+
+    /// <summary>Reads a command for which <see cref="IsChange"/> is true.</summary>
+    /// <exception cref="WireFormatException">The bytes are malformed.</exception>
+    public static CatalogChange ReadChange(ReadOnlyMemory<byte> input) =>
+        SchemaBytes.Read<Schema.MetaCommand, CatalogChange>(input, static read =>
+            new(
+                read.Change.IfVersion == 0 ? null : read.Change.IfVersion.ToNumber() - 1,
+                [.. read.Change.Steps.Select(ToValue)]
+            )
+        );
+
+    /// <summary>Reads a claim. One that only a later release knows counts as unknown.</summary>
+    public static HolderClaim ToClaim(uint read) =>
+        read <= (uint)HolderClaim.Declines ? (HolderClaim)read : HolderClaim.Unknown;
+
+    private static Schema.CatalogStep ToSchema(CatalogStep step) =>
+        step switch
+        {
+            CatalogStep.Declare declare => new()
+            {
+                Declare = new()
+                {
+                    Silo = declare.Silo,
+                    Process = declare.Process.ToBytes(),
+                    Claim = (uint)declare.Claim,
+                },
+            },
+            CatalogStep.Create create => new() { Create = ToSchema(create.Family) },
+            CatalogStep.Move move => new() { Move = ToSchema(move.Change) },
+            CatalogStep.Admit admit => new() { Admit = admit.Silo },
+            CatalogStep.Retire retire => new() { Retire = retire.Silo },
+            CatalogStep.Forget forget => new() { Forget = forget.Silo },
+            CatalogStep.SetControlFactor set => new() { ControlFactor = (uint)set.Factor },
+            _ => throw new UnreachableException(),
+        };
+
+    private static CatalogStep ToValue(Schema.CatalogStep read) =>
+        read.StepCase switch
+        {
+            Schema.CatalogStep.StepOneofCase.Declare => new CatalogStep.Declare(
+                read.Declare.Silo,
+                read.Declare.Process.ToIdentity(),
+                ToClaim(read.Declare.Claim)
+            ),
+            Schema.CatalogStep.StepOneofCase.Create => new CatalogStep.Create(ToValue(read.Create)),
+            Schema.CatalogStep.StepOneofCase.Move => new CatalogStep.Move(ToValue(read.Move)),
+            Schema.CatalogStep.StepOneofCase.Admit => new CatalogStep.Admit(read.Admit),
+            Schema.CatalogStep.StepOneofCase.Retire => new CatalogStep.Retire(read.Retire),
+            Schema.CatalogStep.StepOneofCase.Forget => new CatalogStep.Forget(read.Forget),
+            Schema.CatalogStep.StepOneofCase.ControlFactor => new CatalogStep.SetControlFactor(
+                read.ControlFactor.ToCount()
+            ),
+            Schema.CatalogStep.StepOneofCase.None => throw SchemaBytes.Unexpected("a step", "none"),
+        };
+}

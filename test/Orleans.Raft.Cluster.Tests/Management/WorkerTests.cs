@@ -1,0 +1,218 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Hosting;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Management;
+
+/// <summary>Holders beside workers that come and go, on real disks.</summary>
+[Trait("Pace", "Light")]
+public sealed class WorkerTests : IDisposable
+{
+    private readonly TemporaryDirectory _data = new();
+    private readonly WarningLines _warnings = new();
+    private bool _hasOrders;
+
+    public void Dispose() => _data.Dispose();
+
+    [Fact]
+    public async Task Workers_get_no_replicas_at_the_first_start_or_of_a_later_family_and_are_forgotten_when_they_leave()
+    {
+        await using var silos = NewSilos("s1 s2 s3 web-a web-b");
+        await silos.StartAsync(0, 1, 2, 3, 4);
+        await silos.BecomeWholeAsync();
+        _hasOrders = true;
+        foreach (var silo in (int[])[4, 3, 2, 1, 0])
+        {
+            await silos.StopAsync(silo);
+            await silos.StartAsync(silo);
+            await UntilAsync(silos[silo], "raft-ready", HealthStatus.Healthy);
+        }
+
+        for (var group = 0; group < 4; group++)
+        {
+            await SiloSet.SetAsync(Orders(silos[3], group), "k", $"v{group}");
+        }
+
+        Assert.Equal(
+            ["s1 True 9", "s2 True 9", "s3 True 9", "web-a False 0", "web-b False 0"],
+            (await silos.Management(0).GetSilosAsync()).Select(static silo =>
+                $"{silo.Silo} {silo.IsHolder} {silo.Replicas}"
+            )
+        );
+
+        await silos.StopAsync(4, 3);
+        await Until.AsyncTrue(silos.Management(1).GetSilosAsync, static found => found.Length == 3);
+        foreach (var silo in silos.Running)
+        {
+            var raft = silos[silo].GetRequiredService<RaftHost>().Opened;
+            await Until.AsyncTrue(() => Task.FromResult(raft.Channels.Senders.Count()), static count => count == 2);
+            await Until.AsyncTrue(
+                () => Task.FromResult(Observe(silos[silo], "orleans-raft-lane-up")),
+                static up => up is [1, 1]
+            );
+            await UntilAsync(silos[silo], "raft", HealthStatus.Healthy);
+        }
+
+        Assert.Equal(0, await silos.Management(0).RemoveSiloAsync("web-a"));
+        await Assert.ThrowsAsync<RaftException>(() => silos.Management(0).RemoveSiloAsync("typo"));
+
+        // A forgotten worker may return, with the directory that it had.
+        await silos.StartAsync(3);
+        for (var group = 0; group < 4; group++)
+        {
+            Assert.Equal($"v{group}", await SiloSet.GetAsync(Orders(silos[3], group), "k"));
+        }
+
+        await UntilAsync(silos[3], "raft-ready", HealthStatus.Healthy);
+    }
+
+    [Fact]
+    public async Task A_replacement_that_is_no_holder_takes_over_with_a_warning_and_is_named_until_it_is_added()
+    {
+        await using var silos = NewSilos("s1 s2 s3 spare");
+        await silos.StartAsync(0, 1, 2, 3);
+        await silos.BecomeWholeAsync();
+        await UntilAsync(silos[3], "raft-ready", HealthStatus.Healthy);
+        await SiloSet.SetAsync(silos.Group(0), "k", "v");
+
+        Assert.Equal(5, await silos.Management(0).RemoveSiloAsync("s3"));
+        Assert.Contains(_warnings.Lines, static line =>
+            line.StartsWith("spare is given 5 replicas", StringComparison.Ordinal)
+        );
+        await Until.AsyncTrue(silos.Management(0).GetSilosAsync, static found => found[2].Replicas == 0);
+        await silos.StopAsync(2);
+        await UntilAsync(
+            silos[0],
+            "raft",
+            HealthStatus.Degraded,
+            "Raft on s1: replicas are on spare, which are no holders"
+        );
+
+        await silos.Management(0).AddSiloAsync("spare");
+        await UntilAsync(silos[0], "raft", HealthStatus.Healthy);
+        Assert.Equal("v", await SiloSet.GetAsync(silos.Group(3), "k"));
+    }
+
+    [Fact]
+    public async Task Five_copies_survive_the_loss_of_two_founders_and_every_silo_tells_what_is_lacking()
+    {
+        await using var silos = NewSilos("s1 s2 s3 s4 s5 web-a");
+        await silos.StartAsync(0, 1, 2, 3, 4);
+        await silos.BecomeWholeAsync();
+        await Until.AsyncTrue(silos.Management(0).GetSilosAsync, static found =>
+            found.Count(static silo => silo.IsHolder) == 5
+        );
+        foreach (
+            var group in (await silos.Management(0).GetGroupsAsync()).Where(static group =>
+                group.Name == SiloSet.Family
+            )
+        )
+        {
+            foreach (var silo in SiloSet.Names(5).Except(group.Replicas.Select(static replica => replica.Silo)))
+            {
+                await silos.Management(0).AddReplicaAsync(group.Name, group.Index, silo);
+            }
+        }
+
+        await Until.AsyncTrue(silos.Management(0).GetGroupsAsync, static groups =>
+            groups.All(static group => group is { IsWhole: true, Replicas.Length: 5 })
+        );
+        await silos.StopAsync(0, 1);
+
+        // A silo can join only if the control group has a majority.
+        await silos.StartAsync(5);
+        await SiloSet.SetAsync(silos.Group(5), "k", "v");
+        foreach (var silo in silos.Running)
+        {
+            var found = await UntilAsync(
+                silos[silo],
+                "raft",
+                HealthStatus.Degraded,
+                "5 groups of the cluster lack a working copy: $meta/0, pairs/0"
+            );
+            Assert.Equal(0, found.Data["withoutMajority"]);
+            Assert.Contains("the silo s2 is unavailable", found.Description, StringComparison.Ordinal);
+            await UntilAsync(silos[silo], "raft-ready", HealthStatus.Healthy);
+        }
+
+        await silos.StopAsync(2);
+        await UntilAsync(silos[5], "raft", HealthStatus.Degraded, "5 groups of the cluster have no majority");
+        Assert.Equal([5], Observe(silos[5], "orleans-raft-under-replicated"));
+        Assert.Equal([5], Observe(silos[5], "orleans-raft-without-majority"));
+
+        await silos.StartAsync(0, 1, 2);
+        await UntilAsync(silos[5], "raft", HealthStatus.Healthy, "is well");
+    }
+
+    private static IRaftGroup Orders(IServiceProvider silo, int index) =>
+        silo.GetRequiredService<IRaftGroupFactory>().GetGroup("orders", index);
+
+    private static async Task<HealthReportEntry> UntilAsync(
+        IServiceProvider silo,
+        string check,
+        HealthStatus status,
+        string text = ""
+    )
+    {
+        var checks = silo.GetRequiredService<HealthCheckService>();
+        var entry = default(HealthReportEntry);
+        await Until.AsyncTrue(
+            async () =>
+            {
+                entry = (await checks.CheckHealthAsync(known => known.Name == check)).Entries[check];
+                return entry.Description!;
+            },
+            description => entry.Status == status && description.Contains(text, StringComparison.Ordinal)
+        );
+        return entry;
+    }
+
+    private static List<double> Observe(IServiceProvider silo, string gauge)
+    {
+        var (values, scope) = (new List<double>(), silo.GetRequiredService<IMeterFactory>());
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (instrument.Meter.Scope == scope && instrument.Name == gauge)
+            {
+                listener.EnableMeasurementEvents(instrument);
+            }
+        };
+        listener.SetMeasurementEventCallback<double>((_, value, _, _) => values.Add(value));
+        listener.Start();
+        listener.RecordObservableInstruments();
+        return values;
+    }
+
+    // The first three found the cluster. Every silo has a configured directory, as where all share one settings file.
+    private SiloSet NewSilos(string names) =>
+        new(
+            names.Split(' ').Length,
+            (orleans, silo) =>
+            {
+                var name = names.Split(' ')[silo];
+                orleans
+                    .Configure<SiloOptions>(options => options.SiloName = name)
+                    .AddRaft(options =>
+                    {
+                        options.InitialSilos = SiloSet.Names(3);
+                        options.DataDirectory = Path.Combine(_data.Path, name);
+                        options.ReplacementDelay = TimeSpan.FromSeconds(2);
+                    })
+                    .AddRaftEngine()
+                    .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = 4)
+                    .ConfigureLogging(logging => logging.AddProvider(_warnings))
+                    .ConfigureServices(services => services.AddHealthChecks().AddRaft());
+                if (_hasOrders)
+                {
+                    orleans.AddRaftGroup<KeyValueMachine>("orders", options => options.Groups = 4);
+                }
+            },
+            canRestartFirst: true
+        );
+}

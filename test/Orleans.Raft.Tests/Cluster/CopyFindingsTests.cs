@@ -1,0 +1,98 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Wire;
+using Xunit;
+
+namespace Orleans.Raft.Tests.Hosting;
+
+public sealed class CopyFindingsTests
+{
+    private static readonly RaftGroupId Orders = new("orders", 0);
+    private readonly CatalogScene _scene = new();
+
+    public CopyFindingsTests()
+    {
+        _scene.Start("db-3", HolderClaim.Holds);
+        _scene.Start("db-4", HolderClaim.Holds);
+        _scene.Create("orders", 5, 3, "db-0 db-1 db-2 db-3 db-4");
+    }
+
+    [Fact]
+    public void Dead_silos_are_named_with_the_groups_that_lack_a_copy_or_a_majority()
+    {
+        Assert.True(Judge().IsWell);
+        Assert.Equal(
+            [
+                "3 groups of the cluster lack a working copy: orders/2, orders/3, orders/4",
+                "the silo db-4 is unavailable: dead",
+            ],
+            Judge(dead: "db-4").Describe()
+        );
+        var two = Judge(dead: "db-3 db-4");
+        Assert.Equal("orders/2 orders/3", string.Join(' ', two.WithoutMajority));
+        Assert.Equal(4, two.UnderReplicated.Length);
+    }
+
+    [Fact]
+    public void A_faulted_replica_on_a_running_silo_is_no_copy_and_has_no_vote_but_one_that_lags_has_a_vote()
+    {
+        var faulted = Judge("db-1", static report => report.Fault = "has faulted");
+        Assert.Contains(Orders, faulted.WithoutMajority);
+        Assert.Equal("has a replica of orders/0 that is not working: has faulted", faulted.Silos["db-0"]);
+
+        var lagging = Judge("db-1", static report => report.HeldUp = "is 5000 entries behind");
+        Assert.Contains(Orders, lagging.UnderReplicated);
+        Assert.Empty(lagging.WithoutMajority);
+    }
+
+    [Fact]
+    public void A_replica_that_moves_is_no_lack_and_further_copies_that_still_learn_are_no_lost_majority()
+    {
+        _scene.Do(new CatalogStep.Move(new PlacementChange(Orders, ["db-3"], ["db-2"])));
+        Assert.True(Judge().IsWell);
+
+        _scene.Create("carts", 1, 1, "db-0");
+        _scene.Do(new CatalogStep.Move(new PlacementChange(new RaftGroupId("carts", 0), ["db-1", "db-2"], [])));
+        Assert.Equal("carts/0", Assert.Single(Judge().UnderReplicated).ToString());
+        Assert.Empty(Judge().WithoutMajority);
+    }
+
+    [Fact]
+    public void A_silo_with_replicas_that_is_no_holder_is_named_until_it_is_added()
+    {
+        _scene.Start("web-a");
+        _scene.Start("web-b");
+        _scene.Create("carts", 1, 3, "db-0 db-1 web-a");
+        Assert.StartsWith("replicas are on web-a, which", Assert.Single(Judge().Describe()), StringComparison.Ordinal);
+        _scene.Do(new CatalogStep.Admit("web-a"));
+        Assert.True(Judge().IsWell);
+    }
+
+    // The first replicas of each group vote. The report of db-0 on orders/0 may be changed.
+    private CopyFindings Judge(string dead = "", Action<ReplicaReport>? change = null) =>
+        CopyFindings.Of(_scene.Catalog, silo =>
+        {
+            var reports = CatalogGroups
+                .Placements(_scene.Catalog)
+                .Where(placement => placement.IsOn(silo))
+                .Select(placement => new ReplicaReport
+                {
+                    Group = placement.Group.ToString(),
+                    Replica = placement.Replicas.Single(replica => replica.Silo == silo).Replica.Value,
+                    Voters =
+                    {
+                        (_scene.Catalog with { Placements = [] })
+                            .PlacementOf(placement.Group)!
+                            .Replicas.Select(static replica => replica.Replica.Value),
+                    },
+                })
+                .ToArray();
+            if (silo == "db-0")
+            {
+                change?.Invoke(reports.Single(static report => report.Group == "orders/0"));
+            }
+
+            return dead.Split(' ').Contains(silo)
+                ? new PeerAnswer { Failure = "dead" }
+                : new PeerAnswer { Report = new SiloReport { Replicas = { reports } } };
+        });
+}

@@ -1,0 +1,260 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Wire;
+using Xunit;
+
+namespace Orleans.Raft.Tests.Hosting;
+
+/// <summary>Which silos are holders, and what the planners make of that.</summary>
+public sealed class HoldersTests
+{
+    private const string Founders = "db-0 db-1 db-2";
+    private static readonly RaftGroupId Orders = new("orders", 0);
+    private CatalogScene _scene = new();
+
+    [Theory]
+    [InlineData("db-0", null, false, "", true)]
+    [InlineData("db-0", false, true, "", false)]
+    [InlineData("db-7", null, true, "", true)]
+    [InlineData("db-17", null, true, "", true)]
+    [InlineData("db-7", null, false, "", false)]
+    [InlineData("db-7", false, true, "db-7", false)]
+    [InlineData("db-", null, true, "", false)]
+    [InlineData("db7", null, true, "", false)]
+    [InlineData("db-6f7c9-x2k47", null, true, "", false)]
+    [InlineData("web-1", null, true, "", false)]
+    [InlineData("web-1", true, false, "", true)]
+    [InlineData("web-1", null, false, "WEB-1", true)]
+    public void A_silo_is_a_holder_by_its_option_or_else_by_its_name(
+        string silo,
+        bool? option,
+        bool hasDirectory,
+        string voter,
+        bool isHolder
+    )
+    {
+        var settings = Fakes.Silo(silo) with
+        {
+            HoldsReplicas = option,
+            HasConfiguredDirectory = hasDirectory,
+            Voters = [voter],
+        };
+        _scene.Start(silo, Holders.ClaimOf(settings, _scene.Genesis));
+        Assert.Equal(isHolder, Holders.Includes(_scene[silo]));
+    }
+
+    [Fact]
+    public void A_voter_is_no_holder_where_other_silos_are_the_initial_ones()
+    {
+        var settings = Fakes.Silo("arbiter") with { Voters = ["arbiter"], InitialSilos = Founders.Split(' ') };
+        Assert.Equal(HolderClaim.None, Holders.ClaimOf(settings, _scene.Genesis));
+    }
+
+    [Fact]
+    public void An_added_silo_is_a_holder_through_restarts_until_it_is_removed_and_one_that_declines_is_not_added()
+    {
+        _scene.Start("extra");
+        Admit("extra");
+        _scene.Start("extra");
+        Assert.True(Holders.Includes(_scene["extra"]));
+        Retire("extra");
+        _scene.Start("extra", HolderClaim.Holds);
+        Assert.False(Holders.Includes(_scene["extra"]));
+
+        _scene.Start("web", HolderClaim.Declines);
+        Assert.Contains(
+            "HoldsReplicas is false",
+            Assert.Throws<RaftException>(() => Admit("web")).Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public void A_new_family_is_placed_on_holders_only_and_also_on_one_that_is_dead()
+    {
+        _scene.Start("web-a");
+        _scene.Start("db-3", HolderClaim.Holds);
+        Assert.Equal("db-0 db-1 db-2 db-3", PlanFamily(knows: static silo => silo is not ("db-1" or "web-a")));
+    }
+
+    [Fact]
+    public void A_new_family_waits_for_absent_holders_without_replicas_and_then_goes_without_them()
+    {
+        _scene = new CatalogScene("db-0");
+        _scene.Start("db-1", HolderClaim.Holds);
+        _scene.Start("db-2", HolderClaim.Holds);
+        Assert.StartsWith(
+            "db-1, db-2 may only be restarting",
+            PlanFamily([(_scene["db-1"], true), (_scene["db-2"], false)]),
+            StringComparison.Ordinal
+        );
+        Assert.Equal("db-0", PlanFamily([(_scene["db-1"], true), (_scene["db-2"], true)]));
+        Assert.Equal(Founders, PlanFamily([(_scene["db-2"], false)]));
+    }
+
+    [Fact]
+    public void During_an_upgrade_a_new_family_waits_only_if_it_would_land_on_other_silos_and_says_why()
+    {
+        _scene = new CatalogScene(level: 5);
+        _scene.Start("db-0");
+        _scene.Start("db-1");
+        Assert.Equal(Founders, PlanFamily());
+        _scene.Start("web-a");
+        Assert.Contains(
+            "on web-a, which are not known to be holders, as long as db-2 have not",
+            PlanFamily(),
+            StringComparison.Ordinal
+        );
+        _scene.Start("db-2");
+        Assert.Equal(Founders, PlanFamily());
+    }
+
+    [Fact]
+    public void The_replicas_of_a_removed_silo_go_to_a_holder_although_workers_have_fewer()
+    {
+        _scene.Start("db-3", HolderClaim.Holds);
+        _scene.Create("orders", 8, 3, $"{Founders} db-3");
+        _scene.Start("web-a");
+        Retire("db-0");
+        Assert.DoesNotContain("web-a", CatalogGroups.Occupied(_scene.Catalog));
+    }
+
+    [Fact]
+    public void A_removal_waits_for_a_holder_that_is_away_instead_of_using_a_worker()
+    {
+        _scene.Start("db-3", HolderClaim.Holds);
+        _scene.Start("web-a");
+        Assert.Throws<RaftBusyException>(() => Retire("db-0", away: "db-3"));
+    }
+
+    [Fact]
+    public void Without_a_free_holder_the_newest_silo_takes_the_replicas_but_never_a_majority_of_them()
+    {
+        _scene.Create("orders", 8, 3, Founders);
+        _scene.Start("web-a");
+        _scene.Start("new-a");
+        _scene.Start("web-b", HolderClaim.Declines);
+        Retire("db-0");
+        Assert.Equal(["db-1", "db-2", "new-a"], CatalogGroups.Occupied(_scene.Catalog).Order());
+
+        _scene.Start("new-b");
+        var refusal = Assert.Throws<RaftException>(() => Retire("db-1"));
+        Assert.Contains("If new-b has a lasting volume, call AddSiloAsync", refusal.Message, StringComparison.Ordinal);
+        Admit("new-a");
+        Retire("db-1");
+        Assert.Equal("db-2 new-a new-b", _scene.SilosOf("orders"));
+    }
+
+    [Fact]
+    public void A_replica_that_is_placed_by_hand_follows_the_same_rule()
+    {
+        _scene.Create("orders", 1, 3, Founders);
+        _scene.Start("web-a");
+        _scene.Start("web-b");
+        _scene.Start("web-c", HolderClaim.Declines);
+        Assert.Throws<RaftException>(() => Place("web-c", "db-0"));
+        Place("web-a", "db-0");
+        Assert.Throws<RaftException>(() => Place("web-b", "db-1"));
+        Place("db-0", "db-1");
+        Assert.Equal("db-0 db-2 web-a", _scene.SilosOf("orders"));
+
+        void Place(string add, string leave)
+        {
+            var change = new PlacementChange(Orders, [add], [leave]);
+            SiloPlanner.RequireHolders(_scene.Catalog, change, RaftErrors.Instance);
+            _scene.Move([change]);
+        }
+    }
+
+    [Fact]
+    public void Added_silos_raise_the_control_group_to_the_configured_factor_with_the_families()
+    {
+        _scene.Create("orders", 8, 3, Founders);
+        foreach (var silo in (string[])["a", "b", "c"])
+        {
+            _scene.Start(silo);
+            Admit(silo, factor: 5);
+        }
+
+        Assert.Equal($"a b {Founders}", _scene.SilosOf("$meta"));
+        Assert.Equal(5, SiloPlanner.LargestFactor(_scene.Catalog));
+    }
+
+    [Fact]
+    public void The_control_group_follows_a_family_with_five_copies_once_and_only_onto_holders_that_run()
+    {
+        _scene.Start("web-a");
+        _scene.Start("db-3", HolderClaim.Holds);
+        _scene.Start("db-4", HolderClaim.Holds);
+        _scene.Create("carts", 2, 3, $"{Founders} db-3 db-4");
+        Assert.Empty(UpkeepPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
+
+        _scene.Create("orders", 2, 5, $"{Founders} db-3 db-4");
+        Assert.Empty(UpkeepPlanner.GrowControlGroup(_scene.Catalog, static silo => silo != "db-4"));
+        _scene.Do(UpkeepPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
+        Assert.Equal($"{Founders} db-3 db-4", _scene.SilosOf("$meta"));
+
+        _scene.Move([new PlacementChange(CatalogGroups.MetaId, [], ["db-4"])]);
+        Assert.Empty(UpkeepPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
+    }
+
+    [Fact]
+    public void Five_thousand_workers_come_and_go_and_leave_nothing_in_the_catalog()
+    {
+        _scene.Create("orders", 8, 3, Founders);
+        _scene.Start("db-3", HolderClaim.Holds);
+        _scene.Start("db-4", HolderClaim.Holds);
+        Retire("db-4");
+        for (var i = 0; i < 5_000; i++)
+        {
+            _scene.Start(
+                $"web-{i}",
+                i % 2 == 0 ? HolderClaim.None : HolderClaim.Declines,
+                level: 5 + (i % 3 == 0 ? 0 : 1)
+            );
+            _scene.Do(
+                _scene
+                    .Catalog.Silos.Where(silo => UpkeepPlanner.IsForgotten(_scene.Catalog, silo))
+                    .Select(static silo => new CatalogStep.Forget(silo.Silo))
+            );
+        }
+
+        Assert.Equal([.. Founders.Split(' '), "db-3", "db-4"], _scene.Catalog.Silos.Select(static silo => silo.Silo));
+        Assert.True(_scene["db-4"].IsRetired);
+    }
+
+    [Fact]
+    public void A_worker_that_left_with_older_binaries_is_set_aside_so_that_the_level_rises_and_is_then_forgotten()
+    {
+        _scene = new CatalogScene(level: 5);
+        _scene.Start("web-a", level: 5);
+        Array.ForEach(Founders.Split(' '), silo => _scene.Start(silo));
+        Assert.Equal(5, _scene.Catalog.FeatureLevel);
+        Assert.False(UpkeepPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
+        Assert.True(UpkeepPlanner.IsSetAside(_scene.Catalog, _scene["web-a"]));
+
+        _scene.Apply(new MetaCommand { Retire = "web-a", IsGone = true });
+        Assert.Equal(FeatureLevels.Known, _scene.Catalog.FeatureLevel);
+        Assert.True(UpkeepPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
+    }
+
+    // The family's silos, or why it waits.
+    private string PlanFamily((SiloBinding, bool)[]? absent = null, Func<string, bool>? knows = null)
+    {
+        var settings = new FamilySettings("orders", 8, 3, TimeSpan.Zero, static _ => new SumMachine());
+        var (family, reason) = FamilyPlanner.Plan(_scene.Catalog, settings, absent ?? [], knows ?? (static _ => true));
+        return reason ?? string.Join(' ', family!.Silos);
+    }
+
+    private void Admit(string silo, int factor = 3) =>
+        _scene.Move(
+            SiloPlanner.Admit(_scene.Catalog, silo, _ => factor, RaftErrors.Instance),
+            new CatalogStep.Admit(silo)
+        );
+
+    private void Retire(string silo, string away = "") =>
+        _scene.Move(
+            SiloPlanner.Retire(_scene.Catalog, silo, other => other != away, RaftErrors.Instance),
+            new CatalogStep.Retire(silo)
+        );
+}
