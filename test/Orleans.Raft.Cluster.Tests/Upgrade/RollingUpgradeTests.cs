@@ -23,6 +23,17 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         {
             await ProviderCluster.IsDoneAsync(silos[0], "whole");
             await cluster.WaitForWritesAsync();
+
+            // A worker that leaves before the upgrade must not hold the level down.
+            var worker = cluster.NewSilo("web-a", old);
+            await worker.StartAsync();
+            await Until.AsyncTrue(
+                () => Task.FromResult(worker.Log),
+                static log => log.Contains("Channel web-a to s", StringComparison.Ordinal)
+            );
+            await Until.AsyncTrue(() => ProviderCluster.LevelAsync(worker), level => level == release.FeatureLevel);
+            await worker.StopAsync();
+
             await cluster.RestartAsync(silos[0], current);
             await cluster.RestartAsync(silos[1], current);
 
@@ -41,7 +52,24 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
                 );
             }
 
+            await Until.AsyncTrue(
+                () => Task.FromResult(string.Concat(silos.Select(static silo => silo.Log))),
+                static log => log.Contains("deletes web-a from the catalog", StringComparison.Ordinal)
+            );
+
+            // The release stops at the new commands or at the saved catalog, and has spoiled neither when it is
+            // upgraded again.
+            await silos[1].StopAsync();
+            silos[1].Assembly = old;
+            await silos[1].StartAsync();
+            await Until.AsyncTrue(
+                () => Task.FromResult(silos[1].Log),
+                static log =>
+                    log.Contains("newer format", StringComparison.Ordinal)
+                    || log.Contains("upgrade this silo", StringComparison.Ordinal)
+            );
             await cluster.WaitForWritesAsync();
+            await cluster.RestartAsync(silos[1], current);
         });
     }
 }
