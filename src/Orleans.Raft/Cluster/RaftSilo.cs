@@ -98,11 +98,7 @@ internal sealed partial class RaftSilo
         Compactor = new LogCompactor(settings, Shared, groups);
         _placement = new PlacementController(settings, Catalog, groups, Control, Peers, progress);
         _balancer = settings.LeaderBalancingInterval is { } interval ? NewBalancer(interval) : null;
-        Channels.Dropped += Router.Forget;
-        Channels.Dropped += members.Forget;
-        Router.ProcessChanged += (peer, source) => members.Heard(peer, source.Address);
-        store.Failed += Disk.OnFailed;
-        states.Failed += Disk.OnFailed;
+        Subscribe();
     }
 
     /// <summary>The silo's groups.</summary>
@@ -299,6 +295,15 @@ internal sealed partial class RaftSilo
         };
         answer.Claim = (uint)Roster.OwnClaim;
         return answer;
+    }
+
+    private void Subscribe()
+    {
+        Channels.Dropped += Router.Forget;
+        Channels.Dropped += _members.Forget;
+        Router.ProcessChanged += (peer, source) => _members.Heard(peer, source.Address);
+        _store.Failed += Disk.OnFailed;
+        _states.Failed += Disk.OnFailed;
     }
 
     private CatalogFollower NewFollower() =>

@@ -66,9 +66,9 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     Task ReplaceReplicaAsync(string name, int index, string oldSilo, string newSilo);
 
     /// <summary>
-    /// Takes a silo into service and makes it a holder. The silo gets a replica of each group that has too few, and its share of the other
-    /// replicas, taken from the silos that hold the most. Completes when the desired state is stored; the status of
-    /// silos and groups shows the progress.
+    /// Takes a silo into service and makes it a holder. The silo gets a replica of each group that has too few, and its
+    /// share of the other replicas, taken from the silos that hold the most. Completes when the desired state is
+    /// stored; the status of silos and groups shows the progress.
     /// </summary>
     /// <returns>Number of replicas that it will be given.</returns>
     /// <exception cref="RaftException">The silo has not run yet, or its <c>HoldsReplicas</c> is false; nothing was changed.</exception>
