@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Serialization;
+using Orleans.Serialization.Configuration;
 using Orleans.Storage;
 using Xunit;
 
@@ -19,6 +20,7 @@ public sealed class DocumentedStepsTests
         {
             silo.AddRaftGrainStorage("json", options => options.Groups = 1);
             silo.Services.AddKeyedSingleton<IGrainStorageSerializer, JsonGrainStorageSerializer>("json");
+            silo.Services.Configure<TypeManifestOptions>(types => types.AddAllowedAssembly(typeof(PlainCart).Assembly));
         });
         var id = GrainId.Create("cart", "alice");
         var state = new GrainState<PlainCart>(new PlainCart { Owner = "Alice" });
