@@ -5,10 +5,32 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// The grain states of one group, with their payloads in a named grain storage. <see cref="GrainStateMachine"/> decides
-/// commands from the engine's rows alone, and the storage receives the results. A row read from the storage is used
-/// only if its version and checksum match the engine's row (docs/safety.md#verdicts, #backing-rows).
+/// One replica's grain states, for a provider that keeps the serialized states (the payloads) in another Orleans grain
+/// storage, such as Redis or PostgreSQL (docs/safety.md#verdicts, #backing-rows).
 /// </summary>
+/// <remarks>
+/// <para>
+/// All replicas must reach the same result for each command, and the backing storage can't be relied on for that: it may
+/// be slow, lose rows or be restored from a backup. So each state has two rows. The row in the embedded engine holds the
+/// version, a checksum and whether the state exists, and <see cref="GrainStateMachine"/> decides commands from it alone.
+/// The row in the backing storage holds the payload. Each replica has its own rows there.
+/// </para>
+/// <para>
+/// A batch of commands is applied in three steps. <see cref="Apply"/> decides each command.
+/// <see cref="ProjectAsync(ReplicaPlace, IReadOnlyList{DecidedRow})"/> writes the resulting payloads to the storage, and
+/// retries until it has taken all. Only then does the engine store its rows, from which <see cref="Reduce"/> has removed
+/// the payloads, and the applied index. After a crash the Raft log therefore still has every payload that the storage may
+/// lack. Payloads that are too large for the storage stay in the engine.
+/// </para>
+/// <para>
+/// A read takes the payload from the storage, and uses it only if its version and checksum match the engine's row.
+/// Otherwise the read goes to another replica, and this replica starts a rebuild: it checks its rows in the background,
+/// and fetches missing payloads from the other replicas. A snapshot carries only the engine's rows, so it is followed by
+/// a rebuild too. A <see cref="ReplicaPlace"/> names the generation of rows that a snapshot replaces; it is part of each
+/// key in the storage, so late writes for an old generation can't damage the new one.
+/// </para>
+/// <para>This file applies commands. The class's other files read, rebuild and export.</para>
+/// </remarks>
 internal sealed partial class BackedStateMachine(
     GroupOrigin origin,
     BackingRows backing,
