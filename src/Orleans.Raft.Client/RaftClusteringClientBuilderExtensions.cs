@@ -15,6 +15,15 @@ public static class RaftClusteringClientBuilderExtensions
     /// Finds gateways through the voters that <see cref="RaftClusteringOptions.Voters"/> names, and through further
     /// voters that the membership table names.
     /// </summary>
+    /// <example>
+    /// <code>
+    /// clientBuilder.UseRaftClustering(clustering =&gt;
+    /// {
+    ///     clustering.Voters["s1"] = "10.0.0.1:11311";
+    ///     clustering.Voters["s2"] = "10.0.0.2:11311";
+    /// });
+    /// </code>
+    /// </example>
     /// <param name="builder">The client.</param>
     /// <param name="configure">Sets the options.</param>
     public static IClientBuilder UseRaftClustering(this IClientBuilder builder, Action<RaftClusteringOptions> configure)

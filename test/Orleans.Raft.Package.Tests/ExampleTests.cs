@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.RegularExpressions;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
@@ -5,7 +6,7 @@ using Xunit;
 
 namespace Orleans.Raft.Package.Tests;
 
-/// <summary>The C# examples of all pages compile against the public API.</summary>
+/// <summary>The C# examples of all pages and of the XML documentation compile against the public API.</summary>
 [Trait("Suite", "Quick")]
 public sealed partial class ExampleTests
 {
@@ -76,10 +77,11 @@ public sealed partial class ExampleTests
             .GetFiles(Path.Combine(Workshop.Repository, "docs"), "*.md", SearchOption.AllDirectories)
             .Concat(Directory.GetFiles(Path.Combine(Workshop.Repository, "src"), "README.md", Depth))
             .Concat(Directory.GetFiles(Path.Combine(Workshop.Repository, "samples"), "README.md", Depth))
-            .Concat(Directory.GetFiles(Workshop.Repository, "*.md"));
+            .Concat(Directory.GetFiles(Workshop.Repository, "*.md"))
+            .Concat(Directory.GetFiles(Path.Combine(Workshop.Repository, "src"), "*.cs", SearchOption.AllDirectories));
         foreach (var page in pages.Order(StringComparer.Ordinal))
         {
-            for (var number = 1; number <= Example().Count(File.ReadAllText(page)); number++)
+            foreach (var number in Enumerable.Range(1, ExamplesIn(page).Length))
             {
                 data.Add(Path.GetRelativePath(Workshop.Repository, page), number);
             }
@@ -92,8 +94,8 @@ public sealed partial class ExampleTests
     [MemberData(nameof(Examples))]
     public void An_example_compiles(string page, int number)
     {
-        var code = Example().Matches(File.ReadAllText(Path.Combine(Workshop.Repository, page)))[number - 1].Groups[1];
-        var example = CSharpSyntaxTree.ParseText(code.Value);
+        var code = ExamplesIn(Path.Combine(Workshop.Repository, page))[number - 1];
+        var example = CSharpSyntaxTree.ParseText(code);
         var hasStatements = example.GetCompilationUnitRoot().Members.Any(SyntaxKind.GlobalStatement);
         var compilation = CSharpCompilation.Create(
             "Example",
@@ -105,11 +107,26 @@ public sealed partial class ExampleTests
             )
         );
         var errors = compilation.GetDiagnostics().Where(found => found.Severity == DiagnosticSeverity.Error).ToList();
-        Assert.True(errors.Count == 0, $"{string.Join('\n', errors)}\n{code.Value}");
+        Assert.True(errors.Count == 0, $"{string.Join('\n', errors)}\n{code}");
     }
+
+    private static string[] ExamplesIn(string file) =>
+        file.EndsWith(".md", StringComparison.Ordinal)
+            ? [.. Example().Matches(File.ReadAllText(file)).Select(match => match.Groups[1].Value)]
+            :
+            [
+                .. XmlExample()
+                    .Matches(File.ReadAllText(file))
+                    .Select(match =>
+                        WebUtility.HtmlDecode(match.Groups[1].Value.Replace("///", "", StringComparison.Ordinal))
+                    ),
+            ];
 
     private static EnumerationOptions Depth => new() { RecurseSubdirectories = true, MaxRecursionDepth = 1 };
 
     [GeneratedRegex(@"```(?:csharp|cs|c#)\n(.*?)```", RegexOptions.Singleline)]
     private static partial Regex Example();
+
+    [GeneratedRegex(@"<example>[\s/]*<code>(.*?)</code>", RegexOptions.Singleline)]
+    private static partial Regex XmlExample();
 }

@@ -17,6 +17,20 @@ public static class RaftClusteringHostingExtensions
     /// Keeps the membership table in a Raft group among the silos that <see cref="RaftClusteringOptions.Voters"/>
     /// names.
     /// </summary>
+    /// <example>
+    /// <code>
+    /// using Orleans.Configuration;
+    ///
+    /// siloBuilder
+    ///     .Configure&lt;SiloOptions&gt;(silo =&gt; silo.SiloName = "s1")
+    ///     .UseRaftClustering(clustering =&gt;
+    ///     {
+    ///         clustering.Voters["s1"] = "10.0.0.1:11311";
+    ///         clustering.Voters["s2"] = "10.0.0.2:11311";
+    ///         clustering.Voters["s3"] = "10.0.0.3:11311";
+    ///     });
+    /// </code>
+    /// </example>
     /// <param name="builder">The silo.</param>
     /// <param name="configure">Sets the options.</param>
     public static ISiloBuilder UseRaftClustering(this ISiloBuilder builder, Action<RaftClusteringOptions> configure)

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>The engine: opens the durable log of a silo and the state store beside it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
 {
     private readonly RaftEngineOptions _options;

@@ -14,6 +14,16 @@ public static class RaftGrainStorageSiloBuilderExtensions
     ) => builder.AddRaftGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configureOptions);
 
     /// <summary>Adds Raft grain storage under a name.</summary>
+    /// <example>
+    /// <code>
+    /// siloBuilder.AddRaftGrainStorage("raft", options =&gt; options.Groups = 32);
+    ///
+    /// public sealed class CartGrain([PersistentState("cart", "raft")] IPersistentState&lt;Cart&gt; cart) : Grain, ICartGrain
+    /// {
+    ///     public Task Save() =&gt; cart.WriteStateAsync();
+    /// }
+    /// </code>
+    /// </example>
     public static ISiloBuilder AddRaftGrainStorage(
         this ISiloBuilder builder,
         string name,
@@ -21,12 +31,24 @@ public static class RaftGrainStorageSiloBuilderExtensions
     ) => builder.ConfigureServices(services => services.AddRaftGrainStorage(name, configureOptions));
 
     /// <summary>Makes Raft the default grain storage.</summary>
+    /// <example>
+    /// <code>
+    /// // Used by Grain&lt;TState&gt;, and by [PersistentState] without a provider's name.
+    /// siloBuilder.AddRaftGrainStorageAsDefault();
+    /// </code>
+    /// </example>
     public static ISiloBuilder AddRaftGrainStorageAsDefault(
         this ISiloBuilder builder,
         Action<OptionsBuilder<RaftGrainStorageOptions>>? configureOptions = null
     ) => builder.AddRaftGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configureOptions);
 
     /// <summary>Adds Raft grain storage under a name.</summary>
+    /// <example>
+    /// <code>
+    /// // Used by [PersistentState("cart", "raft")].
+    /// siloBuilder.AddRaftGrainStorage("raft");
+    /// </code>
+    /// </example>
     public static ISiloBuilder AddRaftGrainStorage(
         this ISiloBuilder builder,
         string name,

@@ -4,6 +4,17 @@ namespace Orleans.Raft;
 /// Saves, restores and copies the reminders that are kept in Raft groups. A service of each silo that has
 /// <c>UseRaftReminderService()</c>.
 /// </summary>
+/// <example>
+/// <code>
+/// using Microsoft.Extensions.DependencyInjection;
+/// using Orleans.Raft;
+///
+/// await foreach (var reminder in services.GetRequiredService&lt;IRaftReminderCatalog&gt;().ExportAsync())
+/// {
+///     Console.WriteLine($"{reminder.GrainId}: {reminder.ReminderName}");
+/// }
+/// </code>
+/// </example>
 public interface IRaftReminderCatalog
 {
     /// <summary>

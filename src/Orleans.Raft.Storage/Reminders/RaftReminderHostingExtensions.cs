@@ -15,6 +15,11 @@ public static class RaftReminderHostingExtensions
     /// Gives the silo reminders, kept in Raft groups of the silos themselves. May be called more than once; the options
     /// add up.
     /// </summary>
+    /// <example>
+    /// <code>
+    /// siloBuilder.UseRaftReminderService();
+    /// </code>
+    /// </example>
     /// <param name="builder">The silo.</param>
     /// <param name="configureOptions">Sets options; may be null.</param>
     public static ISiloBuilder UseRaftReminderService(

@@ -22,6 +22,13 @@ public static class RaftSingleActivationHostingExtensions
     /// come back about one lease later. Stateless workers still have several activations. Call it on all silos, after
     /// <c>UseRaftClustering</c> and after adding call filters; the guarantee holds once every silo runs with it.
     /// </summary>
+    /// <example>
+    /// <code>
+    /// siloBuilder
+    ///     .UseRaftClustering(clustering =&gt; clustering.Voters["s1"] = "10.0.0.1:11311")
+    ///     .UseRaftSingleActivation();
+    /// </code>
+    /// </example>
     /// <param name="builder">The silo.</param>
     /// <param name="configure">Sets the options; may be null.</param>
     /// <exception cref="InvalidOperationException"><c>UseRaftClustering</c> was not called before.</exception>

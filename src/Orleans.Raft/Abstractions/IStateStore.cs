@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Orleans.Raft;
 
 /// <summary>
@@ -12,6 +14,7 @@ namespace Orleans.Raft;
 /// under a new generation, verifying them, flushing, and making that generation current with
 /// <see cref="WriteBatch.ResetTo"/> (docs/safety.md#snapshots); generations that no log names are deleted.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IStateStore : IAsyncDisposable
 {
     /// <summary>Raised once, on a pool thread, when the store stops for good.</summary>
@@ -59,6 +62,7 @@ public interface IStateStore : IAsyncDisposable
 }
 
 /// <summary>A generation as it was at one moment: the source of a snapshot.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IStateView : IDisposable
 {
     /// <summary>How far it is applied.</summary>

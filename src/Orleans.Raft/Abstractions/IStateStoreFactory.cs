@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Orleans.Raft;
 
 /// <summary>Opens the state store of a silo, beside its log.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IStateStoreFactory
 {
     /// <summary>Opens the store that belongs to an opened log; disposed before the log.</summary>

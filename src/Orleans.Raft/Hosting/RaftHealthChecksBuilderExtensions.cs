@@ -15,6 +15,13 @@ public static class RaftHealthChecksBuilderExtensions
     /// <c>raft-ready</c>, tagged <c>ready</c>, fails besides before the cluster has begun and until every replica
     /// of this silo is a caught-up voter of a group with a leader: take the next silo down only then.
     /// </summary>
+    /// <example>
+    /// <code>
+    /// using Microsoft.Extensions.DependencyInjection;
+    ///
+    /// builder.Services.AddHealthChecks().AddRaft();
+    /// </code>
+    /// </example>
     /// <param name="builder">The health checks of a host with a silo that has Raft.</param>
     public static IHealthChecksBuilder AddRaft(this IHealthChecksBuilder builder)
     {

@@ -16,6 +16,11 @@ namespace Orleans.Hosting;
 public static class RaftServiceCollectionExtensions
 {
     /// <summary>Lets this silo hold and use Raft groups. May be called more than once; the options add up.</summary>
+    /// <example>
+    /// <code>
+    /// siloBuilder.AddRaft(raft =&gt; raft.DataDirectory = "/var/lib/orleans-raft");
+    /// </code>
+    /// </example>
     /// <param name="services">The silo's services.</param>
     /// <param name="configure">Sets options; the same in all silos at the cluster's bootstrap.</param>
     public static IServiceCollection AddRaft(this IServiceCollection services, Action<RaftOptions>? configure = null)

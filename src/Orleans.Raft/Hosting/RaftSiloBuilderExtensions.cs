@@ -15,6 +15,11 @@ public static class RaftSiloBuilderExtensions
     /// <summary>
     /// Adds a family of groups whose state is a <typeparamref name="TStateMachine"/>, one instance a replica.
     /// </summary>
+    /// <example>
+    /// <code>
+    /// siloBuilder.AddRaftGroup&lt;CounterMachine&gt;("counters", options =&gt; options.Groups = 4);
+    /// </code>
+    /// </example>
     /// <param name="builder">The silo.</param>
     /// <param name="name">Name of the family, for <see cref="IRaftGroupFactory.GetGroup"/>.</param>
     /// <param name="configure">Number of groups and of their replicas.</param>

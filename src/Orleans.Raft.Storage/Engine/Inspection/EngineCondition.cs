@@ -1,8 +1,11 @@
+using System.ComponentModel;
+
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// The result of inspecting a data directory; the number is the exit code of <c>orleans-raft inspect</c>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum EngineCondition
 {
     /// <summary>Everything is as it was written.</summary>

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>Where an entry stands.</summary>
@@ -8,6 +10,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// <param name="File">Segment that holds it.</param>
 /// <param name="Offset">Offset of its record.</param>
 /// <param name="Checksum">CRC-32C of its payload as read.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record EntryReport(
     long Term,
     long Index,

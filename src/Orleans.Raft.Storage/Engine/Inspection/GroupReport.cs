@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>A group's log.</summary>
 /// <param name="Group">Its name.</param>
 /// <param name="Number">The number that identifies it in the log's records.</param>
 /// <param name="Generation">The generation of its rows in the state store.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record GroupReport(RaftGroupId Group, long Number, long Generation)
 {
     /// <summary>Term of the position that the log continues after.</summary>

@@ -6,6 +6,16 @@ namespace Orleans.Raft;
 /// Enumerates the states of a Raft grain storage provider. A keyed service under the provider's name:
 /// <c>services.GetRequiredKeyedService&lt;IRaftStorageCatalog&gt;("raft")</c>.
 /// </summary>
+/// <example>
+/// <code>
+/// using Microsoft.Extensions.DependencyInjection;
+/// using Orleans.Raft;
+///
+/// var catalog = services.GetRequiredKeyedService&lt;IRaftStorageCatalog&gt;("raft");
+/// await using var file = File.Open("states.backup", FileMode.OpenOrCreate, FileAccess.ReadWrite);
+/// await catalog.BackupAsync(file, cancellationToken);
+/// </code>
+/// </example>
 public interface IRaftStorageCatalog
 {
     /// <summary>

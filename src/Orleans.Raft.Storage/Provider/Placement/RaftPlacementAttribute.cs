@@ -9,6 +9,17 @@ namespace Orleans.Raft;
 /// changes. Orleans' placement hint goes first, so requested migrations and the activation rebalancer work. Silos
 /// without the provider are avoided. <c>UseRaftPlacement</c> does the same for all classes with a state in Raft.
 /// </summary>
+/// <example>
+/// <code>
+/// using Orleans.Raft;
+///
+/// [RaftPlacement("cart", "raft")]
+/// public sealed class CartGrain([PersistentState("cart", "raft")] IPersistentState&lt;Cart&gt; cart) : Grain, ICartGrain
+/// {
+///     public Task Save() =&gt; cart.WriteStateAsync();
+/// }
+/// </code>
+/// </example>
 /// <param name="stateName">Name of the grain's main state, as in its <c>[PersistentState]</c>.</param>
 /// <param name="providerName">Name of the Raft grain storage that holds it.</param>
 [AttributeUsage(AttributeTargets.Class, AllowMultiple = false)]

@@ -22,7 +22,7 @@ public static class RaftPlacementSiloBuilderExtensions
     /// </remarks>
     /// <example>
     /// <code>
-    /// silo.AddRaftGrainStorageAsDefault().UseRaftPlacement();
+    /// siloBuilder.AddRaftGrainStorageAsDefault().UseRaftPlacement();
     /// </code>
     /// </example>
     /// <param name="builder">The silo.</param>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft;
@@ -6,6 +7,7 @@ namespace Orleans.Raft;
 /// A log store that loses everything when the process ends: for tests, and for clusters that may lose their state
 /// together. Writes complete at once, on the caller's thread.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MemoryLogStore : ILogStore
 {
     private readonly Lock _lock = new();

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Orleans.Raft;
 
 /// <summary>Opens state stores that live in memory only.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MemoryStateStoreFactory : IStateStoreFactory
 {
     /// <inheritdoc/>

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using Orleans.Raft.Core;
 
 namespace Orleans.Raft;
 
 /// <summary>What an operation of a <see cref="WriteBatch"/> does.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum LogOperationKind
 {
     /// <summary>Append entries.</summary>
@@ -37,6 +39,7 @@ public enum LogOperationKind
 /// <param name="Data">Metadata to store.</param>
 /// <param name="Generation">Generation of the snapshot's rows, 0 to keep the present one.</param>
 /// <param name="Replica">Removed replica.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct LogOperation(
     LogOperationKind Kind,
     GroupLog Log,

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Orleans.Raft;
 
 /// <summary>Figures and faults of a log store.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LogStoreStatus
 {
     /// <summary>Why the store has stopped for good, or null.</summary>

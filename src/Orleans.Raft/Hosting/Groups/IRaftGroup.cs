@@ -1,6 +1,16 @@
 namespace Orleans.Raft;
 
 /// <summary>Hands out the groups of this cluster.</summary>
+/// <example>
+/// <code>
+/// using Microsoft.Extensions.DependencyInjection;
+/// using Orleans.Raft;
+///
+/// var group = services.GetRequiredService&lt;IRaftGroupFactory&gt;().GetGroup("counters", 0);
+/// var answer = await group.ProposeAsync(command, cancellationToken);
+/// var value = await group.ReadAsync(query, RaftReadOptions.Linearizable, cancellationToken);
+/// </code>
+/// </example>
 public interface IRaftGroupFactory
 {
     /// <summary>The group with this name and number. Cheap; the same object each time.</summary>
@@ -49,6 +59,10 @@ public interface IRaftGroup
     /// The change is written down at once and is carried out whatever becomes of the caller: cancelling ends the
     /// waiting only.
     /// </summary>
+    /// <remarks>
+    /// This method waits until the replica votes. <see cref="IRaftManagementGrain.AddReplicaAsync"/> does not wait: it
+    /// returns once the request is stored.
+    /// </remarks>
     /// <param name="silo">A silo that has introduced itself to the cluster, by running once.</param>
     /// <param name="progress">Gets the group's status again and again while it changes; may be null.</param>
     /// <param name="cancellationToken">Ends the waiting.</param>

@@ -8,6 +8,15 @@ namespace Orleans.Raft;
 /// within two seconds. If <see cref="Configuration.RaftOptions.AllowClientManagement"/> is false, every call of an
 /// external client fails with a <see cref="RaftException"/>.
 /// </summary>
+/// <example>
+/// <code>
+/// using Orleans.Raft;
+///
+/// var management = grains.GetGrain&lt;IRaftManagementGrain&gt;(0);
+/// await management.AddSiloAsync("s4");
+/// Console.WriteLine(await management.DescribeAsync());
+/// </code>
+/// </example>
 [Alias("Orleans.Raft.IRaftManagementGrain")]
 public interface IRaftManagementGrain : IGrainWithIntegerKey
 {
@@ -47,6 +56,10 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// Requests a replica of a group on a silo. Completes when the desired state is stored; the group's status shows
     /// how far it is.
     /// </summary>
+    /// <remarks>
+    /// This method does not wait for the replica. <see cref="IRaftGroup.AddReplicaAsync"/>, which is available in silos,
+    /// waits until the replica has caught up and votes.
+    /// </remarks>
     /// <exception cref="RaftException">The silo has a replica of the group already, or is not known; nothing was
     /// changed.</exception>
     [Alias("AddReplica")]

@@ -1,0 +1,78 @@
+using Orleans.Storage;
+
+namespace Orleans.Raft;
+
+#pragma warning disable RS0026 // The overloads differ in their required parameters, so no call is ambiguous.
+
+/// <summary>The methods of <see cref="IRaftStorageCatalog"/> for callers that need no progress reports.</summary>
+public static class RaftStorageCatalogExtensions
+{
+    /// <inheritdoc cref="IRaftStorageCatalog.ExportAsync" path="/*[not(self::param[@name='progress'])]"/>
+    public static IAsyncEnumerable<RaftStateRecord> ExportAsync(
+        this IRaftStorageCatalog catalog,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(catalog);
+        return catalog.ExportAsync(progress: null, cancellationToken);
+    }
+
+    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync{T}" path="/*[not(self::param[@name='progress'])]"/>
+    public static Task<RaftImportProgress> ImportAsync<T>(
+        this IRaftStorageCatalog catalog,
+        IGrainStorage source,
+        string stateName,
+        IAsyncEnumerable<GrainId> grains,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(catalog);
+        return catalog.ImportAsync<T>(source, stateName, grains, progress: null, cancellationToken);
+    }
+
+    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync(IAsyncEnumerable{RaftStateRecord}, IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
+    public static Task<RaftImportProgress> ImportAsync(
+        this IRaftStorageCatalog catalog,
+        IAsyncEnumerable<RaftStateRecord> records,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(catalog);
+        return catalog.ImportAsync(records, progress: null, cancellationToken);
+    }
+
+    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync(IAsyncEnumerable{RaftStateRecord}, RaftImportMode, IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
+    public static Task<RaftImportProgress> ImportAsync(
+        this IRaftStorageCatalog catalog,
+        IAsyncEnumerable<RaftStateRecord> records,
+        RaftImportMode mode,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(catalog);
+        return catalog.ImportAsync(records, mode, progress: null, cancellationToken);
+    }
+
+    /// <inheritdoc cref="IRaftStorageCatalog.BackupAsync" path="/*[not(self::param[@name='progress'])]"/>
+    public static Task<RaftExportProgress> BackupAsync(
+        this IRaftStorageCatalog catalog,
+        Stream destination,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(catalog);
+        return catalog.BackupAsync(destination, progress: null, cancellationToken);
+    }
+
+    /// <inheritdoc cref="IRaftStorageCatalog.RestoreAsync" path="/*[not(self::param[@name='progress'])]"/>
+    public static Task<RaftImportProgress> RestoreAsync(
+        this IRaftStorageCatalog catalog,
+        Stream source,
+        RaftImportMode mode,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(catalog);
+        return catalog.RestoreAsync(source, mode, progress: null, cancellationToken);
+    }
+}
