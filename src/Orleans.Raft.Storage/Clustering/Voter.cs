@@ -84,7 +84,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
     /// <summary>Why it takes no part; empty while it does.</summary>
     public string Trouble =>
-        Replica is { Fault: { } fault } ? $"Voter {Name} of the clustering group has stopped: {fault}"
+        _silo.Progress is { Refusal: null, Restoring: { } restoring } ? restoring
+        : Replica is { Fault: { } fault } ? $"Voter {Name} of the clustering group has stopped: {fault}"
         : _silo.Progress.Refusal is { } refusal ? refusal
         : HasLeader ? ""
         : _voters.All.Select(static link => link.Refusal).FirstOrDefault(static refusal => refusal is not null)

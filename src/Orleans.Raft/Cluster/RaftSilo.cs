@@ -11,9 +11,10 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 internal sealed partial class RaftSilo
 {
-    // How long CloseAsync waits for background work, and for replicas, to end.
+    // How long CloseAsync waits for background work and for replicas to end, and for its last notes to be written.
     private static readonly TimeSpan BackgroundLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReplicaLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan NotesLimit = TimeSpan.FromSeconds(1);
 
     private readonly RaftSiloSettings _settings;
     private readonly ILogStore _store;
@@ -24,6 +25,8 @@ internal sealed partial class RaftSilo
     private readonly UnstartedScheduler _unstarted = new();
     private readonly ReplicaRequests _requests;
     private readonly ReplicaKeeper _keeper;
+    private readonly RestoredDirectory _restored;
+    private readonly MarkKeeper _marks;
     private readonly CatalogFollower _follower;
     private readonly PlacementController _placement;
     private readonly LeaderBalancer? _balancer;
@@ -90,6 +93,8 @@ internal sealed partial class RaftSilo
             Peers,
             progress
         );
+        _restored = new RestoredDirectory(settings, store, Record, Catalog, Control, groups, progress);
+        _marks = new MarkKeeper(settings, Record, Catalog, Channels, progress);
         _keeper = new ReplicaKeeper(settings, store, states, Record, Catalog, groups, finder, Replicas, progress);
         _follower = NewFollower();
 
@@ -273,6 +278,7 @@ internal sealed partial class RaftSilo
         // Bounded too: a replica may be in a read on a hanging disk, or in a command of its state machine.
         await WithinAsync(Task.WhenAll(Groups.Replicas.Select(replica => replica.Stopped)), ReplicaLimit);
         Channels.Close();
+        await WithinAsync(SaveNotesAsync(), NotesLimit);
         try
         {
             await _states.DisposeAsync();
@@ -282,6 +288,16 @@ internal sealed partial class RaftSilo
             // The log gets its closing mark even if the state store can't be closed.
             await _store.DisposeAsync();
             LogClosed(_settings.Logger, _settings.Silo);
+        }
+    }
+
+    // The record has one writer at a time, so this leaves it alone while the follower may still write.
+    private async Task SaveNotesAsync()
+    {
+        if (_ticker is not null && _background.IsCompleted && Record.Genesis is not null && !Disk.IsStalled)
+        {
+            await _restored.NoteAsync();
+            await _marks.SaveAsync(isClosing: true);
         }
     }
 
@@ -312,6 +328,8 @@ internal sealed partial class RaftSilo
             Record,
             Catalog,
             Introduction,
+            _restored,
+            _marks,
             _keeper,
             new CommandSkipper(_settings, _store, Groups, _keeper, Control, Progress),
             _settings.HasFixedSilos ? null : new CatalogUpkeep(_settings, Control, Roster, _members, Channels),
@@ -348,8 +366,11 @@ internal sealed partial class RaftSilo
 
     private async Task OpenGroupsAsync(CancellationToken cancellationToken)
     {
+        Channels.Witness.Load(Record.Value.Copies.Marks);
+        await _restored.OpenAsync();
         _keeper.OpenControlGroup();
         await _keeper.OpenOthersAsync(cancellationToken);
+        _restored.StopVoidReplicas();
         Introduction.HadReplicas = Groups.Replicas.Any();
     }
 
@@ -382,6 +403,8 @@ internal sealed partial class RaftSilo
             MaxBatchBytes = _settings.MaxEntryBytes,
             MaxFrameBytes = _settings.MaxFrameBytes,
             WindowBytes = _settings.WindowBytes,
+            Log = () => _restored.Sequences,
+            OnShortOf = _restored.OnShortOf,
             HasAddress = peer => _members.Find(peer) is not null,
             IsEarlierCopy = (peer, store, introduced) =>
                 Catalog.Current?.BindingOf(peer) is { } binding
@@ -436,6 +459,7 @@ internal sealed partial class RaftSilo
             ),
             MayLead = Successors.CanLead,
             IsAlive = Channels.IsAlive,
+            OnEntriesLost = (group, replica, evidence) => _restored.OnEntriesLost(group, replica, evidence),
             FeatureLevelOf = peer =>
                 Catalog.Current is { } catalog ? CatalogGroups.BindingOf(catalog, peer)?.FeatureLevel ?? 0 : 0,
             SleepAfterTicks = _settings.SleepAfterTicks,

@@ -77,6 +77,9 @@ internal sealed record RaftSiloSettings
     /// <summary>How long a silo with an empty directory runs before the replicas that it lost are replaced.</summary>
     public required TimeSpan ReplacementDelay { get; init; }
 
+    /// <summary>Replicas of a restored directory run again where their groups can't replace them.</summary>
+    public bool ResumesIrreplaceableReplicas { get; init; }
+
     /// <summary>How often a silo checks whether it should lead a group; null turns balancing off.</summary>
     public TimeSpan? LeaderBalancingInterval { get; init; }
 

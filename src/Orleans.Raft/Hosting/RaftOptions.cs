@@ -207,6 +207,15 @@ public sealed class RaftOptions
     public long CompactionTailEntries { get; set; } = DefaultCompactionTailEntries;
 
     /// <summary>
+    /// Accepts the loss of writes in groups of one or two replicas after this silo's directory was restored from a
+    /// copy. The replicas of such a directory are stopped and replaced, but these groups have no majority that could
+    /// replace them. With this option they run from the copy after the silo's next start. Set it for that start only,
+    /// when the check <c>raft</c> asks for it.
+    /// </summary>
+    /// <value>False.</value>
+    public bool ResumeIrreplaceableReplicas { get; set; }
+
+    /// <summary>
     /// How long a silo that came back with an empty directory runs before the replicas that it lost are replaced by new
     /// ones. Long enough for an operator to notice a directory that was mounted wrongly.
     /// </summary>

@@ -60,6 +60,7 @@ internal static class RaftSettings
             ElectionTicks = options.ElectionTicks,
             RequestTimeout = options.RequestTimeout,
             ReplacementDelay = options.ReplacementDelay,
+            ResumesIrreplaceableReplicas = options.ResumeIrreplaceableReplicas,
             LeaderBalancingInterval = options.LeaderBalancing ? options.LeaderBalancingInterval : null,
             SleepAfterTicks = options.Hibernation ? 2 * options.ElectionTicks : 0,
             MaxWaiting = options.MaxWaitingRequests,

@@ -45,6 +45,9 @@ internal sealed class ProviderCluster : IAsyncDisposable
 
     public int Seed { get; } = Setting("ORLEANS_RAFT_CHAOS_SEED", Random.Shared.Next());
 
+    /// <summary>Unless this is set, no silo may be taken for a restored copy, however it has ended before.</summary>
+    public bool MayRestoreCopies { get; init; }
+
     /// <summary>The founders, through which the clients work.</summary>
     public ProviderSilo[] Silos { get; }
 
@@ -210,6 +213,11 @@ internal sealed class ProviderCluster : IAsyncDisposable
     private void Judge()
     {
         Assert.True(Log.Oddities.Count == 0, $"seed {Seed}\n{string.Join('\n', Log.Oddities)}");
+        Assert.True(
+            MayRestoreCopies
+                || !_all.Any(static silo => silo.Output.Contains("restored from a copy", StringComparison.Ordinal)),
+            "A silo was taken for a restored copy."
+        );
         var results = Log.Judge(SearchLimit);
         foreach (
             var (key, result) in results.Where(static result =>

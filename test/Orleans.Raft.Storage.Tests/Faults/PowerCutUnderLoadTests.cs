@@ -88,7 +88,8 @@ public sealed class PowerCutUnderLoadTests(ITestOutputHelper output)
         Assert.True(operations > disks * lives, "hardly anything was written");
     }
 
-    private static async Task LiveAsync(SimulatedDisk disk, int seed, long[] acknowledged)
+    // Returns the log's durable sequence, which other silos may have seen (docs/safety.md#restored-copies).
+    private static async Task<long> LiveAsync(SimulatedDisk disk, int seed, long[] acknowledged, long seen)
     {
         WalLogStore store;
         try
@@ -98,13 +99,15 @@ public sealed class PowerCutUnderLoadTests(ITestOutputHelper output)
         catch (IOException e)
             when (e is PowerCutException || e.Message.EndsWith("(simulated)", StringComparison.Ordinal))
         {
-            return;
+            return seen;
         }
 
+        Assert.True(store.DurableSequence >= seen, $"seed {seed}: opened with {store.DurableSequence} after {seen}");
         await Task.WhenAll(
             Enumerable.Range(0, Groups).Select(number => Task.Run(() => WriteAsync(store, seed, number, acknowledged)))
         );
         await store.DisposeAsync();
+        return store.DurableSequence!.Value;
     }
 
     private static async Task WriteAsync(ILogStore store, int seed, int number, long[] acknowledged)
@@ -178,6 +181,8 @@ public sealed class PowerCutUnderLoadTests(ITestOutputHelper output)
     /// <summary>A disk, and what was acknowledged on it, life after life.</summary>
     private sealed class LivedDisk(int seed)
     {
+        private long _seen;
+
         public Random Random { get; } = new(seed);
 
         public SimulatedDisk Disk { get; } = new(seed);
@@ -186,7 +191,8 @@ public sealed class PowerCutUnderLoadTests(ITestOutputHelper output)
 
         public int Life { get; set; }
 
-        public Task LiveAsync() => PowerCutUnderLoadTests.LiveAsync(Disk, seed, Acknowledged);
+        public async Task LiveAsync() =>
+            _seen = await PowerCutUnderLoadTests.LiveAsync(Disk, seed, Acknowledged, _seen);
 
         public Task CheckAsync() =>
             PowerCutUnderLoadTests.CheckAsync(Disk, seed, Acknowledged, $"seed {seed} life {Life}");

@@ -63,6 +63,9 @@ internal sealed class WalLogStore : ILogStore
 
     public StoreIdentity Identity => _log.Identity;
 
+    /// <inheritdoc/>
+    public long? DurableSequence => _log.Sequence;
+
     public IReadOnlyCollection<RaftGroupId> Groups => _log.Groups;
 
     public bool IsFull => _queue.IsFull || _room.IsShort;

@@ -16,6 +16,13 @@ public interface ILogStore : IAsyncDisposable
     /// <summary>This incarnation of the store.</summary>
     StoreIdentity Identity { get; }
 
+    /// <summary>
+    /// Number of the last batch that is durable. It rises before the writes of that batch complete, and no restart or
+    /// power cut lowers it. Other silos remember it, and so recognize a directory that was restored from a copy. Null,
+    /// the default, for a store without such a number. Read for every message between silos, on any thread.
+    /// </summary>
+    long? DurableSequence => null;
+
     /// <summary>Groups that have a log here.</summary>
     IReadOnlyCollection<RaftGroupId> Groups { get; }
 

@@ -12,6 +12,8 @@ namespace Orleans.Raft.Cluster;
 /// <param name="record">Its record.</param>
 /// <param name="catalog">What is decided.</param>
 /// <param name="introduction">Introduces the silo's store.</param>
+/// <param name="restored">Replaces the replicas of a restored directory.</param>
+/// <param name="marks">Saves what the silo has seen of other silos' logs.</param>
 /// <param name="keeper">Makes and erases replicas.</param>
 /// <param name="skipper">Passes over commands.</param>
 /// <param name="upkeep">Keeps the catalog's list of silos current; null where the silos are fixed.</param>
@@ -22,6 +24,8 @@ internal sealed partial class CatalogFollower(
     SiloRecord record,
     CatalogView catalog,
     StoreIntroduction introduction,
+    RestoredDirectory restored,
+    MarkKeeper marks,
     ReplicaKeeper keeper,
     CommandSkipper skipper,
     CatalogUpkeep? upkeep,
@@ -46,6 +50,9 @@ internal sealed partial class CatalogFollower(
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
+        await restored.NoteAsync();
+        await marks.SaveAsync();
+
         // A silo without a replica of the control group fetches the catalog in every round. A silo with a replica
         // fetches it in every fifth round, since the replica may have been removed without learning of it.
         if (!catalog.IsFollowed || _rounds++ % 5 == 0)
@@ -77,6 +84,7 @@ internal sealed partial class CatalogFollower(
         if (introduction.IsDone)
         {
             await introduction.ReadmitAsync(known, stopping);
+            await restored.ReplaceAsync(known, stopping);
             await (upkeep?.RunAsync(known, stopping) ?? Task.CompletedTask);
             await creator.RunAsync(known, stopping);
         }

@@ -42,6 +42,7 @@ internal sealed partial class CommandSkipper(
                 group is not { Replica: { } replica, Log: not null }
                 || group.Descriptor.Id == CatalogGroups.MetaId
                 || replica.Ending is { IsCompleted: false }
+                || progress.Void.Contains(replica.Group, replica.Id)
             )
             {
                 continue;

@@ -372,6 +372,7 @@ internal sealed partial class ReplicaKeeper(
         progress.Refusal is null
         && known.MayRun(group).LastOrDefault(replica => replica.Silo == settings.Silo) is { } own
         && own.Store == store.Identity.StoreId
+        && !progress.Void.Contains(group, own.Replica)
         && !store.GetRemovedReplicas(group).Contains(own.Replica)
             ? own
             : null;

@@ -11,6 +11,12 @@ internal sealed class SiloProgress
     /// <summary>Why the silo's store no longer belongs to the cluster; null while it belongs.</summary>
     public string? Refusal { get; set; }
 
+    /// <summary>The replicas that must not run, because the silo's directory is a restored copy.</summary>
+    public VoidReplicas Void { get; set; } = VoidReplicas.None;
+
+    /// <summary>What is being done about those replicas; null while there are none.</summary>
+    public string? Restoring { get; set; }
+
     /// <summary>Why the silo has stopped creating and erasing replicas until its restart; null if it has not.</summary>
     public string? Failure { get; set; }
 
@@ -28,5 +34,5 @@ internal sealed class SiloProgress
     /// long before it has replicas again. If it counted as ready, a rolling restart would stop the next silo, and
     /// groups would lose their majority.
     /// </summary>
-    public string? Waiting => Refusal ?? Failure ?? (IsSettled ? null : WaitsFor);
+    public string? Waiting => Refusal ?? Failure ?? Restoring ?? (IsSettled ? null : WaitsFor);
 }

@@ -79,6 +79,20 @@ internal sealed class SiloRecord(string silo, ILogStore store)
         _value = value;
     }
 
+    /// <summary>Changes the notes about copies. False if the store has failed, which the silo reports anyway.</summary>
+    public async Task<bool> TryWriteAsync(CopyNotes notes)
+    {
+        try
+        {
+            await WriteAsync(Value with { Copies = notes });
+            return true;
+        }
+        catch (LogStoreException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>The silo holds another replica of the control group from now on.</summary>
     public Task AddReplicaAsync(ReplicaId replica) =>
         WriteAsync(Value with { Replica = replica }, WithFirstMembers(Value.Genesis));

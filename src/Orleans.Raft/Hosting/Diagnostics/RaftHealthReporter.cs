@@ -33,7 +33,12 @@ internal sealed class RaftHealthReporter(
             {
                 faulted[replica.Group.ToString()] = fault;
                 lasting +=
-                    replica.StoppedAt is not null || replica.HasUnreadableState || progress.Refusal is not null ? 1 : 0;
+                    replica.StoppedAt is not null
+                    || replica.HasUnreadableState
+                    || progress.Refusal is not null
+                    || progress.Void.Contains(replica.Group, replica.Id)
+                        ? 1
+                        : 0;
             }
             else if (replica.WhyNotReady(GroupRuntime.ReadyLag) is { } why && !replica.IsUntouched)
             {

@@ -79,7 +79,12 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         // Reads all logs before the first write. If a log proved unreadable after that write, the directory could
         // neither start nor be recovered.
         var incarnation = Guid.NewGuid();
-        var record = _meta! with { Genesis = _meta!.Genesis with { Incarnation = incarnation }, IsRecovering = false };
+        var record = _meta! with
+        {
+            Genesis = _meta!.Genesis with { Incarnation = incarnation },
+            IsRecovering = false,
+            Copies = CopyNotes.None,
+        };
         var all = new WriteBatch();
         foreach (var group in _groups)
         {

@@ -25,6 +25,9 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     /// <summary>Raised on the channels' scheduler when the channel to a silo was dropped.</summary>
     public event Action<string>? Dropped;
 
+    /// <summary>Remembers how far the other silos' logs were durable.</summary>
+    public SequenceWitness Witness { get; } = new();
+
     /// <summary>The sending halves, for ticks and figures.</summary>
     public IEnumerable<KeyValuePair<string, ChannelSender>> Senders => _senders;
 
@@ -151,7 +154,8 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
             _receivers.Add(header.FromSilo, receiver);
         }
 
-        if (!receiver.Admits(header))
+        var shortOf = Witness.Observe(header);
+        if (!receiver.Admits(header, isCopy: shortOf > 0))
         {
             return;
         }
@@ -160,7 +164,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
         // (docs/safety.md#incarnations).
         var to = new StoreIdentity(header.ToStore, header.ToOpenCounter);
         var isRefused = to.IsDefault ? batch.Items.Length > 0 : to != settings.Incarnation;
-        To(header.FromSilo, open).OnBatch(header, isRefused);
+        To(header.FromSilo, open).OnBatch(header, isRefused, shortOf);
         if (batch.Items.Length > 0 || (SiloPhase)header.FromPhase != SiloPhase.Running)
         {
             // Its receipt may wait for a tick, and the end of a peer that stops is to be noticed soon.
@@ -173,7 +177,12 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
             return;
         }
 
-        receiver.Receive(batch);
+        if (header.ToShortOf > 0)
+        {
+            settings.OnShortOf(header.FromSilo, header.ToShortOf);
+        }
+
+        receiver.Receive(shortOf > 0 ? WithoutReplicas(batch, shortOf) : batch);
     }
 
     /// <summary>Posts a tick to the channels' scheduler.</summary>
@@ -195,6 +204,27 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
         {
             sender.OnTick();
         }
+    }
+
+    // The replicas of a restored copy must not vote, acknowledge or answer. Its clients still get through: the silo
+    // serves its grains, and asks the catalog for new replicas (docs/safety.md#restored-copies).
+    private ChannelBatch WithoutReplicas(ChannelBatch batch, long shortOf)
+    {
+        var items = Array.FindAll(batch.Items, static item => item.From.IsNone);
+        if (items.Length < batch.Items.Length)
+        {
+            sink.Refused(
+                batch.Header.FromSilo,
+                DropReason.RestoredCopy,
+                $"its log was durable up to batch {shortOf} and was opened with {batch.Header.FromLog?.Opened}, so its "
+                    + "directory was restored from a copy"
+            );
+        }
+
+        return batch with
+        {
+            Items = items,
+        };
     }
 
     private ChannelSender To(string peer, Opening open) =>

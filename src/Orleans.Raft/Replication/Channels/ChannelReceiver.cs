@@ -38,6 +38,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
     private readonly SortedDictionary<long, ChannelItem[]> _held = [];
     private StoreIdentity _peerIncarnation;
     private long? _peerIntroduced;
+    private bool _isPeerCopy;
     private Guid _peerProcess;
     private long _session;
     private long _next = 1;
@@ -49,7 +50,9 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
     /// <summary>
     /// False for a batch of an earlier incarnation or session of the peer. One of a later session begins that.
     /// </summary>
-    public bool Admits(in ChannelHeader header)
+    /// <param name="header">The batch's head.</param>
+    /// <param name="isCopy">Its sender has started from a restored copy of its directory.</param>
+    public bool Admits(in ChannelHeader header, bool isCopy = false)
     {
         var from = new StoreIdentity(header.FromStore, header.FromOpenCounter);
         if (from != _peerIncarnation || header.FromProcess != _peerProcess || header.Session > _session)
@@ -58,6 +61,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
             if (
                 from.StoreId == _peerIncarnation.StoreId
                 && from.OpenCounter < _peerIncarnation.OpenCounter
+                && !_isPeerCopy
                 && !settings.IsEarlierCopy(peer, _peerIncarnation, _peerIntroduced)
             )
             {
@@ -86,6 +90,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
             return false;
         }
 
+        _isPeerCopy = isCopy;
         return true;
     }
 

@@ -242,7 +242,8 @@ internal sealed class ChannelSender
     /// <summary>Takes the head of a batch of the peer. Runs on the endpoint's scheduler.</summary>
     /// <param name="header">The head.</param>
     /// <param name="isRefused">The batch was meant for another incarnation of this silo.</param>
-    public void OnBatch(in ChannelHeader header, bool isRefused)
+    /// <param name="shortOf">The verdict of <see cref="SequenceWitness"/> on the peer, which batches to it carry.</param>
+    public void OnBatch(in ChannelHeader header, bool isRefused, long shortOf = 0)
     {
         var incarnation = new StoreIdentity(header.FromStore, header.FromOpenCounter);
         var (isLost, isReached) = (false, false);
@@ -256,6 +257,7 @@ internal sealed class ChannelSender
 
             SeePhase_NeedsGate(incarnation, (SiloPhase)header.FromPhase);
             _received.Add(incarnation, header, isRefused);
+            _received.ShortOf = shortOf;
             var isFreed = !isRefused && TakeReceipt_NeedsGate(header.Receipt);
             if (isFreed && _peerIncarnation.IsDefault)
             {
@@ -477,6 +479,10 @@ internal sealed class ChannelSender
             Session = _open.Session,
             FromPhase = (int)_settings.Phase(),
             Receipt = isNamed ? receipt : default,
+
+            // Read after the frames were queued, so it covers every write that they acknowledge.
+            FromLog = _settings.Log(),
+            ToShortOf = isNamed ? _received.ShortOf : 0,
         };
     }
 

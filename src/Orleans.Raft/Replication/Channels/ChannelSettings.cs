@@ -61,6 +61,15 @@ internal sealed record ChannelSettings
     /// </summary>
     public Func<string, StoreIdentity, long?, bool> IsEarlierCopy { get; init; } = static (_, _, _) => false;
 
+    /// <summary>How far this silo's log is durable; each batch carries it.</summary>
+    public Func<LogSequences?> Log { get; init; } = static () => null;
+
+    /// <summary>
+    /// Takes the name of a silo that has seen this silo's log durable up to a sequence which this opening did not find,
+    /// and that sequence. Called before the items of the same batch are delivered.
+    /// </summary>
+    public Action<string, long> OnShortOf { get; init; } = static (_, _) => { };
+
     /// <summary>How far this silo's shutdown has come; each batch carries it.</summary>
     public Func<SiloPhase> Phase { get; init; } = static () => SiloPhase.Running;
 

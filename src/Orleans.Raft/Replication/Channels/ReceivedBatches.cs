@@ -14,6 +14,9 @@ internal sealed class ReceivedBatches
     /// <summary>The peer's incarnation; default before its first batch.</summary>
     public StoreIdentity From { get; private set; }
 
+    /// <summary>The durable sequence that this incarnation's log falls short of; 0 for none.</summary>
+    public long ShortOf { get; set; }
+
     /// <summary>A batch has arrived since the last receipt left.</summary>
     public bool IsDue { get; private set; }
 

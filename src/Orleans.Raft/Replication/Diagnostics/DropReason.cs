@@ -62,4 +62,7 @@ internal enum DropReason
 
     /// <summary>The silo uses another version of the protocol between silos.</summary>
     OtherProtocol,
+
+    /// <summary>It comes from a replica in a restored copy of a directory.</summary>
+    RestoredCopy,
 }

@@ -90,6 +90,18 @@ internal enum RaftEvent
     /// <summary>The meta group refused the silo's store.</summary>
     StoreRefused = 181044,
 
+    /// <summary>The silo's directory has turned out to be a restored copy.</summary>
+    CopyRecognized = 181170,
+
+    /// <summary>Replicas of a restored directory are not replaced yet, or can't be.</summary>
+    CopyNotReplaced = 181171,
+
+    /// <summary>All replicas of a restored directory have been replaced.</summary>
+    CopyReplaced = 181172,
+
+    /// <summary>Replicas of a restored directory run again at an operator's request.</summary>
+    CopyResumed = 181173,
+
     /// <summary>Membership shows another silo of this name, which does not answer.</summary>
     DoubleSilent = 181059,
 

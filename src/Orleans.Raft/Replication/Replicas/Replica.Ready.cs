@@ -130,6 +130,19 @@ internal sealed partial class Replica
         }
     }
 
+    // A heartbeat commits only what its addressee has acknowledged (docs/safety.md#restored-copies).
+    private void ReportLostEntries(Message message)
+    {
+        if (message.Type is MessageType.MsgHeartbeat && message.Commit > Node.LastIndex && message.Term >= Node.Term)
+        {
+            Silo.OnEntriesLost(
+                Group,
+                Id,
+                $"the leader of {Group} has its acknowledgement of entry {message.Commit}, and its log ends at {Node.LastIndex}"
+            );
+        }
+    }
+
     private void OnMessage(string silo, in ChannelItem item, Message message)
     {
         // A leader or candidate of a newer configuration than this replica knows is listened to all the same
@@ -174,6 +187,7 @@ internal sealed partial class Replica
             WakeUp(isLeaderLost: false, wokenBy: silo);
         }
 
+        ReportLostEntries(message);
         if (item.From == Node.Leader)
         {
             _leaderContactTick = _context.Ticks;

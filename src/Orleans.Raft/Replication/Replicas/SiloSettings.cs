@@ -72,6 +72,11 @@ internal sealed record SiloSettings
     /// <summary>Whether a silo answers on its channel.</summary>
     public Func<string, bool> IsAlive { get; init; } = static _ => true;
 
+    /// <summary>
+    /// Takes a replica whose log lacks entries that it has acknowledged, with the evidence. The replica faults next.
+    /// </summary>
+    public Action<RaftGroupId, Core.ReplicaId, string> OnEntriesLost { get; init; } = static (_, _, _) => { };
+
     /// <summary>Ends background work, also that of replicas that have ended.</summary>
     public CancellationToken Stopping { get; init; }
 

@@ -45,6 +45,15 @@ internal readonly record struct ChannelHeader(
     /// </summary>
     public long? FromIntroduced { get; init; }
 
+    /// <summary>How far the sender's log is durable; null where it does not say.</summary>
+    public LogSequences? FromLog { get; init; }
+
+    /// <summary>
+    /// A sequence up to which the addressee's log was durable, and which its present opening did not find: its
+    /// directory is a restored copy (docs/safety.md#restored-copies). 0 otherwise.
+    /// </summary>
+    public long ToShortOf { get; init; }
+
     /// <summary>How far the sending silo is on its way out: a number that only grows.</summary>
     public int FromPhase { get; init; }
 
@@ -59,6 +68,13 @@ internal readonly record struct ChannelHeader(
     /// <summary>What has arrived of the addressee's own batches.</summary>
     public ChannelReceipt Receipt { get; init; }
 }
+
+/// <summary>What a silo says of its log, in sequences of synced batches.</summary>
+/// <param name="Opened">The last batch that the log had when this process opened it.</param>
+/// <param name="Durable">The last batch that is durable now.</param>
+/// <param name="ListedIn">The opening in which the silo gave up all replicas of earlier openings, because its directory
+/// was a restored copy; 0 if it never did.</param>
+internal readonly record struct LogSequences(long Opened, long Durable, long ListedIn);
 
 /// <summary>What an item is. Numbers are on the wire.</summary>
 internal enum ChannelItemKind

@@ -85,6 +85,14 @@ internal static class ChannelCodec
         writer.OptionalNumber(18, header.Part);
         writer.OptionalNumber(19, header.WantsReceipt ? 1 : 0);
         writer.OptionalNumber(20, header.FromPhase);
+        if (header.FromLog is { } log)
+        {
+            writer.OptionalNumber(21, log.Opened + 1);
+            writer.OptionalNumber(22, log.Durable);
+            writer.OptionalNumber(23, log.ListedIn);
+        }
+
+        writer.OptionalNumber(24, header.ToShortOf);
         foreach (ref readonly var item in items)
         {
             writer.Nested(ItemsField, (header, item), WriteItem);
@@ -157,6 +165,7 @@ internal static class ChannelCodec
     {
         var reader = new WireReader(input, "ChannelBatch");
         var header = new ChannelHeader { FromSilo = "" };
+        var log = new LogSequences(Opened: -1, 0, 0);
         items = 0;
         while (reader.Next())
         {
@@ -192,11 +201,19 @@ internal static class ChannelCodec
                 18 => header with { Part = reader.Number() },
                 19 => header with { WantsReceipt = reader.Boolean() },
                 20 => header with { FromPhase = reader.Number(int.MaxValue) },
+                24 => header with { ToShortOf = reader.Number() },
                 _ => header,
+            };
+            log = reader.Field switch
+            {
+                21 => log with { Opened = reader.Number() - 1 },
+                22 => log with { Durable = reader.Number() },
+                23 => log with { ListedIn = reader.Number() },
+                _ => log,
             };
         }
 
-        return header;
+        return log.Opened < 0 ? header : header with { FromLog = log };
     }
 
     private static ChannelItem ReadItem(ReadOnlyMemory<byte> input, in ChannelHeader header)

@@ -58,6 +58,7 @@ internal static partial class MetaCodec
             Members = { value.Members.Select(ToSchema) },
             IsRecovering = value.IsRecovering,
             Introduced = (ulong)(value.Introduced + 1 ?? 0),
+            Copies = value.Copies.ToSchema(),
         }.ToByteArray();
 
     /// <summary>Encodes what is kept beside a group's log.</summary>
@@ -88,8 +89,7 @@ internal static partial class MetaCodec
     /// <summary>Reads a silo's own record.</summary>
     /// <exception cref="WireFormatException">The bytes are malformed.</exception>
     public static MetaRecord ReadRecord(ReadOnlyMemory<byte> input) =>
-        SchemaBytes.Read<Schema.MetaRecord, MetaRecord>(input, static read =>
-            new(
+        SchemaBytes.Read<Schema.MetaRecord, MetaRecord>(input, static read => new(
                 ToValue(read.Genesis ?? throw SchemaBytes.Unexpected("a genesis", "none")),
                 [.. read.CreatedFamilies],
                 ToReplica(read.Replica),
@@ -98,8 +98,8 @@ internal static partial class MetaCodec
             {
                 IsRecovering = read.IsRecovering,
                 Introduced = read.Introduced == 0 ? null : read.Introduced.ToNumber() - 1,
-            }
-        );
+                Copies = CopyNotes.Of(read.Copies),
+            });
 
     /// <summary>Reads what is kept beside a group's log.</summary>
     /// <exception cref="WireFormatException">The bytes are malformed.</exception>

@@ -240,6 +240,9 @@ internal sealed record MetaRecord(
     /// copy, however often it has been opened since (docs/safety.md#openings).
     /// </summary>
     public long? Introduced { get; init; }
+
+    /// <summary>What is noted about restored copies, of this directory and of others.</summary>
+    public CopyNotes Copies { get; init; } = CopyNotes.None;
 }
 
 /// <summary>What a silo keeps beside a group's log.</summary>

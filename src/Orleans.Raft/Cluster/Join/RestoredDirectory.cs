@@ -1,0 +1,294 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Brings a silo back into its groups after it has started from a restored copy of its directory
+/// (docs/safety.md#restored-copies).
+/// </summary>
+/// <remarks>
+/// <para>
+/// A copy that was taken after the silo's last start looks like the original, but its replicas have forgotten entries
+/// that they acknowledged and votes that they gave. Such a replica is <em>void</em>: it must never run again. The silo
+/// can't see that by itself. Another silo tells it (<see cref="SequenceWitness"/>), or a leader's heartbeat shows it.
+/// </para>
+/// <list type="number">
+/// <item>The silo stops all its replicas and notes that in its record, so a restart changes nothing.</item>
+/// <item>With a current catalog it lists the void replicas. From then on its headers say so, and the other silos accept
+/// its messages again, since they can only come from new replicas.</item>
+/// <item>For each void replica it asks the catalog to remove it, and then to add a new one on this silo. The group's
+/// leader carries out both, so a replica's data is deleted only after a majority has gone on without it. Where there is
+/// no such majority, the data stays: it may be the best that is left.</item>
+/// </list>
+/// </remarks>
+/// <param name="settings">The silo.</param>
+/// <param name="store">Its store.</param>
+/// <param name="record">Its record.</param>
+/// <param name="catalog">What is decided.</param>
+/// <param name="control">Takes the changes of placements.</param>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="progress">Shows the void replicas to the rest of the silo.</param>
+internal sealed partial class RestoredDirectory(
+    RaftSiloSettings settings,
+    ILogStore store,
+    SiloRecord record,
+    CatalogView catalog,
+    ControlGroup control,
+    GroupRegistry groups,
+    SiloProgress progress
+)
+{
+    private const string Cause = "its directory was restored from a copy, and lacks writes that it had acknowledged";
+
+    // Orders changes of progress.Void: evidence arrives on any thread, and everything else runs in the follower's loop.
+    private readonly Lock _gate = new();
+    private readonly ILogger _logger = settings.Logger;
+    private readonly long? _opened = store.DurableSequence;
+
+    /// <summary>What the silo's headers say of its log; null if the store has no sequence.</summary>
+    public LogSequences? Sequences =>
+        (_opened, store.DurableSequence) is ({ } opened, { } durable)
+            ? new LogSequences(opened, durable, record.Value.Copies.ListedIn)
+            : null;
+
+    /// <summary>Reads which replicas are void. Called before the groups are opened.</summary>
+    public async Task OpenAsync()
+    {
+        var notes = record.Value.Copies;
+        var resumed = notes.Void.RemoveAll(static replica => replica.Stage is not VoidStage.Indispensable);
+        if (settings.ResumesIrreplaceableReplicas && !notes.IsAllVoid && !resumed.IsEmpty)
+        {
+            notes = notes with { Void = notes.Void.RemoveRange(resumed) };
+            await record.WriteAsync(record.Value with { Copies = notes });
+            LogResumed(settings.Silo, Name(resumed));
+        }
+
+        Publish(notes);
+        if (progress.Restoring is { } state)
+        {
+            LogReplacing(settings.Silo, state);
+        }
+    }
+
+    /// <summary>Another silo has seen this store's log at a sequence that this opening did not find.</summary>
+    public void OnShortOf(string witness, long mark)
+    {
+        // Batches that the witness sent before it learned of the list still have the verdict.
+        if (record.Value.Copies.ListedIn != store.Identity.OpenCounter)
+        {
+            VoidAll($"{witness} has seen its log durable up to batch {mark}, and it was opened with batch {_opened}");
+        }
+    }
+
+    /// <summary>A leader has counted entries of a replica that the replica's log does not have.</summary>
+    public void OnEntriesLost(RaftGroupId group, ReplicaId replica, string evidence)
+    {
+        if (!progress.Void.Contains(group, replica))
+        {
+            VoidAll(evidence);
+        }
+    }
+
+    /// <summary>Stops the void replicas that run. True if there were none.</summary>
+    public bool StopVoidReplicas()
+    {
+        var known = progress.Void;
+        var running = known.IsEmpty
+            ? []
+            : groups
+                .Replicas.Where(replica => !replica.HasEnded && known.Contains(replica.Group, replica.Id))
+                .ToArray();
+        foreach (var replica in running)
+        {
+            replica.PostFault($"Replica {replica.Group} on {settings.Silo} is stopped for good: {Cause}.");
+        }
+
+        return running.Length == 0;
+    }
+
+    /// <summary>Writes down that all replicas are void, if that has become known.</summary>
+    public async Task NoteAsync()
+    {
+        if (progress.Void.IsAll && !record.Value.Copies.IsAllVoid)
+        {
+            await record.TryWriteAsync(record.Value.Copies with { IsAllVoid = true });
+        }
+    }
+
+    /// <summary>One round of the replacement. Called once the store's introduction is decided.</summary>
+    /// <param name="known">The catalog that the silo has followed.</param>
+    /// <param name="stopping">Ends the round.</param>
+    public async Task ReplaceAsync(Catalog known, CancellationToken stopping)
+    {
+        if (progress.Void.IsEmpty || progress.Refusal is not null || !StopVoidReplicas())
+        {
+            return;
+        }
+
+        if (progress.IsSettled)
+        {
+            await TakeStepsAsync(known, stopping);
+        }
+
+        // The silo's own replica of the control group may be void, and then shows no change.
+        var isUnderWay =
+            progress.Void.IsAll
+            || record.Value.Copies.Void.Any(static replica => replica.Stage is not VoidStage.Indispensable);
+        if (isUnderWay && await control.TryReadAsync(stopping) is { } current)
+        {
+            catalog.Take(current);
+        }
+    }
+
+    private static string Name(ImmutableArray<VoidReplica> replicas) =>
+        string.Join(", ", replicas.Take(5).Select(static replica => replica.Group))
+        + (replicas.Length > 5 ? $" and {replicas.Length - 5} more" : "");
+
+    private async Task TakeStepsAsync(Catalog known, CancellationToken stopping)
+    {
+        var (before, isListing) = (record.Value.Copies, progress.Void.IsAll);
+        var entries = isListing
+            ? VoidReplicas.List(
+                known,
+                store.Identity.StoreId,
+                groups.Replicas.Select(static replica => (replica.Group, replica.Id)),
+                before.Void
+            )
+            : before.Void;
+        var steps = entries
+            .Select(entry =>
+                VoidReplicas.Next(known, settings.Silo, entry, groups.ReplicaOf(entry.Group)?.Id ?? ReplicaId.None)
+            )
+            .ToArray();
+        var notes = before with
+        {
+            IsAllVoid = false,
+            ListedIn = isListing ? store.Identity.OpenCounter : before.ListedIn,
+            Void = [.. steps.Select(static step => step.Entry).OfType<VoidReplica>()],
+        };
+        if (isListing || !notes.Void.SequenceEqual(before.Void))
+        {
+            // Before the proposal: after a restart only the record knows that a removed replica is to come back.
+            if (!await record.TryWriteAsync(notes))
+            {
+                return;
+            }
+
+            Publish(notes, isListing);
+            Report(before, notes);
+        }
+
+        ImmutableArray<PlacementChange> changes =
+        [
+            .. steps.Select(static step => step.Change).OfType<PlacementChange>(),
+        ];
+        if (!changes.IsEmpty)
+        {
+            // A refusal means that the catalog has changed meanwhile; the next round plans by the new one.
+            await control.TryProposeAsync(new MetaCommand { Changes = changes }, stopping);
+        }
+    }
+
+    private void VoidAll(string evidence)
+    {
+        lock (_gate)
+        {
+            if (progress.Void.IsAll)
+            {
+                return;
+            }
+
+            Publish(new CopyNotes { IsAllVoid = true });
+        }
+
+        StopVoidReplicas();
+        LogRecognized(settings.Silo, settings.DataDirectory, evidence);
+    }
+
+    // Evidence that has arrived since the notes were planned is kept, unless these notes are the list that answers it.
+    private void Publish(CopyNotes notes, bool isListing = false)
+    {
+        lock (_gate)
+        {
+            if (isListing || !progress.Void.IsAll)
+            {
+                progress.Restoring = Describe(notes);
+                progress.Void = new VoidReplicas(notes);
+            }
+        }
+    }
+
+    private void Report(CopyNotes before, CopyNotes after)
+    {
+        if (after.Void.IsEmpty)
+        {
+            LogReplaced(settings.Silo);
+        }
+        else if (after.Void.Except(before.Void).Any(static replica => replica.Stage is VoidStage.Indispensable))
+        {
+            LogReplacing(settings.Silo, progress.Restoring!);
+        }
+    }
+
+    private string? Describe(CopyNotes notes)
+    {
+        if (notes.IsAllVoid)
+        {
+            return $"{Cause}. Its replicas are stopped, and are replaced once the other silos have a majority. If "
+                + $"they are lost for good, or are too few for a majority, {settings.LastResort}";
+        }
+
+        var stuck = notes.Void.RemoveAll(static replica => replica.Stage is not VoidStage.Indispensable);
+        var moving = notes.Void.RemoveAll(static replica => replica.Stage is VoidStage.Indispensable);
+        return notes.Void.IsEmpty
+            ? null
+            : Cause
+                + (
+                    moving.IsEmpty
+                        ? ""
+                        : $". The replicas of {Name(moving)} are replaced as soon as their groups have a majority without them"
+                )
+                + (
+                    stuck.IsEmpty
+                        ? ""
+                        : $". The replicas of {Name(stuck)} stay stopped, because their groups have fewer than three replicas. "
+                            + "To run them from the copy, and give up what it lacks, restart this silo with "
+                            + "RaftOptions.ResumeIrreplaceableReplicas"
+                );
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.CopyRecognized,
+        Level = LogLevel.Critical,
+        Message = "Raft on {Silo}: the directory {Directory} was restored from a copy, or its disk has lost synced "
+            + "writes: {Evidence}. Its replicas are stopped. Each is replaced automatically where its group has a "
+            + "majority without it; keep the other silos running."
+    )]
+    private partial void LogRecognized(string silo, string directory, string evidence);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.CopyNotReplaced,
+        Level = LogLevel.Error,
+        Message = "Raft on {Silo}: {State}."
+    )]
+    private partial void LogReplacing(string silo, string state);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.CopyReplaced,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: all replicas of the restored directory have been replaced by new ones."
+    )]
+    private partial void LogReplaced(string silo);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.CopyResumed,
+        Level = LogLevel.Critical,
+        Message = "Raft on {Silo}: the replicas of {Groups} run from the restored directory, because "
+            + "RaftOptions.ResumeIrreplaceableReplicas is set. Writes that no other replica has are lost."
+    )]
+    private partial void LogResumed(string silo, string groups);
+}
