@@ -33,6 +33,7 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     private readonly IServiceProvider _services;
     private readonly RaftOptions _options;
     private readonly SiloDirectory _silos;
+    private readonly CallRejections _rejections;
     private readonly RaftSiloSettings _settings;
     private readonly GroupRegistry _groups;
     private readonly SiloProgress _progress = new();
@@ -41,8 +42,9 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     public RaftHost(IServiceProvider services, IOptions<RaftOptions> options, SiloDirectory silos)
     {
         (_services, _options, _silos) = (services, options.Value, silos);
+        _rejections = services.GetRequiredService<CallRejections>();
         _settings = RaftSettings.Of(_options, services);
-        _groups = new GroupRegistry(_settings.Time, RaftErrors.Instance);
+        _groups = new GroupRegistry(_settings.Time, _settings.Errors);
         Finder = new GroupFinder(_settings, _groups, _progress);
         Groups = new RaftGroupFactory(this);
     }
@@ -79,7 +81,10 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
 
     /// <summary>What is wrong in this silo now.</summary>
     public RaftHealth GetHealth() =>
-        _parts?.Health.Report() ?? new RaftHealth { Silo = Silo, Waits = _progress.Waiting };
+        (_parts?.Health.Report() ?? new RaftHealth { Silo = Silo, Waits = _progress.Waiting }) with
+        {
+            Rejection = _rejections.Current,
+        };
 
     /// <summary>What is wrong in this silo, and what the groups of the whole cluster lack.</summary>
     public async Task<RaftHealth> GetHealthWithClusterAsync(CancellationToken cancellationToken)
@@ -111,6 +116,7 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
 
     private async Task OpenAsync(CancellationToken cancellationToken)
     {
+        FilterWrapping.Apply(_services, _rejections, _settings.Logger);
         var directory = new LogStoreSettings(_settings.DataDirectory, _settings.ServiceId, Silo);
         var logs = _options.InMemory ? new MemoryLogStoreFactory() : _services.GetRequiredService<ILogStoreFactory>();
         var states = _options.InMemory ? new MemoryStateStoreFactory() : _services.GetService<IStateStoreFactory>();
@@ -126,7 +132,7 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
             throw;
         }
 
-        var endpoints = new EndpointPeers(_services.GetRequiredService<RaftEndpointClient>(), _silos);
+        var endpoints = new EndpointPeers(_services.GetRequiredService<RaftEndpointClient>(), _silos, _rejections);
         var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, _groups, Finder, _progress);
         var grains = new Lazy<IGrainFactory>(_services.GetRequiredService<IGrainFactory>);
         _parts = new Parts(

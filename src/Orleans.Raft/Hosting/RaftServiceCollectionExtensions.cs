@@ -52,6 +52,7 @@ public static class RaftServiceCollectionExtensions
         services.AddSingleton<SiloDirectory>();
         services.AddSingleton<ClientGuard>();
         services.AddSingleton<RaftEndpointClient>();
+        services.AddSingleton<CallRejections>();
         services.AddGrainService<RaftEndpoint>();
         services.TryAddSingleton(TimeProvider.System);
         services.AddPlacementDirector<PinnedPlacement, PinnedPlacementDirector>();

@@ -54,7 +54,7 @@ internal static class RaftSettings
                 ),
                 StringComparer.Ordinal
             ),
-            Errors = RaftErrors.Instance,
+            Errors = services.GetRequiredService<CallRejections>(),
             Node = family => Node(options, families.GetValueOrDefault(family)?.Options.ReadMode),
             TickInterval = options.TickInterval,
             ElectionTicks = options.ElectionTicks,

@@ -183,7 +183,7 @@ internal sealed class Bootstrapper
     {
         var address = _members.Find(silo);
         var answer = await _peers.AskAsync(silo, new PeerRequest { Bootstrap = true });
-        return new SiloAnswer(silo, answer?.Bootstrap, answer is not null, address);
+        return new SiloAnswer(silo, answer?.Bootstrap, answer is not null, address) { Failure = answer?.Failure };
     }
 
     // A missing endpoint alone proves nothing: a stopping silo has none either, and may hold a genesis. The endpoint
@@ -250,8 +250,9 @@ internal sealed class Bootstrapper
                 ? ". If Orleans has other names for the voters, set RaftOptions.InitialSilos"
                 : "";
         var founders = new Dictionary<string, Guid>(StringComparer.Ordinal) { [_silo] = _store.StoreId };
-        foreach (var (name, answer, _, _) in answers)
+        foreach (var found in answers)
         {
+            var (name, answer, _, _) = found;
             var isInitial = initial.Contains(name, StringComparer.Ordinal);
             if (answer is null || answer.Silo != name)
             {
@@ -262,7 +263,10 @@ internal sealed class Bootstrapper
                             + hint
                         : $"the silo {name} is in membership and does not answer. It may belong to a cluster that "
                             + $"exists already"
-                );
+                ) with
+                {
+                    Cause = found.Failure ?? "it runs without Raft",
+                };
             }
 
             if (answer.IsBeginning)
@@ -302,7 +306,10 @@ internal sealed class Bootstrapper
     private static SiloBinding Bind((string Silo, Guid Store) founder, int place) =>
         new(new ReplicaId(place + 1), founder.Silo, founder.Store, 0, default);
 
-    private sealed record SiloAnswer(string Silo, BootstrapAnswer? Answer, bool HasRaft, string? Address);
+    private sealed record SiloAnswer(string Silo, BootstrapAnswer? Answer, bool HasRaft, string? Address)
+    {
+        public string? Failure { get; init; }
+    }
 }
 
 /// <summary>Outcome of a round.</summary>
@@ -311,6 +318,9 @@ internal sealed class Bootstrapper
 /// <param name="WaitsFor">Why there is none.</param>
 internal sealed record BootstrapOutcome(Genesis? Genesis, bool IsNew, string? WaitsFor)
 {
+    /// <summary>Why the request to a silo failed. Its words may differ from round to round.</summary>
+    public string? Cause { get; init; }
+
     /// <summary>Not yet.</summary>
     public static BootstrapOutcome Wait(string reason) => new(null, false, reason);
 }

@@ -51,11 +51,14 @@ internal sealed partial class ClusterJoin(
                 return;
             }
 
-            progress.WaitsFor = outcome.WaitsFor!;
+            var reason =
+                outcome.WaitsFor
+                + (string.IsNullOrEmpty(outcome.Cause) ? "" : $". Cause: {outcome.Cause.TrimEnd('.')}");
+            progress.WaitsFor = reason;
             if (lines.HasNews(outcome.WaitsFor!, isTrouble: false, settings.Clock.Now, out var isWarning))
             {
                 var level = isWarning ? LogLevel.Warning : LogLevel.Information;
-                LogWaits(level, settings.Silo, outcome.WaitsFor!);
+                LogWaits(level, settings.Silo, reason);
             }
 
             await Task.Delay(settings.TickInterval * 5, settings.Time, stopping);

@@ -20,6 +20,9 @@ internal sealed record RaftHealth
     /// </summary>
     public string? Shortage { get; init; }
 
+    /// <summary>Describes a grain call filter that rejects Raft's calls between silos, or is null.</summary>
+    public string? Rejection { get; init; }
+
     /// <summary>Age of the oldest write that is not durable yet.</summary>
     public TimeSpan OldestWrite { get; init; }
 
@@ -64,6 +67,7 @@ internal sealed record RaftHealth
         var behind = string.Join(", ", NotReady.Take(5).Select(replica => $"{replica.Key} {replica.Value}"));
         string?[] findings =
         [
+            Rejection,
             StoreFailure is null ? null : $"its store has failed: {StoreFailure}",
             Shortage is null ? null : $"it takes no commands until there is more room: {Shortage}",
             !IsStalled ? null : $"its disk hangs: a write to the log waits for {OldestWrite.TotalMilliseconds:0} ms",

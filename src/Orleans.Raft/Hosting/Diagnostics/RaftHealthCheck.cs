@@ -46,7 +46,7 @@ internal sealed class RaftHealthCheck(RaftHost host, bool asksReadiness) : IHeal
         var status =
             isWell
                 ? (
-                    asksReadiness || health is { FewCopies: null, Cluster.IsWell: true }
+                    asksReadiness || health is { FewCopies: null, Rejection: null, Cluster.IsWell: true }
                         ? HealthStatus.Healthy
                         : HealthStatus.Degraded
                 )

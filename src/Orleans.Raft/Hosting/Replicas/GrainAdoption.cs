@@ -76,6 +76,11 @@ internal sealed partial class GrainAdoption(
                 await grains.Value.GetGrain<IReplicaGrain>(ReplicaKey.Of(replica.Group, silo)).AdoptAsync();
             }
             catch (Exception exception)
+                when (CallRejections.IsRejection(exception) && !replica.IsOn(raft.Replicas.Scheduler))
+            {
+                // A filter has rejected the call, but the activation that the call caused has taken the replica over.
+            }
+            catch (Exception exception)
             {
                 // The replica runs all the same; the grain is called again in a second.
                 _isDue = true;
@@ -98,7 +103,8 @@ internal sealed partial class GrainAdoption(
     [LoggerMessage(
         EventId = (int)RaftEvent.GrainNotReached,
         Level = LogLevel.Warning,
-        Message = "Replica {Group} on {Silo}: its grain could not be called to adopt it; it runs without."
+        Message = "Replica {Group} on {Silo}: its grain could not be called to adopt it; it runs without. "
+            + "Grain call filters must let a call pass if context.IsRaftInternalCall() is true."
     )]
     private partial void LogNotAdopted(RaftGroupId group, string silo, Exception exception);
 }

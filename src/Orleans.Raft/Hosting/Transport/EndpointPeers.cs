@@ -7,7 +7,9 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>Carries batches and questions to the endpoints of other silos, by grain calls.</summary>
-internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory silos) : IPeers, IChannelTransport
+internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory silos, CallRejections rejections)
+    : IPeers,
+        IChannelTransport
 {
     private readonly SilosWithoutRaft _withoutRaft = new(silos);
 
@@ -21,7 +23,11 @@ internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory 
             throw WithoutRaft(peer);
         }
 
-        endpoints.On(address).DeliverAsync(batch).Ignore();
+        var sending = endpoints.On(address).DeliverAsync(batch);
+        if (!sending.IsCompletedSuccessfully)
+        {
+            _ = WatchAsync(sending);
+        }
     }
 
     /// <inheritdoc/>
@@ -43,6 +49,10 @@ internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory 
         {
             // It hangs, or the way to it is cut: nothing is known of its process.
         }
+        catch (Exception exception) when (CallRejections.IsRejection(exception))
+        {
+            throw new RaftUnavailableException(rejections.OnFailed(exception));
+        }
     }
 
     /// <inheritdoc/>
@@ -58,7 +68,7 @@ internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory 
         }
         catch (Exception exception)
         {
-            return new PeerAnswer { Failure = exception.Message };
+            return new PeerAnswer { Failure = rejections.OnFailed(exception) };
         }
     }
 
@@ -72,6 +82,19 @@ internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory 
             {
                 Bootstrap = new BootstrapAnswer { Silo = answer.Silo, Protocol = 1 },
             };
+
+    // A one-way call fails only in an outgoing filter. The channel notices the lost batch by itself.
+    private async Task WatchAsync(Task sending)
+    {
+        try
+        {
+            await sending.ConfigureAwait(false);
+        }
+        catch (Exception exception)
+        {
+            rejections.OnFailed(exception);
+        }
+    }
 
     private static RaftUnavailableException WithoutRaft(string peer) => new($"The silo {peer} runs without Raft.");
 }

@@ -17,7 +17,10 @@ internal interface IRaftEndpoint : IGrainService
     [Alias("Deliver")]
     Task DeliverAsync([Immutable] byte[] batch);
 
-    /// <summary>Answers. The call fails at once where no process listens at the silo's address.</summary>
+    /// <summary>
+    /// Answers. The call fails at once where no process listens at the silo's address, and with the cause while the
+    /// silo's filters reject batches.
+    /// </summary>
     [Alias("IsThere")]
     Task IsThereAsync();
 

@@ -7,10 +7,14 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Hosting;
 
 /// <inheritdoc cref="IRaftEndpoint"/>
-internal sealed class RaftEndpoint(GrainId id, Silo silo, ILoggerFactory loggers, RaftHost host, ClientGuard guard)
-    : GrainService(id, silo, loggers),
-        IRaftEndpoint,
-        IIncomingGrainCallFilter
+internal sealed class RaftEndpoint(
+    GrainId id,
+    Silo silo,
+    ILoggerFactory loggers,
+    RaftHost host,
+    ClientGuard guard,
+    CallRejections rejections
+) : GrainService(id, silo, loggers), IRaftEndpoint, IIncomingGrainCallFilter
 {
     private readonly RaftHost _host = host;
 
@@ -32,7 +36,8 @@ internal sealed class RaftEndpoint(GrainId id, Silo silo, ILoggerFactory loggers
     }
 
     /// <inheritdoc/>
-    public Task IsThereAsync() => Task.CompletedTask;
+    public Task IsThereAsync() =>
+        rejections.OfBatches is { } rejection ? Task.FromException(new RaftException(rejection)) : Task.CompletedTask;
 
     /// <inheritdoc/>
     public async Task<EndpointAnswer> AskAsync(EndpointQuestion question)

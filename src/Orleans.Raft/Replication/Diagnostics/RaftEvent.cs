@@ -102,6 +102,15 @@ internal enum RaftEvent
     /// <summary>Replicas of a restored directory run again at an operator's request.</summary>
     CopyResumed = 181173,
 
+    /// <summary>A grain call filter has rejected a call between silos.</summary>
+    CallRejected = 181174,
+
+    /// <summary>Orleans' lists of grain call filters were not found.</summary>
+    FiltersNotFound = 181175,
+
+    /// <summary>A silo that is no founder has found the cluster.</summary>
+    Joined = 181176,
+
     /// <summary>Membership shows another silo of this name, which does not answer.</summary>
     DoubleSilent = 181059,
 

@@ -17,7 +17,8 @@ internal static class RepeatingEvents
         || (
             level >= LogLevel.Warning
             && (RaftEvent)id.Id
-                is RaftEvent.ClientRejected
+                is RaftEvent.CallRejected
+                    or RaftEvent.ClientRejected
                     or RaftEvent.CompactionFailed
                     or RaftEvent.DiskAnswers
                     or RaftEvent.DiskHangs
