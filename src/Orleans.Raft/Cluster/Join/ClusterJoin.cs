@@ -42,9 +42,14 @@ internal sealed partial class ClusterJoin(
             {
                 // Syncs the genesis before this silo sends it to another silo, and before this silo votes.
                 await record.CreateAsync(genesis, stopping);
-                if (record.Value.Replica.IsNone)
+                if (
+                    genesis.Silos.Any(founder =>
+                        founder.Silo == settings.Silo && founder.Store != store.Identity.StoreId
+                    )
+                )
                 {
-                    LogNoFounder(settings.Silo, genesis.Incarnation);
+                    // A later silo that has lost its directory is recognized by the catalog, at its introduction.
+                    LogFounderLost(settings.Silo, genesis.Incarnation);
                 }
 
                 LogBootstrapped(settings.Silo, genesis.Incarnation, outcome.IsNew, genesis.Silos.Length);
@@ -163,10 +168,10 @@ internal sealed partial class ClusterJoin(
     [LoggerMessage(
         EventId = (int)RaftEvent.NoFounder,
         Level = LogLevel.Warning,
-        Message = "Raft on {Silo}: its store is not one of the founders of the cluster {Incarnation}. It holds no "
-            + "replicas yet. If it held some before, its directory was lost or replaced."
+        Message = "Raft on {Silo}: a silo of this name founded the cluster {Incarnation} with another store, so "
+            + "its directory was lost or replaced. It holds no replicas yet."
     )]
-    private partial void LogNoFounder(string silo, Guid incarnation);
+    private partial void LogFounderLost(string silo, Guid incarnation);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.DoubleSilent,

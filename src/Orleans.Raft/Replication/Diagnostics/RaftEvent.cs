@@ -81,7 +81,7 @@ internal enum RaftEvent
     /// <summary>The cluster is not bootstrapped yet.</summary>
     WaitsForBootstrap = 181041,
 
-    /// <summary>The silo's store took no part in the bootstrap.</summary>
+    /// <summary>A founder has another store than the one that took part in the bootstrap.</summary>
     NoFounder = 181042,
 
     /// <summary>The catalog is not followed any more.</summary>
@@ -107,9 +107,6 @@ internal enum RaftEvent
 
     /// <summary>Orleans' lists of grain call filters were not found.</summary>
     FiltersNotFound = 181175,
-
-    /// <summary>A silo that is no founder has found the cluster.</summary>
-    Joined = 181176,
 
     /// <summary>Membership shows another silo of this name, which does not answer.</summary>
     DoubleSilent = 181059,

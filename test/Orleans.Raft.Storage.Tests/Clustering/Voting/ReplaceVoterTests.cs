@@ -361,6 +361,23 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Only_a_founder_with_an_empty_directory_warns_that_its_directory_was_lost()
+    {
+        _cluster.Add("s4");
+        await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
+        await ReplaceAsync("s2", "s1", "s4");
+        await _cluster.StopAsync("s3");
+        _cluster.Stores.Wipe("s3");
+        await _cluster.StartAsync("s3");
+
+        await _cluster.Log.WarnsAsync("its directory was lost or replaced");
+        var warning = Assert.Single(_cluster.Log.Warnings, static line =>
+            line.Contains("lost or replaced", StringComparison.Ordinal)
+        );
+        Assert.Contains("Raft on s3", warning, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Who_cannot_take_the_place_is_refused_and_the_reason_is_said()
     {
         Assert.Contains("already", await RefusedAsync("s1", "s2"), StringComparison.Ordinal);
