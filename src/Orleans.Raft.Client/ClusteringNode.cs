@@ -51,6 +51,10 @@ internal sealed class ClusteringNode : IAsyncDisposable
             settings.IsSilo ? Name : "",
             Handshake,
             settings.Voters,
+            () =>
+                _voter is not { } voter ? _last
+                : voter.HasLeader ? voter.Table
+                : null,
             settings.ClientTls,
             time,
             loggers.CreateLogger<VoterDirectory>()

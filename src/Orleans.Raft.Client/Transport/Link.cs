@@ -38,6 +38,9 @@ internal sealed partial class Link(
     /// <inheritdoc/>
     public string Name { get; } = name;
 
+    /// <summary>Whether the link dials again; asked after each pause. <see cref="DialNow"/> dials in any case.</summary>
+    public Func<bool> IsNeeded { get; init; } = static () => true;
+
     /// <summary>Identity of the voter while the link is connected; else null.</summary>
     public PeerIdentity? Peer => Current?.Peer;
 
@@ -121,15 +124,19 @@ internal sealed partial class Link(
                 backOff = TransportLimits.FirstBackOff;
             }
 
-            // A random part keeps voters that restart together from dialing in step.
-            var pause = Task.Delay(backOff * (0.5 + Random.Shared.NextDouble()), time, _stopping.Token);
-            await Task.WhenAny(pause, _dialNow.Task).ConfigureAwait(false);
+            do
+            {
+                // A random part keeps voters that restart together from dialing in step.
+                var pause = Task.Delay(backOff * (0.5 + Random.Shared.NextDouble()), time, _stopping.Token);
+                await Task.WhenAny(pause, _dialNow.Task).ConfigureAwait(false);
+                backOff = backOff * 2 < TransportLimits.MaxBackOff ? backOff * 2 : TransportLimits.MaxBackOff;
+            } while (!_stopping.IsCancellationRequested && !_dialNow.Task.IsCompleted && !IsNeeded());
+
             if (_stopping.IsCancellationRequested)
             {
                 return;
             }
 
-            backOff = backOff * 2 < TransportLimits.MaxBackOff ? backOff * 2 : TransportLimits.MaxBackOff;
             _connecting = NewAttempt();
         }
     }

@@ -7,12 +7,18 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// This process's links, one to each voter, which dial for as long as the process runs. Addresses come from the
-/// configuration, from the voters themselves, and from the table. Names are case-insensitive.
+/// This process's links, one to each voter that it has known. Addresses come from the configuration, from the voters
+/// themselves, and from the table. Names are case-insensitive.
 /// </summary>
+/// <remarks>
+/// A link to a name that the table does not have rests, since that voter was replaced. But the table at hand may be old,
+/// and the name may be that of today's leader. So the link dials whenever there is a sign of that: a voter of the table
+/// does not answer, this process's own voter has no leader, or the name has been heard of lately.
+/// </remarks>
 /// <param name="self">Name of this process's voter, which gets no link; empty in a client.</param>
 /// <param name="handshake">Opens each connection.</param>
 /// <param name="configured">Addresses from the configuration, by name.</param>
+/// <param name="table">The table as this process knows it; null while it has none, or its voter has no leader.</param>
 /// <param name="tls">TLS of the connections; null for none.</param>
 /// <param name="time">For pauses and limits.</param>
 /// <param name="logger">Logs connections and their failures.</param>
@@ -20,11 +26,16 @@ internal sealed class VoterDirectory(
     string self,
     Handshake handshake,
     ImmutableSortedDictionary<string, string> configured,
+    Func<TableView?> table,
     SslClientAuthenticationOptions? tls,
     TimeProvider time,
     ILogger logger
 ) : IAsyncDisposable
 {
+    // A voter that needs an answer sends far more often than this.
+    private static readonly TimeSpan Lately = TimeSpan.FromSeconds(5);
+
+    private readonly ConcurrentDictionary<string, long> _heardAt = new(StringComparer.OrdinalIgnoreCase);
     private readonly ConcurrentDictionary<string, Link> _links = new(StringComparer.OrdinalIgnoreCase);
     private readonly ConcurrentDictionary<string, string> _recorded = new(StringComparer.OrdinalIgnoreCase);
     private readonly ConcurrentDictionary<string, string> _announced = new(StringComparer.OrdinalIgnoreCase);
@@ -75,6 +86,9 @@ internal sealed class VoterDirectory(
         }
     }
 
+    /// <summary>A voter has sent something, or is to get a vote: its link dials for a while, whatever the table says.</summary>
+    public void OnHeard(string name) => _heardAt[name] = time.GetTimestamp();
+
     /// <summary>Takes the address of a voter that has connected, and dials it at once.</summary>
     public void OnConnected(PeerIdentity voter)
     {
@@ -83,6 +97,7 @@ internal sealed class VoterDirectory(
             _announced[voter.Silo] = voter.Address;
         }
 
+        OnHeard(voter.Silo);
         Ensure(voter.Silo);
         LinkTo(voter.Silo)?.DialNow();
     }
@@ -96,14 +111,24 @@ internal sealed class VoterDirectory(
         }
     }
 
+    private static bool AreSame(string name, string other) =>
+        string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
+
+    private bool IsNeeded(string name) =>
+        (_heardAt.TryGetValue(name, out var heard) && time.GetElapsedTime(heard) < Lately)
+        || table() is not { Voters.Count: > 0 } known
+        || known.Voters.Values.Any(voter =>
+            AreSame(voter.Name, name) || (!AreSame(voter.Name, self) && LinkTo(voter.Name) is not { IsHeard: true })
+        );
+
     private void Ensure(string name)
     {
-        if (string.Equals(name, self, StringComparison.OrdinalIgnoreCase) || _links.ContainsKey(name))
+        if (AreSame(name, self) || _links.ContainsKey(name))
         {
             return;
         }
 
-        var link = new Link(name, handshake, Addresses, tls, time, logger);
+        var link = new Link(name, handshake, Addresses, tls, time, logger) { IsNeeded = () => IsNeeded(name) };
         if (_links.TryAdd(name, link))
         {
             link.Start();

@@ -266,6 +266,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             throw new TransportException($"{peer} has no store, and sends a message of the group.");
         }
 
+        _voters.OnHeard(peer.Silo);
+
         // Two processes have the same name. Drops the batch of the process that the link does not lead to: its
         // handshakes would break the channel to the other.
         if (_voters.LinkTo(peer.Silo) is { Peer: { } live } link && live.Store != peer.Store)
@@ -439,6 +441,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         }
 
         _voters.Learn([request]);
+        _voters.OnHeard(request.Name);
         if (await _silo.Peers.AskBootstrapAsync(newcomer).ConfigureAwait(false) is not { } answer)
         {
             return Answer.Busy($"{request.Name} does not answer: {_voters.LinkTo(newcomer)?.Trouble}");

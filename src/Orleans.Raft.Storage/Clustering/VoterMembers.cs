@@ -28,7 +28,8 @@ internal sealed class VoterMembers(ClusteringNode node) : IClusterMembers, IChan
     public string? EarlierDuplicate => null;
 
     /// <inheritdoc/>
-    public string? Find(string silo) => node.Links.LinkTo(silo) is null ? null : silo;
+    public string? Find(string silo) =>
+        node.Links.LinkTo(silo) is { } link && (link.Peer is not null || link.IsNeeded()) ? silo : null;
 
     /// <inheritdoc/>
     public bool IsActive(string silo) => node.Links.LinkTo(silo) is { Peer: not null };

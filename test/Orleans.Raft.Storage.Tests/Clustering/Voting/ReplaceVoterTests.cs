@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Microsoft.Extensions.DependencyInjection;
@@ -375,6 +377,53 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
             line.Contains("lost or replaced", StringComparison.Ordinal)
         );
         Assert.Contains("Raft on s3", warning, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_replaced_voter_is_not_dialed_by_voters_or_clients_until_a_present_voter_is_missing()
+    {
+        var client = await _cluster.ClientAsync();
+        _cluster.Add("s4");
+        await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
+        await ReplaceAsync("s2", "s1", "s4");
+        await _cluster.StopAsync("s1");
+        client.Learn(await ReadAsync("s2"));
+
+        // Whatever gets the address next sees nobody for three times the longest pause of a link.
+        using var successor = new TcpListener(IPAddress.Loopback, _cluster.PortOf("s1"));
+        successor.Start();
+        var lastDialed = TimeProvider.System.GetTimestamp();
+        await Until.TrueAsync(
+            () =>
+            {
+                for (; successor.Pending(); lastDialed = TimeProvider.System.GetTimestamp())
+                {
+                    successor.AcceptSocket().Dispose();
+                }
+
+                return TimeProvider.System.GetElapsedTime(lastDialed) > TransportLimits.MaxBackOff * 4.5;
+            },
+            "s1 is not dialed any more"
+        );
+
+        await _cluster.StopAsync("s4");
+        await Until.TrueAsync(successor.Pending, "s1 is dialed again");
+    }
+
+    [Fact]
+    public async Task A_voter_whose_table_is_old_dials_a_voter_that_it_hears_although_all_that_it_knows_answer()
+    {
+        // s4 is in no table. Its first dialing fails, as when its port opens a moment after it has connected.
+        _cluster.Add("s4");
+        var (voter, links) = ((Voter)_cluster["s3"].Voter!, _cluster["s3"].Links);
+        var stranger = new PeerIdentity("s4", Guid.NewGuid(), 1, Guid.Empty, Guid.NewGuid(), _cluster.AddressOf("s4"));
+        Assert.Null(voter.Admit(stranger));
+        await Until.TrueAsync(() => !links.LinkTo("s4")!.IsNeeded(), "the link to s4 rests");
+
+        using var listening = new TcpListener(IPAddress.Loopback, _cluster.PortOf("s4"));
+        listening.Start();
+        voter.OnBatch(stranger, new byte[] { 0 });
+        await Until.TrueAsync(listening.Pending, "s4 is dialed");
     }
 
     [Fact]
