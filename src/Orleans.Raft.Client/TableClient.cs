@@ -75,10 +75,18 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     }
 
     /// <summary>Sends a request to one voter after the other until a voter has carried it out.</summary>
+    /// <param name="kind">The kind of request.</param>
+    /// <param name="body">Its content.</param>
+    /// <param name="cancellationToken">Ends the attempts.</param>
+    /// <param name="onRetry">Sees each answer after which the request is repeated; its exception ends the attempts.</param>
     /// <exception cref="TableUnavailableException">No voter has done so in time, or a voter refuses the request for
     /// good.</exception>
-    public Task<Answer> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
-        SendAsync(kind, _ => body, cancellationToken);
+    public Task<Answer> AskAsync(
+        FrameKind kind,
+        ReadOnlyMemory<byte> body,
+        CancellationToken cancellationToken,
+        Func<Answer, Task>? onRetry = null
+    ) => SendAsync(kind, _ => body, cancellationToken, onRetry);
 
     private static ReadOnlyMemory<byte> Body(bool isLinearizable, int attempt, string writer)
     {
@@ -91,7 +99,8 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     private async Task<Answer> SendAsync(
         FrameKind kind,
         Func<int, ReadOnlyMemory<byte>> body,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        Func<Answer, Task>? onRetry = null
     )
     {
         var pause = FirstPause;
@@ -121,6 +130,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
             // A voter is busy for a moment during an election, and for good while it is cut off from the others.
             _preferred = answer.Status is AnswerStatus.Busy && attempt <= StrictAttempts ? _preferred : "";
             Trouble = $"{server?.Name}: {answer}";
+            await (onRetry?.Invoke(answer) ?? Task.CompletedTask).ConfigureAwait(false);
             await Task.Delay(pause, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (cancellationToken.IsCancellationRequested)
             {

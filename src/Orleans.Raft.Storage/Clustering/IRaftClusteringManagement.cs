@@ -17,7 +17,7 @@ public interface IRaftClusteringManagement
     /// <summary>
     /// Replaces a voter. A voter that lost its data directory is replaced under the same name; a voter that is to leave
     /// is replaced by another silo. The newcomer must run and be named in its own <c>Voters</c>, and a majority of the
-    /// present voters must answer. The call waits for both, and logs a warning every ten seconds. Returns when the
+    /// present voters must answer. The call waits for both, and logs the reason every ten seconds. Returns when the
     /// newcomer votes and the old replica no longer does; safe to repeat.
     /// </summary>
     /// <param name="name">The voter to replace.</param>
@@ -27,5 +27,7 @@ public interface IRaftClusteringManagement
     /// <param name="cancellationToken">Ends the wait; the next call continues a replacement that was begun.</param>
     /// <exception cref="ArgumentException"><paramref name="name"/> is not a voter: the name is misspelled, or another
     /// silo has already replaced that voter. The message names the voters.</exception>
+    /// <exception cref="Runtime.OrleansException">The newcomer can't take the place, for instance because it runs
+    /// without listening as a voter; or the wait was cancelled. The message names the cause.</exception>
     Task ReplaceVoterAsync(string name, string newName, string? newAddress, CancellationToken cancellationToken);
 }

@@ -444,7 +444,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         _voters.OnHeard(request.Name);
         if (await _silo.Peers.AskBootstrapAsync(newcomer).ConfigureAwait(false) is not { } answer)
         {
-            return Answer.Busy($"{request.Name} does not answer: {_voters.LinkTo(newcomer)?.Trouble}");
+            return Answer.Busy(ReplacementWait.DescribeSilence(request.Name, _voters.LinkTo(newcomer)?.Trouble));
         }
 
         var store = answer.Store.ToIdentity();

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>Asks the group's leader, from any silo.</summary>
-internal sealed partial class RaftClusteringManagement(ClusteringNode node, ILogger<RaftClusteringManagement> logger)
+internal sealed class RaftClusteringManagement(ClusteringNode node, ILogger<RaftClusteringManagement> logger)
     : IRaftClusteringManagement
 {
     private static readonly TimeSpan BetweenLogs = TimeSpan.FromSeconds(10);
@@ -47,21 +47,15 @@ internal sealed partial class RaftClusteringManagement(ClusteringNode node, ILog
             Name = string.Equals(newName, old.Name, StringComparison.OrdinalIgnoreCase) ? old.Name : newName,
             Address = newAddress ?? "",
         };
-        await using var progress = node.Time.CreateTimer(
-            _ => LogReplacing(old.Name, request.Name, node.Client.Trouble),
-            state: null,
-            BetweenLogs,
-            BetweenLogs
-        );
-        await node.Client.AskAsync(FrameKind.Replace, request.Encode(), cancellationToken).ConfigureAwait(false);
+        var wait = new ReplacementWait(node, old.Name, request.Name, logger);
+        await using var progress = node.Time.CreateTimer(_ => wait.Log(), state: null, BetweenLogs, BetweenLogs);
+        await node
+            .Client.AskAsync(FrameKind.Replace, request.Encode(), cancellationToken, answer =>
+                wait.OnAnswerAsync(answer, cancellationToken)
+            )
+            .ConfigureAwait(false);
     }
 
     private async Task<TableView> ReadAsync(CancellationToken cancellationToken) =>
         await node.Client.ReadAsync(isLinearizable: true, cancellationToken).ConfigureAwait(false);
-
-    [LoggerMessage(
-        Level = LogLevel.Warning,
-        Message = "Clustering voter {Voter} is not yet replaced by {Newcomer}: {Reason}"
-    )]
-    private partial void LogReplacing(string voter, string newcomer, string reason);
 }

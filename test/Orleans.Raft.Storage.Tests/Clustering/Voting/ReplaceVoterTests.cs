@@ -427,6 +427,19 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_replacement_by_a_silo_that_runs_and_does_not_listen_fails_with_the_remedy()
+    {
+        _cluster.Add("s4");
+        await InsertAsync("s1", "127.0.0.1:4@4", name: "s4");
+
+        var failure = await RefusedAsync("s1", "s4");
+
+        Assert.Contains("Add s4 to its own RaftClusteringOptions.Voters", failure, StringComparison.Ordinal);
+        Assert.Contains(_cluster.AddressOf("s4"), failure, StringComparison.Ordinal);
+        Assert.Equal(["s1", "s2", "s3"], (await VotersAsync("s3")).Select(static voter => voter.Name));
+    }
+
+    [Fact]
     public async Task Who_cannot_take_the_place_is_refused_and_the_reason_is_said()
     {
         Assert.Contains("already", await RefusedAsync("s1", "s2"), StringComparison.Ordinal);
