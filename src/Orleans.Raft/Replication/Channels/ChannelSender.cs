@@ -4,14 +4,42 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// The sending half of a channel: gathers the frames of all groups for one silo and sends them in numbered batches, of
-/// which none is answered: the peer's own batches say what has arrived. Control frames go first. A channel that is
-/// broken sends nothing but handshakes, one at a time, until one has arrived: so a peer that does not answer costs
-/// little memory (docs/safety.md#channels).
+/// The sending half of a channel, which carries the messages of all groups from this silo to one other silo, the peer
+/// (docs/safety.md#channels).
 /// </summary>
 /// <remarks>
-/// The first few batches request no immediate receipt, since the peer mostly has a batch to send soon. A further batch,
-/// or a large one, does. Only one of these is in flight to a near silo; frames that come meanwhile share the next.
+/// <para>
+/// <b>Why it exists.</b> The transport offers only one-way calls. They are costly, may be lost or reordered, and queue
+/// without limit for a peer that hangs. Raft tolerates lost messages, so a channel never retransmits. It gathers many
+/// messages (<em>frames</em>) into one call (a <em>batch</em>), bounds what is queued, and tells the replicas quickly
+/// when something may have been lost.
+/// </para>
+/// <para>
+/// <b>Receipts.</b> Batches are numbered, and none is answered. The header of every batch in the other direction says
+/// which numbers have arrived, so this class also writes the receipts for the peer (<see cref="ReceivedBatches"/>). A
+/// batch is <em>open</em> until its receipt comes (<see cref="OpenBatches"/>). The first few open batches let the peer
+/// wait for a batch of its own, or for its next tick. A further or a large one asks for its receipt at once, and frames
+/// that come meanwhile share the next batch. So a quiet channel adds no delay, and a busy one makes few calls.
+/// </para>
+/// <para>
+/// <b>Two states.</b> A channel starts <em>broken</em>: it refuses entries, and sends only empty batches
+/// (<em>handshakes</em>), one at a time. The first receipt names the peer's incarnation, and the channel is
+/// <em>connected</em>. It breaks again when a receipt is overdue (<see cref="ChannelDeadline"/>), a call fails, or
+/// another incarnation of the peer speaks. A break drops all that is queued and begins a new <em>session</em>, whose
+/// higher number lets the peer discard late batches. When a receipt is late but not yet overdue, a two-way call probes
+/// the peer, since that fails at once for a process that has ended. An idle channel sends empty batches as heartbeats.
+/// </para>
+/// <para>
+/// <b>Three queues.</b> <em>Control</em> frames, such as heartbeats and votes, go first and have the last open batch to
+/// themselves, so that bulk data causes no elections. <em>Load</em> is entries and requests: groups take turns
+/// (<see cref="ChannelLoad"/>), and the bytes in flight follow the link's speed (<see cref="ChannelFlow"/>).
+/// <em>Parts</em> of snapshots travel one at a time, outside the numbered batches (<see cref="ChannelParts"/>).
+/// </para>
+/// <para>
+/// <b>Threads.</b> Any thread may queue a frame. One lock guards all state, and methods that end in <c>_NeedsGate</c>
+/// expect it to be held. Only <see cref="Flush"/>, on the channels' scheduler, sends. The transport and the events are
+/// called outside the lock.
+/// </para>
 /// </remarks>
 internal sealed class ChannelSender
 {
