@@ -54,6 +54,7 @@ public sealed class RaftOptionsTests
             ["DataDirectory"] = "/data",
             ["HoldsReplicas"] = "false",
             ["InMemory"] = "true",
+            ["AllowClientManagement"] = "false",
             ["TickInterval"] = "00:00:00.1",
             ["ElectionTicks"] = "30",
             ["HeartbeatTicks"] = "3",
