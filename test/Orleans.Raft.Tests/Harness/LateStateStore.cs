@@ -18,6 +18,9 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore
     /// <summary>True while what comes waits.</summary>
     public bool IsLate { get; set; }
 
+    /// <summary>True while no row can be read.</summary>
+    public bool IsDamaged { get; set; }
+
     public IReadOnlyCollection<long> Generations => inner.Generations;
 
     /// <summary>What waits is written, the oldest first.</summary>
@@ -38,7 +41,10 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore
 
     public AppliedState GetDurableApplied(long generation) => inner.GetDurableApplied(generation);
 
-    public byte[]? Get(long generation, ReadOnlySpan<byte> key) => inner.Get(generation, key);
+    public byte[]? Get(long generation, ReadOnlySpan<byte> key) =>
+        IsDamaged
+            ? throw new CorruptionException("state/000012.sst", 0, "a row", "a block checksum mismatch")
+            : inner.Get(generation, key);
 
     public ValueTask WriteAsync(StateBatch batch) => Enqueue(() => inner.WriteAsync(batch));
 

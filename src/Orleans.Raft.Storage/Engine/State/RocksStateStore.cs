@@ -19,6 +19,10 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     // Longer keys are put together on the heap.
     private const int ShortKey = 256;
 
+    private const string UnreadableAdvice =
+        "Keep a copy of the directory and check the disk. Then re-create the affected replicas, or let this silo join "
+        + "again with an empty directory: its replicas are then copied from the other silos.";
+
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>How long writes wait for a database whose files can't be merged.</summary>
@@ -234,7 +238,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
 
     // I/O errors are reported as corruption too: the caller can then read from another replica.
     private static CorruptionException Unreadable(string path, string what, RocksDbException e) =>
-        new(path, 0, $"{what} as it was written", e.Message);
+        new(path, 0, $"{what} as it was written", e.Message, UnreadableAdvice);
 
     /// <summary>Why a database can't be opened: damage, or anything else.</summary>
     internal static IOException NotOpened(string path, RocksDbException e) =>

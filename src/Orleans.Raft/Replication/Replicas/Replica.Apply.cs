@@ -227,6 +227,13 @@ internal sealed partial class Replica
         {
             return _state.Apply(new CommandPosition(entry.Term, entry.Index, offset), payload);
         }
+        catch (UnreadableRowException)
+        {
+            // Only this replica stops, and it offers no command to be skipped (docs/safety.md#unreadable-rows).
+            HasUnreadableState = true;
+            _handOver.CampaignSuccessor();
+            throw;
+        }
         catch (Exception exception)
         {
             _skipped.StoppedAt = new CommandPlace(entry.Index, offset);

@@ -31,7 +31,7 @@ internal sealed partial class Replica
     /// <summary>
     /// True when it has faulted because its saved state can't be read, or its state machine does not take it.
     /// </summary>
-    public bool HasUnreadableState { get; }
+    public bool HasUnreadableState { get; private set; }
 
     /// <summary>
     /// True when the replica has finished no burst for ten election timeouts: its state machine hangs, or a read from

@@ -25,6 +25,9 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     private StateBatch? _batch;
     private Task _committing = Task.CompletedTask;
 
+    // Why the store could not read a row for a command. The replica applies nothing afterwards.
+    private IOException? _unreadable;
+
     public StoredReplicaState(IStoredStateMachine machine, IStateStore store, long generation, ReplicaHome home)
         : base(store, generation)
     {
@@ -57,8 +60,19 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     public override bool IsSavedAsWhole => false;
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command) =>
-        _machine.Apply(this, position, command);
+    public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command)
+    {
+        // A state machine may catch the store's error and go on without the row, or throw another in its place.
+        try
+        {
+            var answer = _machine.Apply(this, position, command);
+            return _unreadable is null ? answer : throw _unreadable;
+        }
+        catch (Exception) when (_unreadable is not null)
+        {
+            throw new UnreadableRowException(_unreadable);
+        }
+    }
 
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> Query(ReadOnlyMemory<byte> query)
@@ -172,7 +186,15 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     {
         Span<byte> full = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
         StateKeys.WriteUser(full, key);
-        return _machine is ISharingStateMachine ? Batch.Peek(full) : Batch.Get(full);
+        try
+        {
+            return _machine is ISharingStateMachine ? Batch.Peek(full) : Batch.Get(full);
+        }
+        catch (IOException exception)
+        {
+            _unreadable = exception;
+            throw;
+        }
     }
 
     /// <inheritdoc/>

@@ -1,0 +1,15 @@
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// A command could not be applied because this silo's state store could not read a row. The fault is in one disk, and
+/// not in the command: other replicas apply it, so it must never be skipped.
+/// </summary>
+/// <param name="cause">What the store threw.</param>
+internal sealed class UnreadableRowException(IOException cause)
+    : IOException(
+        "the state on this silo's disk is damaged or can't be read. The command and the state machine are not at "
+            + "fault, and the group's other replicas are not affected. Check the disk, then re-create this replica "
+            + "with IRaftManagementGrain.RemoveReplicaAsync and AddReplicaAsync. If it is the group's only replica, "
+            + "restore a backup.",
+        cause
+    );
