@@ -15,14 +15,7 @@ public sealed partial class PackageTests
     public async Task The_READMEs_quick_start_runs_word_for_word_in_a_new_project_and_counts_on_the_second_time()
     {
         using var workshop = new Workshop();
-        var readme = await File.ReadAllTextAsync(Path.Combine(Workshop.Repository, "README.md"));
-        var quickStart = readme[readme.IndexOf("\n## Quick start\n", StringComparison.Ordinal)..];
-        var (commands, program) = (Block(quickStart, "bash"), Block(quickStart, "csharp"));
-
-        await workshop.RunAsync(BuiltAlready + commands, Workshop.Repository);
-        var project = Path.Combine(workshop.Home, "counter");
-        await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), program);
-
+        var project = await MakeQuickStartAsync(workshop);
         var port = FreePort();
         for (var run = 1; run <= 2; run++)
         {
@@ -93,6 +86,19 @@ public sealed partial class PackageTests
         Assert.Contains("\n0.1.0\n", printed, StringComparison.Ordinal);
         Assert.Contains("silo 's1' of service 'shop'", printed, StringComparison.Ordinal);
         Assert.EndsWith("\nclean\n", printed, StringComparison.Ordinal);
+    }
+
+    /// <summary>Makes the README's project, and returns its folder.</summary>
+    internal static async Task<string> MakeQuickStartAsync(Workshop workshop)
+    {
+        var readme = await File.ReadAllTextAsync(Path.Combine(Workshop.Repository, "README.md"));
+        var quickStart = readme[readme.IndexOf("\n## Quick start\n", StringComparison.Ordinal)..];
+        var (commands, program) = (Block(quickStart, "bash"), Block(quickStart, "csharp"));
+
+        await workshop.RunAsync(BuiltAlready + commands, Workshop.Repository);
+        var project = Path.Combine(workshop.Home, "counter");
+        await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), program);
+        return project;
     }
 
     /// <summary>Packing takes what the tests' own build has made, where that was a release build.</summary>

@@ -30,6 +30,7 @@ public static class RaftEngineHostingExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(services);
+        RocksLibrary.LoadIfSingleFile();
         services.AddOptions<RaftEngineOptions>();
         if (configure is not null)
         {

@@ -24,6 +24,7 @@ internal sealed class RocksHandles : IDisposable
 
     public RocksHandles(RaftEngineOptions options)
     {
+        RocksLibrary.EnsureLoaded();
         _cache = Cache.CreateLru((ulong)options.StateMemoryBytes);
         var table = new BlockBasedTableOptions()
             .SetBlockCache(_cache)
@@ -64,12 +65,13 @@ internal sealed class RocksHandles : IDisposable
         Native.Instance.rocksdb_options_set_write_buffer_manager(Options.Handle, _bufferManager);
 
         // Otherwise a flush waits for compaction, which never finishes on a full disk.
+        FlushOptions = new FlushOptions().SetWaitForFlush(true);
         Native.Instance.rocksdb_flushoptions_set_allow_write_stall(FlushOptions.Handle, 1);
     }
 
     public DbOptions Options { get; }
 
-    public FlushOptions FlushOptions { get; } = new FlushOptions().SetWaitForFlush(true);
+    public FlushOptions FlushOptions { get; }
 
     public void Dispose()
     {
