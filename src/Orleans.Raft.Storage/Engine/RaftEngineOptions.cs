@@ -49,6 +49,12 @@ public sealed class RaftEngineOptions
     /// <summary>Bytes of rows that may wait in managed memory for the state store's writer.</summary>
     internal long StatePendingBytes { get; init; } = StateOverlay.DefaultMaxBytes;
 
+    /// <summary>How often the state store looks for space to give back.</summary>
+    internal TimeSpan ReclaimInterval { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>Time without a new segment after which the log's directory is shrunk.</summary>
+    internal TimeSpan QuietTime { get; init; } = TimeSpan.FromSeconds(30);
+
     /// <summary>Whether the directory has a <see cref="Ballast"/>.</summary>
     internal bool HasBallast { get; init; }
 

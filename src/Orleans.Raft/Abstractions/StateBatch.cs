@@ -41,6 +41,9 @@ public sealed class StateBatch
     /// </summary>
     internal byte? WrittenOnce { get; init; }
 
+    /// <summary>Bytes of rows that the batch deletes or shortens, as far as is known: a hint for compaction.</summary>
+    internal long FreedBytes { get; set; }
+
     /// <summary>True when there is nothing to write.</summary>
     public bool IsEmpty => _rows.Count == 0 && Applied is null;
 
@@ -74,7 +77,7 @@ public sealed class StateBatch
     public void Clear()
     {
         _rows.Clear();
-        Applied = null;
+        (Applied, FreedBytes) = (null, 0);
     }
 }
 

@@ -8,7 +8,8 @@ namespace Orleans.Raft.Cluster;
 /// <param name="Total">Bytes of entries that the volume has room for.</param>
 /// <param name="Share">Bytes from which on one log is cut.</param>
 /// <param name="IsExceeded">True if the logs together exceed <paramref name="Total"/>.</param>
-internal readonly record struct LogBudget(long Total, long Share, bool IsExceeded)
+/// <param name="HeldEntries">Entries that one log may keep for members that lack them.</param>
+internal readonly record struct LogBudget(long Total, long Share, bool IsExceeded, long HeldEntries)
 {
     // The log's files may take twice the bytes of its entries, so half of the space is the most that can work. The
     // default leaves most of it to the state and its compactions.
@@ -25,14 +26,15 @@ internal readonly record struct LogBudget(long Total, long Share, bool IsExceede
     {
         var shares = Math.Max(LeastShares, replicas);
         var total = TotalOf(settings, status);
+        var held = settings.HeldEntries / shares;
 
         // The minimum keeps a follower that is briefly behind from needing a snapshot.
         var usual = Math.Max(settings.LeastCompactionBytes, settings.CompactionBytes / shares);
 
         // Half a share, so that one round gets well below the limit.
         return status.LiveBytes > total
-            ? new LogBudget(total, Math.Min(usual, total / shares / 2), IsExceeded: true)
-            : new LogBudget(total, usual, IsExceeded: false);
+            ? new LogBudget(total, Math.Min(usual, total / shares / 2), IsExceeded: true, held)
+            : new LogBudget(total, usual, IsExceeded: false, held);
     }
 
     /// <summary>The same as <see cref="Total"/>.</summary>

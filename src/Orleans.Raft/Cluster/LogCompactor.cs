@@ -14,6 +14,11 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
+    // A sweep cuts the entries that were applied before the previous one, so that logs shrink when the load ends. Logs
+    // that take less than SmallLogs together are not worth the flush.
+    private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(15);
+    private const long SmallLogs = 32 << 20;
+
     // A round is due early when the logs exceed their budget and have grown by this part of it.
     private const int GrowthPart = 8;
 
@@ -21,7 +26,7 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
     private readonly Channel<bool> _due = Channel.CreateBounded<bool>(1);
     private readonly HashSet<(RaftGroupId, long)> _reported = [];
     private Task _flushing = Task.CompletedTask;
-    private int _rounds;
+    private TimeSpan _nextSweep;
 
     // Ticker only: the least size of the logs since it last made a round due.
     private long _leastLiveBytes;
@@ -55,17 +60,22 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
     {
         var status = shared.Store.GetStatus();
         var budget = LogBudget.Of(settings, status, groups.Replicas.Count());
-        shared.MaxLogBytes = budget.Share;
+        (shared.MaxLogBytes, shared.MaxHeldEntries) = (budget.Share, budget.HeldEntries);
+        var isSweep = settings.Clock.Now >= _nextSweep;
+        _nextSweep = isSweep ? settings.Clock.Now + SweepInterval : _nextSweep;
 
-        // A sleeping replica's log does not grow, so only every 15th round checks it, in case an earlier flush failed.
-        // Hanging replicas are left out: each would delay all others by a request timeout.
-        var looksAtAll = _rounds++ % 15 == 0 || budget.IsExceeded;
+        // A sleeping replica's log does not grow, so only sweeps check it. Hanging replicas are left out: each would
+        // delay all others by a request timeout.
         var damaged = status.DamagedGroups;
         var due = groups
             .Replicas.Where(replica =>
                 replica is { Fault: null, IsHanging: false }
-                && (looksAtAll || !replica.IsAsleep)
-                && (replica.IsCutDue(settings.CompactionEntries) || damaged.Contains(replica.Group))
+                && (isSweep || budget.IsExceeded || !replica.IsAsleep)
+                && (
+                    (isSweep && replica.Sweep(cutsOld: status.LiveBytes > Math.Min(SmallLogs, budget.Total / 4)))
+                    || replica.IsCutDue(settings.CompactionEntries)
+                    || damaged.Contains(replica.Group)
+                )
             )
             .ToArray();
         await SaveAndCutAsync(due, damaged, stopping);

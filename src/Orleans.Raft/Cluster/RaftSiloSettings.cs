@@ -131,6 +131,9 @@ internal sealed record RaftSiloSettings
     /// <summary>Bytes that logs without a volume may take together, whatever their number.</summary>
     public long LogMemoryBytes { get; init; } = long.MaxValue;
 
+    /// <summary>Entries that all logs together may keep for members that lack them.</summary>
+    public long HeldEntries { get; init; }
+
     /// <summary>Bytes that each log may take, however many logs share <see cref="CompactionBytes"/>.</summary>
     public long LeastCompactionBytes { get; init; } = 16 << 20;
 

@@ -184,7 +184,8 @@ public sealed class RaftOptions
 
     /// <summary>
     /// The log of a replica is cut when this many entries in it are applied and saved, or when it takes its share of
-    /// <see cref="CompactionBytes"/>.
+    /// <see cref="CompactionBytes"/>. While this option and <see cref="CompactionTailEntries"/> have their defaults,
+    /// entries that an absent or slow replica lacks are kept up to that share, so that it needs no snapshot.
     /// </summary>
     /// <value>10,000; 10 to 10,000,000.</value>
     public long CompactionEntries { get; set; } = DefaultCompactionEntries;

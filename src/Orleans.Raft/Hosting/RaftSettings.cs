@@ -78,12 +78,25 @@ internal static class RaftSettings
             LogMemoryBytes = options is { InMemory: true, CompactionBytes: null }
                 ? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8
                 : long.MaxValue,
+            HeldEntries = HeldEntries(options),
             LeastCompactionBytes = leastBytes,
             Time = services.GetRequiredService<TimeProvider>(),
             Metrics = new RaftMetrics(services.GetRequiredService<IMeterFactory>().Create(RaftMetrics.Name)),
             Logger = services.GetSummarizedLog<RaftHost>(),
         };
     }
+
+    // An entry takes up to 48 bytes in the log's index, so this is a twentieth of the memory. A silo that keeps its logs
+    // in memory returns without them, and numbers of entries that the user has chosen are not exceeded.
+    private static long HeldEntries(RaftOptions options) =>
+        options
+            is {
+                InMemory: false,
+                CompactionEntries: RaftOptions.DefaultCompactionEntries,
+                CompactionTailEntries: RaftOptions.DefaultCompactionTailEntries,
+            }
+            ? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 1000
+            : 0;
 
     /// <summary>Settings of the algorithm for a family; a null read mode means that of the options.</summary>
     public static RaftConfig Node(RaftOptions options, RaftReadMode? readMode)

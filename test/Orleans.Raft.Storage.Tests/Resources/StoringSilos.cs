@@ -21,7 +21,7 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
 
     private readonly int[] _ports = LoopbackPorts.Take(2 * directories.Length);
     private readonly IHost?[] _hosts = new IHost?[directories.Length];
-    private readonly Dictionary<int, GrainState<byte[]>> _states = [];
+    private readonly Dictionary<int, GrainState<List<byte[]>>> _states = [];
     private int _seed;
 
     /// <summary>Changes the silos from their next start on.</summary>
@@ -47,8 +47,8 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
     /// <summary>Gives the first states new contents, through the first silo.</summary>
     public Task WriteAsync(int count, int bytes = StateBytes) => ForEachAsync(count, (key, state) =>
         {
-            state.State = new byte[bytes];
-            new Random(Interlocked.Increment(ref _seed)).NextBytes(state.State);
+            state.State = [new byte[bytes]];
+            new Random(Interlocked.Increment(ref _seed)).NextBytes(state.State[0]);
             return Storage.WriteStateAsync("s", IdOf(key), state);
         });
 
@@ -59,9 +59,9 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
     /// <summary>True if a state has the contents that it was last given.</summary>
     public async Task<bool> IsIntactAsync(int key)
     {
-        var read = new GrainState<byte[]>();
+        var read = new GrainState<List<byte[]>>();
         await Storage.ReadStateAsync("s", IdOf(key), read);
-        return read.State.AsSpan().SequenceEqual(_states[key].State);
+        return read.State![0].AsSpan().SequenceEqual(_states[key].State![0]);
     }
 
     public async ValueTask DisposeAsync() => await StopAsync();
@@ -70,11 +70,11 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
 
     private IEnumerable<int> Chosen(int[] silos) => silos.Length > 0 ? silos : Enumerable.Range(0, _hosts.Length);
 
-    private Task ForEachAsync(int count, Func<int, GrainState<byte[]>, Task> call)
+    private Task ForEachAsync(int count, Func<int, GrainState<List<byte[]>>, Task> call)
     {
         for (var key = 0; key < count; key++)
         {
-            _states.TryAdd(key, new GrainState<byte[]>());
+            _states.TryAdd(key, new GrainState<List<byte[]>>());
         }
 
         var options = new ParallelOptions { MaxDegreeOfParallelism = 100 };

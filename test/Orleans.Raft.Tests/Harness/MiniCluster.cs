@@ -87,6 +87,7 @@ internal sealed class MiniCluster
     // A write that was held completes on the thread pool, and its acknowledgements leave from there.
     private readonly ConcurrentQueue<(int From, int To, ChannelItem Item)> _network = new();
     private readonly TickSlot[] _slots = new TickSlot[4];
+    private readonly List<SiloSettings> _shared = [];
 
     private readonly bool _isStored;
     private readonly RaftMetrics _metrics;
@@ -195,6 +196,17 @@ internal sealed class MiniCluster
 
     /// <summary>What a silo reads, as the catalog would say.</summary>
     public Func<string, int> FeatureLevelOf { get; set; } = static _ => FeatureLevels.Known;
+
+    /// <summary>Entries that a log keeps for members that lack them.</summary>
+    public long MaxHeldEntries
+    {
+        get;
+        init
+        {
+            field = value;
+            _shared.ForEach(shared => shared.MaxHeldEntries = value);
+        }
+    }
 
     /// <summary>Items handed to the network so far.</summary>
     public int SentCount { get; private set; }
@@ -385,6 +397,7 @@ internal sealed class MiniCluster
         Lives[silo] = new ReplicaIncarnation(life.StoreId, life.OpenCounter, log.Owner);
         Logs[silo] = log.Reader;
         Machines[silo] = new SumMachine();
+        _shared.Add(SettingsOf(silo, life));
         runtime.Replica = new Replica(
             new ReplicaSettings
             {
@@ -413,7 +426,7 @@ internal sealed class MiniCluster
                 ),
                 Skipped = Skipped,
                 FirstReadContext = 1000 * silo * life.OpenCounter,
-                Silo = SettingsOf(silo, life),
+                Silo = _shared[^1],
             },
             outlet,
             _clock,
@@ -436,6 +449,7 @@ internal sealed class MiniCluster
             StateStore = LateStates[silo],
             TailEntries = 2,
             MaxLogBytes = 64 << 10,
+            MaxHeldEntries = MaxHeldEntries,
             MaxAnswerBytes = MaxAnswerBytes,
             MaxFrameBytes = MaxFrameBytes,
             FeatureLevelOf = silo => FeatureLevelOf(silo),

@@ -55,6 +55,18 @@ internal sealed partial class SegmentStore(SegmentFiles files, Guid storeId, lon
         set => _isShrinking = value;
     }
 
+    /// <summary>Number of the newest segment in use. From any thread.</summary>
+    public long LastId
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _segments.Count == 0 ? 0 : _segments[^1].Id;
+            }
+        }
+    }
+
     /// <summary>The segment being written. Writer only.</summary>
     public Segment Active { get; private set; } = null!;
 

@@ -37,6 +37,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     private readonly WriteOptions _writeOptions = new WriteOptions().DisableWal(1);
     private readonly SemaphoreSlim _flushing = new(1);
     private readonly StateOverlay _overlay;
+    private readonly SpaceReclaimer _reclaimer;
     private readonly Thread _writer;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -54,6 +55,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
         _handles = handles;
         _database = database;
         _gate = new UseGate(path);
+        _reclaimer = new SpaceReclaimer(path, database, _gate, options);
         Native.Instance.rocksdb_writeoptions_set_no_slowdown(_writeOptions.Handle, 1);
         _writer = new Thread(Write) { IsBackground = true, Name = "raft-state-writer" };
     }
@@ -109,6 +111,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
             var store = new RocksStateStore(path, handles, database, options);
             store.Claim(storeId, tables);
             store._writer.Start();
+            store._reclaimer.Start();
             return store;
         }
         catch (Exception e)
@@ -161,6 +164,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     public ValueTask WriteAsync(StateBatch batch)
     {
         ArgumentNullException.ThrowIfNull(batch);
+        _reclaimer.OnFreed(batch.FreedBytes);
         return _overlay.TryAdd(batch, out var room) ? room : ValueTask.FromException(Refusal);
     }
 
@@ -194,6 +198,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
             return;
         }
 
+        _reclaimer.Stop();
         LogStoreException? unflushed = null;
         try
         {
@@ -398,6 +403,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
                     WriteWhenNotStalled(batch);
                 }
 
+                _reclaimer.OnWritten(taken);
                 _overlay.Written(taken);
             }
         }

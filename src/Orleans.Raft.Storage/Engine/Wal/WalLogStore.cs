@@ -19,6 +19,11 @@ internal sealed class WalLogStore : ILogStore
     private readonly SegmentMover _mover;
     private readonly RoomWatch _room;
     private readonly Ballast? _ballast;
+    private readonly TimeProvider _time;
+
+    // Keeper only: the active segment at its last look, and since when that one is active.
+    private long _activeSegment;
+    private long _activeSince;
 
     // Writer only: the writes taken from the queue, how many of them are answered, and whether the log ends with a
     // durability mark.
@@ -39,7 +44,7 @@ internal sealed class WalLogStore : ILogStore
 
     private WalLogStore(IFileSystem files, LogStoreSettings settings, RaftEngineOptions options, TimeProvider time)
     {
-        _options = options;
+        (_options, _time) = (options, time);
         _ballast = options.HasBallast ? new Ballast(files, settings.Directory) : null;
         _ballast?.ReleaseIfNeeded();
         var opener = new WalOpener(files, settings.Directory, options);
@@ -262,8 +267,8 @@ internal sealed class WalLogStore : ILogStore
 
                 _ballast?.Adjust();
                 _room.Look();
-                _log.Segments.IsShrinking = _room.IsShort;
-                if ((!isAsked && !_room.IsShort) || !TryMaintain())
+                _log.Segments.IsShrinking = IsQuiet() || _room.IsShort;
+                if ((!isAsked && !_log.Segments.IsShrinking) || !TryMaintain())
                 {
                     // Nothing to do, or no room; the next round checks again.
                     continue;
@@ -277,6 +282,17 @@ internal sealed class WalLogStore : ILogStore
             // A disk that fails here fails for the writer too: the whole store stops, at once and for good.
             _queue.Fault(e);
         }
+    }
+
+    /// <summary>True if the log grows so slowly that spare files and half-empty segments save no work.</summary>
+    private bool IsQuiet()
+    {
+        if (_log.Segments.LastId is var last && last != _activeSegment)
+        {
+            (_activeSegment, _activeSince) = (last, _time.GetTimestamp());
+        }
+
+        return _time.GetElapsedTime(_activeSince) >= _options.QuietTime;
     }
 
     /// <summary>False if there is no room for a file; nothing is lost, and the next round tries again.</summary>

@@ -51,6 +51,9 @@ internal sealed partial class Replica
     /// <param name="entries">Number of superfluous entries from which on a cut is due.</param>
     public bool IsCutDue(long entries) => _compaction.IsDue(Volatile.Read(ref _applied), entries);
 
+    /// <inheritdoc cref="LogCompaction.Sweep"/>
+    public bool Sweep(bool cutsOld) => _compaction.Sweep(Volatile.Read(ref _applied), cutsOld);
+
     /// <summary>Entries in the log that a saved state makes superfluous, roughly; read from any thread.</summary>
     public long CompactableEntries => _compaction.CountSuperfluous(Volatile.Read(ref _applied));
 
@@ -70,7 +73,10 @@ internal sealed partial class Replica
     public void PostCompact(bool keepsTail = true) =>
         PostAction(() =>
         {
-            if (_compaction.FindCut(_applied, _tasks?.Sender.FindCutLimit() ?? long.MaxValue, keepsTail) is { } cut)
+            if (
+                _compaction.FindCut(_applied, _tasks?.Sender.FindCutLimit() ?? long.MaxValue, keepsTail, _confState) is
+                { } cut
+            )
             {
                 var append = _appends.Next();
                 append.Batch.CompactTo(_context.Settings.Log, cut);

@@ -30,6 +30,12 @@ internal sealed record SiloSettings
     /// </summary>
     public long MaxLogBytes { get; set; } = 256 << 20;
 
+    /// <summary>
+    /// Entries up to which a log grows, within <see cref="MaxLogBytes"/>, to keep what a member of its group lacks. Each
+    /// takes memory in the log's index. 0 keeps only <see cref="TailEntries"/>.
+    /// </summary>
+    public long MaxHeldEntries { get; set; }
+
     /// <summary>Whether leadership may be handed to the replica on a silo now.</summary>
     public Func<string, bool> MayLead { get; init; } = static _ => true;
 

@@ -7,6 +7,16 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
 {
     private bool _isSaveWanted;
 
+    // The last cut was held back for a member that lacks entries.
+    private volatile bool _isHeld;
+
+    // The log outgrew its budget while it was held. The member needs a snapshot now, so holding again gains nothing.
+    private bool _isHoldGivenUp;
+
+    // The applied index at the last two sweeps; entries up to the earlier one are old.
+    private long _appliedAtSweep;
+    private long _oldIndex;
+
     /// <summary>Completes when no state is being saved.</summary>
     public Task Saving { get; private set; } = Task.CompletedTask;
 
@@ -22,7 +32,7 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
     /// <param name="applied">The applied index.</param>
     /// <param name="entries">Number of superfluous entries from which on a cut is due.</param>
     public bool IsDue(long applied, long entries) =>
-        CountSuperfluous(applied) >= entries
+        (CountSuperfluous(applied) >= entries && (!_isHeld || IsOverBudget(Log.FirstIndex - 1)))
         // Saving a state as a whole costs its size, so the log may grow that large. Entries that are not applied can't
         // be cut, whatever their size.
         || (
@@ -30,6 +40,22 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
             && log.Bytes > Math.Max(context.Silo.MaxLogBytes, state.SavedBytes)
             && WithoutTail(applied) >= Log.FirstIndex
         );
+
+    /// <summary>
+    /// Begins a sweep: entries that were applied before the previous one count as old from now on. Returns true if
+    /// cutting them is worth saving the state. Called by the silo's compactor only.
+    /// </summary>
+    /// <param name="applied">The applied index.</param>
+    /// <param name="cutsOld">False to keep old entries all the same.</param>
+    public bool Sweep(long applied, bool cutsOld)
+    {
+        // The member that the log was held for may have caught up.
+        _isHeld = false;
+        var old = cutsOld && Log is ISizedLog log && log.Bytes > state.SavedBytes ? _appliedAtSweep : 0;
+        Volatile.Write(ref _oldIndex, old);
+        _appliedAtSweep = applied;
+        return old >= Log.FirstIndex;
+    }
 
     /// <summary>
     /// Saves a state that is kept in memory; completes the source with true when it is in the state store, to be
@@ -72,10 +98,11 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
     /// <param name="limit">Up to where at most.</param>
     /// <param name="keepsTail">Whether slow followers are left some entries. False when there are some that can't be
     /// read.</param>
-    public EntryId? FindCut(long applied, long limit, bool keepsTail)
+    /// <param name="members">The group's configuration.</param>
+    public EntryId? FindCut(long applied, long limit, bool keepsTail, ConfState members)
     {
-        var target = Math.Min(context.Silo.StateStore.GetDurableApplied(state.Generation).Position.Index, applied);
-        target = Math.Min(keepsTail ? WithoutTail(target) : target, limit);
+        var saved = Math.Min(context.Silo.StateStore.GetDurableApplied(state.Generation).Position.Index, applied);
+        var target = Math.Min(keepsTail ? WithoutNeeded(saved, members) : saved, limit);
         return target >= Log.FirstIndex && Log.TryGetTerm(target, out var term) ? new EntryId(term, target) : null;
     }
 
@@ -138,6 +165,26 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
                 || saved.VotersOutgoing.Contains(replica)
                 || saved.Learners.Contains(replica)
             );
+
+    private long WithoutNeeded(long saved, ConfState members)
+    {
+        var needed = LaggingMembers.FindCutLimit(context, members);
+        var usual = WithoutTail(saved);
+        var old = Math.Min(saved, Volatile.Read(ref _oldIndex));
+        var isLacking = needed < Math.Max(usual, old);
+        _isHoldGivenUp = needed < usual ? _isHoldGivenUp || IsOverBudget(needed) : _isHoldGivenUp && isLacking;
+        _isHeld = isLacking && !_isHoldGivenUp;
+        return _isHeld ? needed : Math.Max(usual, old);
+    }
+
+    // Whether the entries after an index are more than a log may keep for other members.
+    private bool IsOverBudget(long index) =>
+        Log.LastIndex - index > context.Silo.MaxHeldEntries
+        || (
+            Log is ISizedLog log
+            && log.Bytes > context.Silo.MaxLogBytes
+            && log.FindTail(context.Silo.MaxLogBytes) > index + 1
+        );
 
     private long WithoutTail(long saved)
     {

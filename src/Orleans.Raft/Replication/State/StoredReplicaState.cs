@@ -28,6 +28,10 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     // Why the store could not read a row for a command. The replica applies nothing afterwards.
     private IOException? _unreadable;
 
+    // The row that a command read last. Commands usually read a row before they replace it, so this tells how much
+    // space the change frees without a further read.
+    private (int KeyHash, int Length) _lastRead;
+
     public StoredReplicaState(IStoredStateMachine machine, IStateStore store, long generation, ReplicaHome home)
         : base(store, generation)
     {
@@ -188,7 +192,9 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
         StateKeys.WriteUser(full, key);
         try
         {
-            return _machine is ISharingStateMachine ? Batch.Peek(full) : Batch.Get(full);
+            var value = _machine is ISharingStateMachine ? Batch.Peek(full) : Batch.Get(full);
+            _lastRead = value is null ? default : (KeyComparer.Instance.GetHashCode(key), value.Length);
+            return value;
         }
         catch (IOException exception)
         {
@@ -203,10 +209,15 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
         Span<byte> full = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
         StateKeys.WriteUser(full, key);
         Batch.Put(full, value);
+        CountFreed(key, value.Length);
     }
 
     /// <inheritdoc/>
-    void IStateRows.Delete(ReadOnlySpan<byte> key) => Batch.Delete(StateKeys.OfUser(key));
+    void IStateRows.Delete(ReadOnlySpan<byte> key)
+    {
+        Batch.Delete(StateKeys.OfUser(key));
+        CountFreed(key, 0);
+    }
 
     /// <inheritdoc/>
     protected override void OnGeneration()
@@ -220,6 +231,16 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     protected override void Load(IStateView view)
     {
         Sessions.Read(view);
+    }
+
+    // A row that is replaced by one of similar size needs no hint: the writes themselves lead to compactions.
+    private void CountFreed(ReadOnlySpan<byte> key, int length)
+    {
+        if (length < _lastRead.Length / 2 && KeyComparer.Instance.GetHashCode(key) == _lastRead.KeyHash)
+        {
+            Batch.FreedBytes += _lastRead.Length - length;
+            _lastRead = default;
+        }
     }
 
     private ReplicaPlace PlaceOf(long generation) =>

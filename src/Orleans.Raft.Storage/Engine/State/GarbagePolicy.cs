@@ -1,0 +1,66 @@
+namespace Orleans.Raft.Storage.Engine;
+
+/// <summary>What a state store's files hold.</summary>
+/// <param name="Bytes">Size of all files.</param>
+/// <param name="OldRows">Rows in the last level, which has the oldest ones.</param>
+/// <param name="NewRows">Rows and deletions elsewhere. Each may hide one row of the last level.</param>
+internal readonly record struct StateFiles(long Bytes, long OldRows, long NewRows);
+
+/// <summary>
+/// Decides when all files of the state store are compacted. RocksDB compacts a level when it has grown, and deletions
+/// hardly make it grow, so the rows that they hide would stay on the disk until much else is written. A compaction is
+/// due when a quarter of the files is believed to be garbage and the store is calm. Replicas report the bytes that their
+/// commands free. For what they can't report, such as deletions before a restart, the number of newer rows gives an
+/// estimate; where that proves wrong, it is used less and less often.
+/// </summary>
+/// <param name="leastBytes">Less garbage than this is left alone.</param>
+internal sealed class GarbagePolicy(long leastBytes)
+{
+    private const int GarbagePart = 4;
+
+    // A store is calm while less than this is written and freed between two checks.
+    private const long CalmBytes = 8 << 20;
+
+    // Compactions take at most about a tenth of the time.
+    private const int RestFactor = 10;
+
+    private static readonly TimeSpan FirstDoubt = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan LongestDoubt = TimeSpan.FromHours(6);
+
+    private long _freed;
+    private TimeSpan _restUntil;
+    private TimeSpan _doubt;
+    private TimeSpan _doubtUntil;
+
+    /// <summary>Checks the store; true if it is to be compacted now.</summary>
+    /// <param name="now">A monotonic time.</param>
+    /// <param name="files">Its files.</param>
+    /// <param name="written">Bytes written since the last check.</param>
+    /// <param name="freed">Bytes that replicas have reported as freed since the last check.</param>
+    /// <param name="room">Free bytes on the volume.</param>
+    /// <param name="stepBytes">The most that one step of a compaction writes before it deletes its input.</param>
+    public bool IsDue(TimeSpan now, StateFiles files, long written, long freed, long room, long stepBytes)
+    {
+        _freed += freed;
+        var hidden = now < _doubtUntil ? 0 : Math.Min(1, (double)files.NewRows / Math.Max(1, files.OldRows));
+        var garbage = Math.Min(files.Bytes, Math.Max(_freed, (long)(files.Bytes * hidden)));
+        return written + freed < CalmBytes
+            && now >= _restUntil
+            && garbage >= Math.Max(leastBytes, files.Bytes / GarbagePart)
+            && room > Math.Min(stepBytes, files.Bytes - Math.Min(_freed, files.Bytes));
+    }
+
+    /// <summary>A compaction has ended.</summary>
+    /// <param name="now">A monotonic time.</param>
+    /// <param name="duration">How long it took.</param>
+    /// <param name="before">Size of the files before it.</param>
+    /// <param name="after">Their size now.</param>
+    public void OnCompacted(TimeSpan now, TimeSpan duration, long before, long after)
+    {
+        var wasWorthIt = before - after >= before / GarbagePart / 2;
+        _doubt = wasWorthIt
+            ? TimeSpan.Zero
+            : TimeSpan.FromTicks(Math.Clamp(4 * _doubt.Ticks, FirstDoubt.Ticks, LongestDoubt.Ticks));
+        (_freed, _restUntil, _doubtUntil) = (0, now + (duration * RestFactor), now + _doubt);
+    }
+}

@@ -1,0 +1,196 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Globalization;
+using RocksDbSharp;
+
+namespace Orleans.Raft.Storage.Engine;
+
+/// <summary>
+/// Gives the disk space of deleted rows back, on a thread of its own. It compacts the key range of a large deleted
+/// generation, and the whole database when <see cref="GarbagePolicy"/> says so. A compaction changes no row.
+/// </summary>
+/// <param name="path">The database's directory.</param>
+/// <param name="database">The database.</param>
+/// <param name="gate">Keeps it open during a compaction.</param>
+/// <param name="options">The store's sizes.</param>
+internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate, RaftEngineOptions options)
+{
+    // RocksDB splits a manual compaction into steps of at most this many files.
+    private const int FilesInStep = 25;
+
+    private readonly GarbagePolicy _policy = new(leastBytes: options.StateFileBytes / 2);
+    private readonly ConcurrentQueue<long> _deleted = new();
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private readonly object _signal = new();
+    private long _written;
+    private long _freed;
+    private bool _isStopped;
+    private bool _isWorking;
+
+    public void Start() => new Thread(Run) { IsBackground = true, Name = "raft-state-reclaimer" }.Start();
+
+    /// <summary>Commands have deleted or shortened rows by so many bytes. From any thread.</summary>
+    public void OnFreed(long bytes)
+    {
+        if (bytes > 0)
+        {
+            Interlocked.Add(ref _freed, bytes);
+        }
+    }
+
+    /// <summary>Changes are in the database.</summary>
+    public void OnWritten(List<TakenRows> taken)
+    {
+        foreach (var (generation, rows) in taken)
+        {
+            Interlocked.Add(ref _written, rows.Bytes);
+            if (rows.HidesStored)
+            {
+                _deleted.Enqueue(generation);
+            }
+        }
+    }
+
+    /// <summary>Ends the thread, and aborts a running compaction. Call it before the gate is closed.</summary>
+    public void Stop()
+    {
+        lock (_signal)
+        {
+            _isStopped = true;
+            Monitor.Pulse(_signal);
+            if (_isWorking)
+            {
+                // The call waits for the compaction, which may be stuck on the disk.
+                var use = gate.Enter();
+                _ = Task.Run(() =>
+                {
+                    using (use)
+                    {
+                        Native.Instance.rocksdb_disable_manual_compaction(database.Handle);
+                    }
+                });
+            }
+        }
+    }
+
+    private void Run()
+    {
+        while (WaitForTurn() is { } use)
+        {
+            using (use)
+            {
+                while (!Volatile.Read(ref _isStopped) && _deleted.TryDequeue(out var generation))
+                {
+                    Reclaim(StateKeys.FirstRow(generation), StateKeys.FirstRow(generation + 1));
+                }
+
+                CompactIfDue();
+            }
+        }
+    }
+
+    private UseGate.Use? WaitForTurn()
+    {
+        lock (_signal)
+        {
+            _isWorking = false;
+            if (!_isStopped)
+            {
+                Monitor.Wait(_signal, options.ReclaimInterval);
+            }
+
+            _isWorking = !_isStopped;
+            return _isWorking ? gate.Enter() : null;
+        }
+    }
+
+    private void CompactIfDue()
+    {
+        var (start, files) = (_clock.Elapsed, ReadFiles());
+        var (written, freed) = (Interlocked.Exchange(ref _written, 0), Interlocked.Exchange(ref _freed, 0));
+        var room = PhysicalFileSystem.Instance.GetRoom(path).Free;
+        if (_policy.IsDue(start, files, written, freed, room, FilesInStep * options.StateFileBytes))
+        {
+            Compact(null, null);
+            _policy.OnCompacted(_clock.Elapsed, _clock.Elapsed - start, files.Bytes, ReadFiles().Bytes);
+        }
+    }
+
+    // A small range would cost the rewriting of a whole file, so it only counts as garbage.
+    private unsafe void Reclaim(byte[] first, byte[] end)
+    {
+        var (length, bytes) = ((nuint)StateKeys.PrefixSize, 0L);
+        fixed (
+            byte* from = first,
+                to = end
+        )
+        {
+            var (starts, ends) = ((nint)from, (nint)to);
+            Native.Instance.rocksdb_approximate_sizes(
+                database.Handle,
+                1,
+                (nint)(&starts),
+                (nint)(&length),
+                (nint)(&ends),
+                (nint)(&length),
+                (nint)(&bytes),
+                out var error
+            );
+            Native.Instance.rocksdb_free(error);
+        }
+
+        if (bytes < options.StateFileBytes / 4)
+        {
+            OnFreed(bytes);
+        }
+        else
+        {
+            Compact(first, end);
+        }
+    }
+
+    // Reports no error: RocksDB keeps it, and fails the next write with it. Null keys stand for the whole database.
+    private void Compact(byte[]? first, byte[]? end)
+    {
+        var native = Native.Instance;
+        var settings = native.rocksdb_compactoptions_create();
+
+        // Otherwise it first waits for other compactions, which can't be aborted and never end on a full disk.
+        native.rocksdb_compactoptions_set_allow_write_stall(settings, 1);
+        native.rocksdb_compact_range_opt(
+            database.Handle,
+            settings,
+            first,
+            (nuint)(first?.Length ?? 0),
+            end,
+            (nuint)(end?.Length ?? 0)
+        );
+        native.rocksdb_compactoptions_destroy(settings);
+    }
+
+    private StateFiles ReadFiles()
+    {
+        var native = Native.Instance;
+        var deletions = database.GetProperty("rocksdb.num-deletes-active-mem-table");
+        var (bytes, rows, oldRows, lastLevel) = (0L, long.Parse(deletions, CultureInfo.InvariantCulture), 0L, 1);
+        var files = native.rocksdb_livefiles(database.Handle);
+        try
+        {
+            for (var i = native.rocksdb_livefiles_count(files) - 1; i >= 0; i--)
+            {
+                var level = native.rocksdb_livefiles_level(files, i);
+                var entries = (long)native.rocksdb_livefiles_entries(files, i);
+                (oldRows, lastLevel) = level > lastLevel ? (0, level) : (oldRows, lastLevel);
+                oldRows += level == lastLevel ? entries : 0;
+                rows += entries;
+                bytes += (long)native.rocksdb_livefiles_size(files, i);
+            }
+        }
+        finally
+        {
+            native.rocksdb_livefiles_destroy(files);
+        }
+
+        return new StateFiles(bytes, oldRows, rows - oldRows);
+    }
+}

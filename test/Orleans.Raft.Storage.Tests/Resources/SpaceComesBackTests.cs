@@ -1,0 +1,120 @@
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Storage.Engine;
+using Orleans.Raft.Storage.Tests.Clustering;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Resources;
+
+/// <summary>Disk space comes back by itself after data is deleted.</summary>
+public sealed class SpaceComesBackTests : IDisposable
+{
+    private const long MiB = 1 << 20;
+
+    private static readonly RaftEngineOptions Options = new()
+    {
+        StateFileBytes = 2 * MiB,
+        ReclaimInterval = TimeSpan.FromMilliseconds(50),
+    };
+
+    private readonly TemporaryDirectory _directory = new();
+    private readonly Guid _store = Guid.NewGuid();
+
+    private long TableBytes =>
+        new DirectoryInfo(_directory.Path).EnumerateFiles("*.sst").Sum(static file => file.Exists ? file.Length : 0);
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public async Task A_silo_whose_states_are_cleared_keeps_little_more_than_two_log_files()
+    {
+        await using var silos = new StoringSilos(_directory.Path);
+        silos.Configure = silo => silo.AddRaftEngine(options => options.SegmentBytes = 8 * MiB);
+        await silos.StartAsync();
+        await silos.WriteAsync(1000);
+        await silos.ClearAsync(1000);
+        await Until.TrueAsync(
+            () =>
+                StoringSilos.SizeOf(Path.Combine(_directory.Path, "log")) < 17 * MiB
+                && StoringSilos.SizeOf(Path.Combine(_directory.Path, "state")) < 33 * MiB,
+            "100 MB of log and of rows are gone"
+        );
+    }
+
+    [Fact]
+    public async Task The_rows_of_a_replica_that_has_left_are_compacted_away_and_the_others_stay()
+    {
+        await using var store = RocksStateStore.Open(_directory.Path, _store, Options);
+        await FillAsync(store, generation: 1, rows: 100);
+        await FillAsync(store, generation: 2, rows: 900);
+        await store.DeleteAsync(1);
+        await Until.TrueAsync(() => TableBytes < 9_500_000, "the generation's space is free");
+        using var view = store.OpenView(2);
+        Assert.Equal(900, view.Scan(default, default).Count());
+    }
+
+    [Fact]
+    public async Task Rows_that_were_deleted_before_a_restart_are_compacted_away_after_it()
+    {
+        await using (var store = RocksStateStore.Open(_directory.Path, _store, new RaftEngineOptions()))
+        {
+            await FillAsync(store, generation: 1, rows: 1000);
+            var batch = new StateBatch(store, 1);
+            for (var row = 0; row < 900; row++)
+            {
+                batch.Delete(BitConverter.GetBytes(row));
+            }
+
+            await store.WriteAsync(batch);
+        }
+
+        Assert.True(TableBytes > 9 * MiB);
+        await using var restarted = RocksStateStore.Open(_directory.Path, _store, Options);
+        await Until.TrueAsync(() => TableBytes < 2 * MiB, "the rows' space is free");
+        Assert.NotNull(restarted.Get(1, BitConverter.GetBytes(950)));
+    }
+
+    [Fact]
+    public void A_few_large_rows_among_many_count_by_their_bytes_once_the_store_is_calm_and_has_room()
+    {
+        var (policy, files) = (
+            new GarbagePolicy(32 * MiB),
+            new StateFiles(1000 * MiB, OldRows: 1_000_000, NewRows: 500)
+        );
+        Assert.False(policy.IsDue(TimeSpan.Zero, files, 0, 0, long.MaxValue, 1600 * MiB));
+        Assert.False(policy.IsDue(TimeSpan.Zero, files, 0, 500 * MiB, long.MaxValue, 1600 * MiB));
+        Assert.False(policy.IsDue(TimeSpan.Zero, files, 0, 0, room: 400 * MiB, 1600 * MiB));
+        Assert.True(policy.IsDue(TimeSpan.Zero, files, 0, 0, room: 600 * MiB, 1600 * MiB));
+    }
+
+    [Fact]
+    public void An_estimate_that_stays_wrong_leads_to_few_compactions_in_a_day()
+    {
+        var (policy, files) = (new GarbagePolicy(32 * MiB), new StateFiles(1000 * MiB, OldRows: 1000, NewRows: 1000));
+        var compactions = 0;
+        for (var now = TimeSpan.Zero; now < TimeSpan.FromDays(1); now += TimeSpan.FromSeconds(5))
+        {
+            if (policy.IsDue(now, files, 0, 0, long.MaxValue, 0))
+            {
+                compactions++;
+                policy.OnCompacted(now, TimeSpan.FromSeconds(1), files.Bytes, files.Bytes);
+            }
+        }
+
+        Assert.InRange(compactions, 2, 10);
+    }
+
+    private static async Task FillAsync(IStateStore store, long generation, int rows)
+    {
+        var batch = new StateBatch(store, generation);
+        for (var row = 0; row < rows; row++)
+        {
+            var value = new byte[10_000];
+            new Random(row).NextBytes(value);
+            batch.Put(BitConverter.GetBytes(row), value);
+        }
+
+        await store.WriteAsync(batch);
+        await store.FlushAsync(default);
+    }
+}
