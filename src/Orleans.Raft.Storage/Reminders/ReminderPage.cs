@@ -8,8 +8,8 @@ internal readonly record struct ReminderPage(
     bool IsLast
 )
 {
-    /// <summary>Calls <paramref name="wantsMore"/> with each row from a key on, until it returns false.</summary>
-    public delegate void RowScan(ReadOnlyMemory<byte> from, Func<StateRow, bool> wantsMore);
+    /// <summary>Calls <paramref name="wantsMore"/> with each row of a range, until it returns false.</summary>
+    public delegate void RowScan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, Func<StateRow, bool> wantsMore);
 
     /// <summary>Looks one row up.</summary>
     public delegate byte[]? RowGet(ReadOnlySpan<byte> key);
@@ -41,13 +41,8 @@ internal readonly record struct ReminderPage(
                 continue;
             }
 
-            scan(from, row =>
+            scan(from, range.To, row =>
             {
-                if (row.Key.AsSpan().SequenceCompareTo(range.To.Span) >= 0)
-                {
-                    return false;
-                }
-
                 var size = row.Key.Length + row.Value.Length;
                 if (rows.Count > 0 && bytes + size > query.PageBytes)
                 {

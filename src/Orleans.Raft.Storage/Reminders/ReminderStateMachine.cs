@@ -126,7 +126,11 @@ internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMac
     {
         if (query.View == Guid.Empty && !query.IsExport)
         {
-            var page = ReminderPage.Read(query, (from, wantsMore) => Scan(rows, from, wantsMore), rows.Get);
+            var page = ReminderPage.Read(
+                query,
+                (from, to, wantsMore) => Show(rows.Scan(from, to), wantsMore),
+                rows.Get
+            );
             if (page.IsLast)
             {
                 return new ReminderAnswer(ReminderVerdict.Done, page.Rows);
@@ -153,9 +157,9 @@ internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMac
         return new ReminderAnswer(ReminderVerdict.Done, next.Rows, next.IsLast ? Guid.Empty : view.Id, view.Index);
     }
 
-    private static void Scan(IStateReader rows, ReadOnlyMemory<byte> from, Func<StateRow, bool> wantsMore)
+    private static void Show(IEnumerable<StateRow> rows, Func<StateRow, bool> wantsMore)
     {
-        foreach (var row in rows.Scan(from))
+        foreach (var row in rows)
         {
             if (!wantsMore(row))
             {

@@ -36,6 +36,15 @@ public interface IStateReader
     /// </summary>
     /// <param name="from">First key; empty starts at the first row.</param>
     IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from);
+
+    /// <summary>
+    /// Rows of a range of keys, in ascending order of their bytes. Prefer this where you know the range's end: the store
+    /// then need not step over deleted rows beyond it.
+    /// </summary>
+    /// <param name="from">First key; empty starts at the first row.</param>
+    /// <param name="to">First key that is left out; empty goes on to the last row.</param>
+    IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
+        Scan(from).TakeWhile(row => to.IsEmpty || row.Key.AsSpan().SequenceCompareTo(to.Span) < 0);
 }
 
 /// <summary>Rows of one group, to read and change.</summary>

@@ -20,7 +20,6 @@ internal sealed partial class RocksStateStore
         UseGate.Use held
     ) : IStateView
     {
-        private ReadOptions? _onceOptions;
         private int _isDisposed;
 
         public AppliedState Applied { get; } = pending?.VisibleApplied ?? store.ReadApplied(generation, options);
@@ -42,31 +41,31 @@ internal sealed partial class RocksStateStore
 
         private IEnumerable<StateRow> ScanStored(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
         {
-            var prefix = StateKeys.FirstRow(generation);
-            var first = new byte[StateKeys.PrefixSize + from.Length];
-            StateKeys.WriteRow(first, generation, from.Span);
             using var use = store._gate.Enter();
 
+            // Without the bound, a seek steps over all deleted rows up to the next live one, wherever that is.
             // Snapshots and checksums read everything once, and would push what others need out of the cache.
-            var reading = from.IsEmpty
-                ? _onceOptions ??= new ReadOptions().SetSnapshot(snapshot).SetFillCache(false)
-                : options;
+            var reading = new ReadOptions()
+                .SetSnapshot(snapshot)
+                .SetIterateUpperBound(to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to))
+                .SetFillCache(!from.IsEmpty);
             using var iterator = store._database.NewIterator(null, reading);
-            for (iterator.Seek(first); iterator.Valid(); iterator.Next())
+            for (iterator.Seek(RowKey(from)); iterator.Valid(); iterator.Next())
             {
-                var key = iterator.Key();
-                if (
-                    !key.AsSpan().StartsWith(prefix)
-                    || (!to.IsEmpty && key.AsSpan(StateKeys.PrefixSize).SequenceCompareTo(to.Span) >= 0)
-                )
-                {
-                    break;
-                }
-
-                yield return new StateRow(key[StateKeys.PrefixSize..], iterator.Value());
+                yield return new StateRow(iterator.GetKeySpan()[StateKeys.PrefixSize..].ToArray(), iterator.Value());
             }
 
             store.ThrowIfDamaged(iterator);
+
+            // The options own the bound's native copy.
+            GC.KeepAlive(reading);
+        }
+
+        private byte[] RowKey(ReadOnlyMemory<byte> key)
+        {
+            var whole = new byte[StateKeys.PrefixSize + key.Length];
+            StateKeys.WriteRow(whole, generation, key.Span);
+            return whole;
         }
 
         public void Dispose()

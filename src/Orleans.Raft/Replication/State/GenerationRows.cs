@@ -26,21 +26,26 @@ internal sealed class GenerationRows(
         view is null ? store.Get(generation, StateKeys.OfUser(key)) : view.Get(StateKeys.OfUser(key));
 
     /// <inheritdoc/>
-    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from) => view is null ? ScanNow(from) : Scan(view, from);
+    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from) => Scan(from, default);
 
-    /// <summary>User rows of a view.</summary>
-    public static IEnumerable<StateRow> Scan(IStateView view, ReadOnlyMemory<byte> from)
+    /// <inheritdoc/>
+    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
+        view is null ? ScanNow(from, to) : Scan(view, from, to);
+
+    /// <summary>User rows of a view; an empty <paramref name="to"/> goes on to the last one.</summary>
+    public static IEnumerable<StateRow> Scan(IStateView view, ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
     {
-        foreach (var row in view.Scan(StateKeys.OfUser(from.Span), new[] { (byte)(StateKeys.User + 1) }))
+        byte[] end = to.IsEmpty ? [StateKeys.User + 1] : StateKeys.OfUser(to.Span);
+        foreach (var row in view.Scan(StateKeys.OfUser(from.Span), end))
         {
             yield return new StateRow(row.Key[1..], row.Value);
         }
     }
 
-    private IEnumerable<StateRow> ScanNow(ReadOnlyMemory<byte> from)
+    private IEnumerable<StateRow> ScanNow(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
     {
         using var now = store.OpenView(generation);
-        foreach (var row in Scan(now, from))
+        foreach (var row in Scan(now, from, to))
         {
             yield return row;
         }

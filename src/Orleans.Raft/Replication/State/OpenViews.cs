@@ -228,7 +228,11 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
 
     /// <summary>Reads user rows from a key on for as long as they are wanted.</summary>
     /// <exception cref="StateElsewhereException">It was closed meanwhile.</exception>
-    public void Scan(ReadOnlyMemory<byte> from, Func<StateRow, bool> wantsMore)
+    public void Scan(ReadOnlyMemory<byte> from, Func<StateRow, bool> wantsMore) => Scan(from, default, wantsMore);
+
+    /// <summary>The same up to a key, which is left out.</summary>
+    /// <exception cref="StateElsewhereException">It was closed meanwhile.</exception>
+    public void Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, Func<StateRow, bool> wantsMore)
     {
         lock (_gate)
         {
@@ -238,7 +242,7 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
             }
 
             Touch();
-            foreach (var row in GenerationRows.Scan(view, from))
+            foreach (var row in GenerationRows.Scan(view, from, to))
             {
                 if (!wantsMore(row))
                 {
