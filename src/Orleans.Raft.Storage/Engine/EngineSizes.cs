@@ -4,11 +4,14 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// Chooses the sizes that the options leave open. The documented defaults apply from a volume of 4 GiB and 2 GiB of
-/// available memory on, and shrink in proportion below that.
+/// available memory on, and shrink in proportion below that. From 4 GiB of memory on, the state store's memory
+/// grows with it.
 /// </summary>
 internal static class EngineSizes
 {
     private const long MiB = 1 << 20;
+    private const long MostStateMemory = 1024 * MiB;
+    private const long MostWriteBuffer = 64 * MiB;
 
     // A small store gets this fraction of what the silo's main store gets.
     private const int SmallStorePart = 16;
@@ -29,9 +32,11 @@ internal static class EngineSizes
     {
         // A power of two, so that spare segments still fit when a volume reports a slightly different size.
         var file = 1L << BitOperations.Log2((ulong)Size(volume / 64, MiB, RaftEngineOptions.DefaultSegmentBytes));
-        var state = Size(memory / 16, 8 * MiB, RaftEngineOptions.DefaultStateMemoryBytes);
-        var writeBuffer = options.StateWriteBuffer.Chosen
-            ?? Math.Min(Math.Min(state / 4, Math.Max(MiB, file / 2)), RaftEngineOptions.DefaultStateWriteBufferBytes);
+        var state = Math.Max(
+            Size(memory / 16, 8 * MiB, RaftEngineOptions.DefaultStateMemoryBytes),
+            isSmall ? 0 : Math.Min(memory / 32, MostStateMemory)
+        );
+        var writeBuffer = options.StateWriteBuffer.Chosen ?? WriteBuffer(options.StateMemory.Chosen ?? state, volume);
         return new RaftEngineOptions
         {
             SegmentBytes = options.Segment.Chosen ?? file,
@@ -54,5 +59,12 @@ internal static class EngineSizes
 
         long Size(long share, long least, long most) =>
             Math.Max(least, Math.Min(share, most) / (isSmall ? SmallStorePart : 1));
+    }
+
+    // Larger buffers make fewer files in level 0: with 64 MiB, RocksDB writes half of what it does with 16 MiB.
+    private static long WriteBuffer(long stateMemory, long volume)
+    {
+        var usual = Math.Clamp(stateMemory / 8, RaftEngineOptions.DefaultStateWriteBufferBytes, MostWriteBuffer);
+        return Math.Min(Math.Min(usual, stateMemory / 4), Math.Max(MiB, volume / 128));
     }
 }

@@ -4,8 +4,9 @@ namespace Orleans.Configuration;
 
 /// <summary>Settings of the engine: the durable log of all groups of a silo, and the state store beside it.</summary>
 /// <remarks>
-/// Sizes that you do not set are reduced on a small volume, and in a process with little memory. The properties show
-/// the defaults for a large machine. A value that you set is used as it is.
+/// Sizes that you do not set are reduced on a small volume, and in a process with little memory; the state store
+/// gets more where there is much memory. The properties show the defaults for 2 to 4 GiB of available memory and a
+/// volume of at least 4 GiB. A value that you set is used as it is.
 /// </remarks>
 public sealed class RaftEngineOptions
 {
@@ -105,7 +106,10 @@ public sealed class RaftEngineOptions
     /// Native memory of the state store: cached blocks and unflushed writes together. The garbage collector does not
     /// see it.
     /// </summary>
-    /// <value>Defaults to 128 MiB, or at most 1/16 of the memory that is available to .NET.</value>
+    /// <value>
+    /// Defaults to 128 MiB with 2 to 4 GiB of memory available to .NET: to 1/16 of it below that, and to 1/32 of it
+    /// above, up to 1 GiB.
+    /// </value>
     public long StateMemoryBytes
     {
         get => StateMemory.Read();
@@ -117,7 +121,8 @@ public sealed class RaftEngineOptions
     /// a crash, so this also determines how much of the log must be kept.
     /// </summary>
     /// <value>
-    /// Defaults to 16 MiB, or at most a quarter of the default <see cref="StateMemoryBytes"/> and 1/128 of the volume.
+    /// Defaults to an eighth of <see cref="StateMemoryBytes"/>, from 16 MiB to 64 MiB; but to no more than a quarter of
+    /// it, and no more than 1/128 of the volume.
     /// </value>
     public long StateWriteBufferBytes
     {

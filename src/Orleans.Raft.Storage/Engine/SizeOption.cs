@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// .NET's configuration binder assigns every property, also those without a key: it reads the value and writes it
 /// back. So writing the value that was just read leaves the option as it was.
 /// </remarks>
-/// <param name="usual">The default on a large machine.</param>
+/// <param name="usual">The value that is shown while none is set.</param>
 internal sealed class SizeOption(long usual)
 {
     private bool _wasRead;

@@ -14,6 +14,8 @@ public sealed class EngineSizesTests
     [Theory]
     [InlineData(4 * GiB, 2 * GiB, "64 64 64 128 16")]
     [InlineData(long.MaxValue, 2 * GiB, "64 64 64 128 16")]
+    [InlineData(100 * GiB, 8 * GiB, "64 64 64 256 32")]
+    [InlineData(100 * GiB, 256 * GiB, "64 64 64 1024 64")]
     [InlineData(GiB, 2 * GiB, "16 64 64 128 8")]
     [InlineData(256 * MiB, 384 * MiB, "4 12 12 24 2")]
     [InlineData(MiB, MiB, "1 4 2 8 1")]

@@ -19,6 +19,12 @@ internal sealed class RocksHandles : IDisposable
     private const ulong ManifestBytes = 4 << 20;
     private const nuint ManifestStep = 64 << 10;
 
+    // Each compaction of level 0 rewrites the level below it, so twice RocksDB's number of files saves a third of the
+    // bytes written. Filters keep the further files from slowing reads down.
+    private const int Level0Compacted = 8;
+    private const int Level0Slowed = 32;
+    private const int Level0Stopped = 48;
+
     private readonly Cache _cache;
     private IntPtr _bufferManager;
 
@@ -32,6 +38,10 @@ internal sealed class RocksHandles : IDisposable
             .SetFilterPolicy(BloomFilterPolicy.Create(BloomBits, false))
             .SetCacheIndexAndFilterBlocks(true)
             .SetPinL0FilterAndIndexBlocksInCache(true);
+
+        // In parts, so that a cache miss reads 4 KiB and not a whole file's filter or index.
+        table.SetIndexType(BlockBasedTableIndexType.TwoLevelIndex);
+        Native.Instance.rocksdb_block_based_options_set_partition_filters(table.Handle, 1);
         Options = new DbOptions()
             .SetCreateIfMissing(true)
             .SetMaxOpenFiles(MaxOpenFiles)
@@ -41,10 +51,15 @@ internal sealed class RocksHandles : IDisposable
             .SetLevelCompactionDynamicLevelBytes(true)
             .SetTargetFileSizeBase((ulong)options.StateFileBytes)
             .SetMaxBytesForLevelBase((ulong)options.StateFileBytes * FilesInFirstLevel)
+            .SetLevel0FileNumCompactionTrigger(Level0Compacted)
+            .SetLevel0SlowdownWritesTrigger(Level0Slowed)
+            .SetLevel0StopWritesTrigger(Level0Stopped)
             .SetKeepLogFileNum(EventLogs)
             .SetMaxLogFileSize(EventLogBytes)
             .SetMaxManifestFileSize(ManifestBytes)
             .SetBlockBasedTableFactory(table);
+
+        Native.Instance.rocksdb_options_set_max_background_jobs(Options.Handle, RocksThreads.Jobs);
 
         // Otherwise a new manifest claims 4 MiB at once, which a store that opens on a full volume needs for its log.
         Native.Instance.rocksdb_options_set_manifest_preallocation_size(Options.Handle, ManifestStep);
@@ -67,6 +82,7 @@ internal sealed class RocksHandles : IDisposable
         // Otherwise a flush waits for compaction, which never finishes on a full disk.
         FlushOptions = new FlushOptions().SetWaitForFlush(true);
         Native.Instance.rocksdb_flushoptions_set_allow_write_stall(FlushOptions.Handle, 1);
+        RocksThreads.OnOpening();
     }
 
     public DbOptions Options { get; }
@@ -79,6 +95,7 @@ internal sealed class RocksHandles : IDisposable
         if (manager != IntPtr.Zero)
         {
             Native.Instance.rocksdb_write_buffer_manager_destroy(manager);
+            RocksThreads.OnClosed();
         }
     }
 }
