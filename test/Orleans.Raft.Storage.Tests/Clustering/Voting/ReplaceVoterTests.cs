@@ -92,7 +92,10 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Hold(others[1], gate.Task);
         var last = silo.Record.Log.Reader.LastIndex;
         var binding = new SiloBinding(default, lost, newcomer.Store, newcomer.OpenCounter, newcomer.Process);
-        var introducing = silo.Control.TryProposeAsync(new() { Announce = binding, Former = former }, _limit.Token);
+        var introducing = silo.Control.TryProposeAsync(
+            new MetaCommand { Announce = binding, Former = former },
+            _limit.Token
+        );
         await Until.TrueAsync(() => silo.Record.Log.Reader.LastIndex > last, "the introduction is proposed");
         var replacing = ReplaceAsync(leader, lost, lost);
         await Until.TrueAsync(() => silo.Record.Log.Reader.LastIndex > last + 1, "the replacement is proposed");
