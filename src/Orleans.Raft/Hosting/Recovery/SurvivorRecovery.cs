@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
-using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Hosting;
@@ -144,8 +143,6 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             ? entry
             : new Entry(entry.Term, entry.Index, EntryType.EntryNormal, default);
 
-    // Appends committed entries, as a leader of a new term would have written them, so that this silo reaches its new
-    // configuration before it campaigns.
     private void AppendRemovalOfOthers(WriteBatch batch, SurvivingGroup group, ConfChangeV2[] former)
     {
         var isReplayed = group.Applied.Position.Index == 0;
@@ -157,49 +154,19 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         var first = group.Record is { } record
             ? CatalogGroups.Group(record.Family, group.Id.Index).Members.Select(member => member.Replica)
             : _meta!.Genesis.Silos.Select(founder => founder.Replica);
-        var others = former
-            .SelectMany(change => change.Changes.Select(single => single.Replica))
-            .Concat(isReplayed ? first : [])
-            .Where(replica => replica != group.Replica && !replica.IsNone)
-            .Distinct();
-        var term = group.Log.Reader.InitialState.HardState.Term + 1;
-        var last = group.Log.Reader.LastIndex;
-
-        // The empty first change leaves a joint configuration; it has no effect if the configuration is not joint.
-        var changes = others
-            .Select(other => new ConfChangeSingle(ConfChangeType.RemoveNode, other))
-            .Prepend(new ConfChangeSingle(ConfChangeType.AddNode, group.Replica))
-            .Select(change => new ConfChangeV2 { Changes = [change] })
-            .Prepend(new ConfChangeV2())
-            .Select(change => new Entry(term, ++last, EntryType.EntryConfChangeV2, ConfChangeCodec.Encode(change)))
-            .ToArray();
-        batch.Append(group.Log, changes);
-        batch.SetHardState(group.Log, new HardState(term, ReplicaId.None, last));
+        var named = former.SelectMany(change => change.Changes.Select(single => single.Replica));
+        group.AppendRemoval(batch, named.Concat(isReplayed ? first : []));
     }
 
     /// <summary>Reads the directory, and refuses one that no cluster can start from. Called first.</summary>
     public async Task ReadAsync(CancellationToken cancellationToken)
     {
-        await MetaRemoval.EndAsync(store);
+        var directory = await SurvivorDirectory.ReadAsync(silo, store, states, cancellationToken);
+        _groups.AddRange(directory?.Groups ?? []);
+        _meta = directory?.Record;
         if (!store.Groups.Contains(CatalogGroups.MetaId))
         {
             throw new RaftException($"The directory of {silo} holds no cluster. Nothing was changed.");
-        }
-
-        foreach (var id in store.Groups.ToArray())
-        {
-            var log = await store.OpenAsync(id, cancellationToken);
-            if (log.Metadata.IsEmpty)
-            {
-                continue;
-            }
-
-            var record = id == CatalogGroups.MetaId ? null : MetaCodec.ReadGroupRecord(log.Metadata);
-            _meta ??= record is null ? MetaCodec.ReadRecord(log.Metadata) : null;
-            var replica = record?.Replica ?? MetaCodec.ReadRecord(log.Metadata).Replica;
-            var group = new SurvivingGroup(id, log, replica, states.GetApplied(log.Generation), record);
-            var home = new ReplicaHome(store.Identity.StoreId, replica.Value);
-            _groups.Add(group with { LacksPayloads = LacksPayloads(log.Generation, home) });
         }
 
         if (_meta is null || _meta.Replica.IsNone)
@@ -210,14 +177,10 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             );
         }
 
-        RefuseWhatIsNotWhole();
+        RefuseWhatIsNotWhole(directory!);
     }
 
-    private bool LacksPayloads(long generation, ReplicaHome home) =>
-        states.Get(generation, StateKeys.OfLocal(WholeNote.Key)) is { } note
-        && !WholeNote.IsWhole(note, home, generation);
-
-    private void RefuseWhatIsNotWhole()
+    private void RefuseWhatIsNotWhole(SurvivorDirectory directory)
     {
         var damaged = _groups.FirstOrDefault(group => group.Applied.Position.Index < group.Log.Reader.FirstIndex - 1);
         if (damaged is not null)
@@ -229,7 +192,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             );
         }
 
-        var catalog = _catalog = ReadCatalog();
+        var catalog = _catalog = directory.ReadCatalog();
         var missing = CatalogGroups.All(catalog).Except(_groups.Select(group => group.Id)).ToArray();
         if (missing.Length > 0)
         {
@@ -261,35 +224,5 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
                     + $"{MetaGroup.Last}. Recover from another silo. Nothing was changed."
             );
         }
-    }
-
-    // The catalog after the meta group's whole log, uncommitted entries included: better too many groups than too few.
-    private Catalog ReadCatalog()
-    {
-        var meta = MetaGroup;
-        var machine = new MetaMachine(_meta!.Genesis);
-        var state = ReplicaState.Of(machine, states, meta.Log.Generation);
-        state.Load(meta.Log.Generation);
-        foreach (
-            var entry in meta.ReadUnsaved().Where(entry => entry.Type == EntryType.EntryNormal && entry.Data.Length > 0)
-        )
-        {
-            var batch = CommandCodec.Decode(entry.Data);
-            if (batch.Format > CommandCodec.Format)
-            {
-                throw new RaftException(
-                    $"{meta.Id}: entry {entry.Id} has a newer format than this release reads. Recover with the release "
-                        + "that the silos ran. Nothing was changed."
-                );
-            }
-
-            var offset = 0;
-            foreach (var command in batch.Commands)
-            {
-                state.Apply(new CommandPosition(entry.Term, entry.Index, offset++), command.Payload);
-            }
-        }
-
-        return machine.Catalog;
     }
 }

@@ -1,9 +1,9 @@
 using Orleans.Raft.Core;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Hosting;
+namespace Orleans.Raft.Cluster;
 
-/// <summary>A group as the directory of a stopped silo has it.</summary>
+/// <summary>A group as a silo's stores have it while its replica does not run.</summary>
 /// <param name="Id">Which group.</param>
 /// <param name="Log">Its log.</param>
 /// <param name="Replica">The silo's replica.</param>
@@ -51,6 +51,30 @@ internal sealed record SurvivingGroup(
     {
         ConfChangeCodec.TryDecode(entry, out var change);
         return change;
+    }
+
+    /// <summary>
+    /// Makes this replica the group's only voter. Appends committed entries that remove the others, as the leader of a
+    /// new term would have written them. So the replica reaches its new configuration before it campaigns, and a later
+    /// replica that replays the log reaches the same. All entries before them count as committed.
+    /// </summary>
+    public void AppendRemoval(WriteBatch batch, IEnumerable<ReplicaId> others)
+    {
+        var term = Log.Reader.InitialState.HardState.Term + 1;
+        var last = Log.Reader.LastIndex;
+
+        // The empty first change leaves a joint configuration; it has no effect if the configuration is not joint.
+        var changes = others
+            .Where(other => other != Replica && !other.IsNone)
+            .Distinct()
+            .Select(other => new ConfChangeSingle(ConfChangeType.RemoveNode, other))
+            .Prepend(new ConfChangeSingle(ConfChangeType.AddNode, Replica))
+            .Select(change => new ConfChangeV2 { Changes = [change] })
+            .Prepend(new ConfChangeV2())
+            .Select(change => new Entry(term, ++last, EntryType.EntryConfChangeV2, ConfChangeCodec.Encode(change)))
+            .ToArray();
+        batch.Append(Log, changes);
+        batch.SetHardState(Log, new HardState(term, ReplicaId.None, last));
     }
 
     /// <summary>The entries after the saved state, committed or not.</summary>
