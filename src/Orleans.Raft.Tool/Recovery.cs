@@ -4,24 +4,26 @@ using Orleans.Raft.Storage.Engine;
 namespace Orleans.Raft.Tool;
 
 /// <summary>
-/// <c>orleans-raft recover</c>: shows what a survivor's directory holds, asks for the phrase, and starts a new cluster
-/// from it.
+/// <c>orleans-raft recover</c>: shows what the survivors' directories hold, asks for the phrase, and starts a new
+/// cluster from them.
 /// </summary>
 internal static class Recovery
 {
     public const string Help = """
-        orleans-raft recover --from-survivor DIR --service SERVICE_ID --silo NAME
+        orleans-raft recover --service SERVICE_ID --from-survivor DIR --silo NAME [--from-survivor DIR --silo NAME ...]
 
-        Starts a new cluster from the data directory of one silo, when the directories of a majority are lost for good.
-        Acknowledged writes that this silo had not received are lost.
+        Starts a new cluster from the data directories of the silos that are left, when a majority of the replicas of
+        $meta/0 is lost for good. Each group continues from its best replica. Acknowledged writes that this replica had
+        not received are lost.
 
-          --from-survivor DIR     the silo's data directory, for instance raft-data/s3
           --service SERVICE_ID    ClusterOptions.ServiceId of the cluster
-          --silo NAME             SiloOptions.SiloName of the silo
+          --from-survivor DIR     a silo's data directory, for instance raft-data/s3
+          --silo NAME             SiloOptions.SiloName of that silo
+          --allow-missing-groups  accepts a single silo that has no replica of some groups
 
-        All silos must be stopped. It shows what the directory holds and asks for a phrase; with anything else it
-        recovers nothing. Before and after it there are other steps: read "When a majority is lost" in
-        docs/operations.md first.
+        All silos must be stopped. It shows what the directories hold and asks for a phrase; with anything else it
+        recovers nothing. Before and after it there are other steps: read "When a majority is lost" on the page
+        Operations of the manual first.
 
         It exits with 0 when the new cluster was made, 1 when not, 64 when the command line is wrong.
         """;
@@ -29,6 +31,7 @@ internal static class Recovery
     private const string Directory = "--from-survivor";
     private const string Service = "--service";
     private const string Silo = "--silo";
+    private const string AllowMissing = "--allow-missing-groups";
 
     /// <summary>Runs <c>orleans-raft recover</c> with the arguments that follow it.</summary>
     /// <returns>The exit code.</returns>
@@ -39,62 +42,74 @@ internal static class Recovery
         TextWriter errors
     )
     {
-        var values = new Dictionary<string, string>(StringComparer.Ordinal);
-        if (FindMistake(arguments, values) is { } mistake)
+        var values = new List<(string Option, string Value)>();
+        if (FindMistake([.. arguments.Where(static argument => argument != AllowMissing)], values) is { } mistake)
         {
             return CommandLine.Misused(errors, "recover", mistake);
         }
 
-        var directory = values[Directory];
-        if (!System.IO.Directory.Exists(directory))
+        var given = values.ToLookup(static value => value.Option, static value => value.Value);
+        if (given[Directory].FirstOrDefault(static directory => !System.IO.Directory.Exists(directory)) is { } missing)
         {
             await errors.WriteLineAsync(
-                $"{directory}: no such directory. {Directory} is the data directory of one silo, for instance "
+                $"{missing}: no such directory. {Directory} is the data directory of one silo, for instance "
                     + "raft-data/s3."
             );
             return ExitCode.Failed;
         }
 
-        return await RunAsync(new LogStoreSettings(directory, values[Service], values[Silo]), input, output, errors);
+        var survivors = given[Directory]
+            .Zip(given[Silo], (directory, silo) => new LogStoreSettings(directory, given[Service].Single(), silo))
+            .ToArray();
+        return await RunAsync(
+            survivors,
+            survivors.Length == 1 && !arguments.Contains(AllowMissing),
+            input,
+            output,
+            errors
+        );
     }
 
-    /// <summary>Recovers from a directory that exists.</summary>
+    /// <summary>Recovers from one directory that exists.</summary>
     /// <returns>The exit code.</returns>
-    public static async Task<int> RunAsync(
+    public static Task<int> RunAsync(
         LogStoreSettings settings,
+        TextReader input,
+        TextWriter output,
+        TextWriter errors
+    ) => RunAsync([settings], isSole: true, input, output, errors);
+
+    // A sole survivor must have all groups, and becomes the only member of each.
+    private static async Task<int> RunAsync(
+        LogStoreSettings[] survivors,
+        bool isSole,
         TextReader input,
         TextWriter output,
         TextWriter errors
     )
     {
-        // Checked first: opening a directory without a store would create one, under the silo name that was typed.
-        if (!File.Exists(Path.Combine(settings.Directory, "identity")))
+        if (
+            survivors.Select(static silo => WhyNoSiloDirectory(silo.Directory)).OfType<string>().FirstOrDefault() is
+            { } reason
+        )
         {
-            await errors.WriteLineAsync(
-                $"{settings.Directory}: not a data directory of Orleans.Raft: it has no file 'identity'. Name that of "
-                    + "one silo, for instance raft-data/s3. Nothing was changed."
-            );
+            await errors.WriteLineAsync(reason);
             return ExitCode.Failed;
         }
 
-        if (IsVoterFolder(settings.Directory))
-        {
-            await errors.WriteLineAsync(
-                $"{settings.Directory} holds the membership table, which is not recovered but begun anew. Name the "
-                    + "silo's data directory, one above it. Nothing was changed."
-            );
-            return ExitCode.Failed;
-        }
-
-        var engine = new StorageEngine(new RaftEngineOptions());
+        var (engine, none) = (new StorageEngine(new RaftEngineOptions()), CancellationToken.None);
         try
         {
             await output.WriteLineAsync(
-                await RaftRecovery.DescribeAsync(engine, engine, settings, CancellationToken.None)
+                isSole
+                    ? await RaftRecovery.DescribeAsync(engine, engine, survivors[0], none)
+                    : await RaftRecovery.DescribeSurvivorsAsync(engine, engine, survivors, none)
             );
-            var typed = await input.ReadLineAsync() ?? "";
+            var typed = (await input.ReadLineAsync() ?? "").Trim();
             await output.WriteLineAsync(
-                await RaftRecovery.FromSurvivorAsync(engine, engine, settings, typed.Trim(), CancellationToken.None)
+                isSole
+                    ? await RaftRecovery.FromSurvivorAsync(engine, engine, survivors[0], typed, none)
+                    : await RaftRecovery.FromSurvivorsAsync(engine, engine, survivors, typed, none)
             );
             return ExitCode.Done;
         }
@@ -105,12 +120,22 @@ internal static class Recovery
         }
     }
 
+    // Checked first: opening a directory without a store would create one, under the silo name that was typed.
+    private static string? WhyNoSiloDirectory(string directory) =>
+        !File.Exists(Path.Combine(directory, "identity"))
+            ? $"{directory}: not a data directory of Orleans.Raft: it has no file 'identity'. Name that of "
+                + "one silo, for instance raft-data/s3. Nothing was changed."
+        : IsVoterFolder(directory)
+            ? $"{directory} holds the membership table, which is not recovered but begun anew. Name the "
+                + "silo's data directory, one above it. Nothing was changed."
+        : null;
+
     // A silo's own directory may be named "clustering" too; unlike a voter's, it has more than one group.
     private static bool IsVoterFolder(string directory) =>
         new DirectoryInfo(Path.TrimEndingDirectorySeparator(directory)).Name == Inspection.VoterFolder
         && EngineInspector.Inspect(directory).Groups.Count <= 1;
 
-    private static string? FindMistake(IReadOnlyList<string> arguments, Dictionary<string, string> values)
+    private static string? FindMistake(IReadOnlyList<string> arguments, List<(string Option, string Value)> values)
     {
         for (var i = 0; i < arguments.Count; i += 2)
         {
@@ -125,13 +150,17 @@ internal static class Recovery
                 return $"{option} has no value.";
             }
 
-            if (!values.TryAdd(option, arguments[i + 1]))
-            {
-                return $"{option} is given twice.";
-            }
+            values.Add((option, arguments[i + 1]));
         }
 
-        string[] missing = [.. new[] { Directory, Service, Silo }.Where(option => !values.ContainsKey(option))];
-        return missing is [] ? null : $"{string.Join(" and ", missing)} must be given.";
+        var given = values.ToLookup(static value => value.Option);
+        var (directories, silos) = (given[Directory].Count(), given[Silo].Count());
+        var most = Math.Max(directories, silos);
+        string[] missing = [.. new[] { Directory, Service, Silo }.Where(option => !given.Contains(option))];
+        return given[Service].Count() > 1 ? $"{Service} is given twice."
+            : directories != silos && most > 1
+                ? $"{(silos > directories ? Silo : Directory)} is given {(most > 2 ? $"{most} times" : "twice")}. Each {Directory} needs one {Silo}."
+            : missing is [] ? null
+            : $"{string.Join(" and ", missing)} must be given.";
     }
 }

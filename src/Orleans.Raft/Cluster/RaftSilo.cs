@@ -234,6 +234,13 @@ internal sealed partial class RaftSilo
         );
     }
 
+    /// <summary>
+    /// Waits until this silo runs no replica that a recovery has removed while it was away. Returns null, or why the silo
+    /// must not serve grains.
+    /// </summary>
+    public Task<string?> AwaitRecoveriesAsync(CancellationToken cancellationToken) =>
+        _keeper.AwaitRecoveriesAsync(cancellationToken);
+
     /// <summary>Answers another silo.</summary>
     public async Task<PeerAnswer> AnswerAsync(PeerRequest request)
     {

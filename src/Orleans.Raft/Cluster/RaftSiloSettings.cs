@@ -90,7 +90,8 @@ internal sealed record RaftSiloSettings
     public bool AnyLeadsFirst { get; init; }
 
     /// <summary>The advice for operators when a majority of the control group's directories is lost for good.</summary>
-    public string LastResort { get; init; } = "recover from one survivor (docs/operations.md, recover --from-survivor)";
+    public string LastResort { get; init; } =
+        "recover from the surviving silos with orleans-raft recover --from-survivor";
 
     /// <summary>Ticks without work after which a group sleeps; 0 for never.</summary>
     public int SleepAfterTicks { get; init; }

@@ -151,6 +151,9 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     /// <summary>Last index of the log.</summary>
     public long LastIndex => _log?.LastIndex ?? 0;
 
+    /// <summary>Term and index of the log's last entry.</summary>
+    internal EntryId LastId => _log?.LastId ?? default;
+
     /// <summary>Highest index that is applied and that no peer currently needs from this replica.</summary>
     internal long Consumed
     {

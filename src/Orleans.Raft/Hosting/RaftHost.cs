@@ -159,7 +159,13 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     private async Task CheckAsync(CancellationToken cancellationToken)
     {
         await RefuseAsync(await Opened.Join.FindDuplicateAsync());
-        await RefuseAsync(await Opened.Join.FindOtherClusterAsync());
+
+        // Both at once, since each waits for silos that do not answer.
+        var found = await Task.WhenAll(
+            Opened.Join.FindOtherClusterAsync(),
+            Opened.AwaitRecoveriesAsync(cancellationToken)
+        );
+        await RefuseAsync(found[0] ?? found[1]);
     }
 
     private Task OnActiveAsync(CancellationToken cancellationToken)

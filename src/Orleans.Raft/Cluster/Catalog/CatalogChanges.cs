@@ -74,6 +74,8 @@ internal static class CatalogChanges
                 );
             case CatalogStep.Forget forget:
                 return TryForget(ref catalog, forget.Silo);
+            case CatalogStep.Recover recover:
+                return TryRecover(ref catalog, recover);
             case CatalogStep.SetControlFactor set:
                 catalog = catalog with { ControlFactor = set.Factor };
                 return null;
@@ -117,6 +119,22 @@ internal static class CatalogChanges
         }
 
         catalog = known with { Families = known.Families.Add(family with { Incarnation = known.Version }) };
+        return null;
+    }
+
+    private static string? TryRecover(ref Catalog catalog, CatalogStep.Recover step)
+    {
+        if (
+            step.Group == CatalogGroups.MetaId
+            || catalog.PlacementOf(step.Group) is not { } placement
+            || !placement.Replicas.Any(replica => replica.Replica == step.Survivor)
+        )
+        {
+            return $"{step.Group} can't be recovered from replica {step.Survivor}";
+        }
+
+        var recovered = CatalogMoves.KeepOnly(placement, step.Survivor) with { RecoveredAt = catalog.Version };
+        catalog = catalog with { Placements = catalog.Placements.SetItem(step.Group, recovered) };
         return null;
     }
 

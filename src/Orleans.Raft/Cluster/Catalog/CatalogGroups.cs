@@ -137,9 +137,15 @@ internal static class CatalogGroups
             && left.Removed.SequenceEqual(right.Removed)
         );
 
-    /// <summary>The group as its placement has it.</summary>
+    /// <summary>
+    /// The group as its placement has it. A recovery gives the group's messages a new incarnation, so that they can't be
+    /// confused with those of the replicas that it has removed.
+    /// </summary>
     public static GroupDescriptor Describe(GroupPlacement placement, long incarnation) =>
-        new(placement.Group, incarnation, placement.Replicas.Select(Member).ToArray()) { Removed = placement.Removed };
+        new(placement.Group, Math.Max(incarnation, placement.RecoveredAt), placement.Replicas.Select(Member).ToArray())
+        {
+            Removed = placement.Removed,
+        };
 
     /// <summary>The group as a silo has noted it beside its log.</summary>
     public static GroupDescriptor Describe(

@@ -69,6 +69,18 @@ internal static class CatalogMoves
             ),
         };
 
+    /// <summary>Lists all replicas but one as removed.</summary>
+    public static GroupPlacement KeepOnly(GroupPlacement placement, ReplicaId survivor) =>
+        placement with
+        {
+            Replicas = [placement.Replicas.Single(replica => replica.Replica == survivor) with { IsLeaving = false }],
+            Removed =
+            [
+                .. placement.Removed,
+                .. placement.Replicas.Select(static replica => replica.Replica).Where(replica => replica != survivor),
+            ],
+        };
+
     /// <summary>Marks a replica as leaving.</summary>
     public static GroupPlacement MarkLeaving(GroupPlacement placement, PlacedReplica replica) =>
         placement with

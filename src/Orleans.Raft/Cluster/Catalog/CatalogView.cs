@@ -24,6 +24,7 @@ internal sealed class CatalogView(
     // again, and a catalog that always takes longer than the timeout would never arrive. Keyed by name and address,
     // since a restarted silo knows nothing of the request to its former process.
     private readonly Dictionary<(string Silo, string Address), Task<PeerAnswer?>> _asked = [];
+    private readonly Lock _gate = new();
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile Catalog? _own;
     private volatile Catalog? _fetched;
@@ -71,11 +72,24 @@ internal sealed class CatalogView(
             return;
         }
 
-        if (catalog.Version > (Current?.Version ?? -1))
+        lock (_gate)
         {
-            _fetched = catalog;
+            if (catalog.Version > (Current?.Version ?? -1))
+            {
+                _fetched = catalog;
+            }
         }
     }
+
+    /// <summary>Asks all silos in service at once, and takes the newest catalog. May run beside the follower.</summary>
+    public Task CatchUpAsync(Genesis genesis) =>
+        Task.WhenAll(
+            members.ActiveOthers.Select(async name =>
+            {
+                var answer = await peers.AskAsync(name, new PeerRequest { Catalog = Current?.Version ?? -1 });
+                return answer?.Catalog is { } found && TryTake(genesis, name, found);
+            })
+        );
 
     /// <summary>The answer to a silo that has <paramref name="knownVersion"/> of the catalog.</summary>
     public CatalogAnswer Answer(long knownVersion) =>
@@ -124,11 +138,17 @@ internal sealed class CatalogView(
     // False where another silo may know more.
     private async Task<bool> TryFetchAsync(Genesis genesis, string name, string address)
     {
-        if (await AskAsync(name, address) is not { Catalog: { } answer })
+        if (await AskAsync(name, address) is not { Catalog: { } answer } || !TryTake(genesis, name, answer))
         {
             return false;
         }
 
+        progress.HasCatalog |= answer.IsComplete && _refusedLevel == 0;
+        return answer.IsComplete;
+    }
+
+    private bool TryTake(Genesis genesis, string name, CatalogAnswer answer)
+    {
         if (!answer.Catalog.IsEmpty)
         {
             var catalog = MetaCodec.ReadCatalog(answer.Catalog.Memory);
@@ -150,8 +170,7 @@ internal sealed class CatalogView(
             Take(catalog);
         }
 
-        progress.HasCatalog |= answer.IsComplete && _refusedLevel == 0;
-        return answer.IsComplete;
+        return true;
     }
 
     private async Task<PeerAnswer?> AskAsync(string name, string address)

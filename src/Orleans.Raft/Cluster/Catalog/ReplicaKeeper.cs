@@ -73,7 +73,7 @@ internal sealed partial class ReplicaKeeper(
             var note = MetaCodec.ReadGroupRecord(log.Metadata);
             finder.Add(note.Family);
             AddGroup(
-                CatalogGroups.Describe(id, note.Family.Incarnation, note.Members),
+                CatalogGroups.Describe(id, Math.Max(note.Family.Incarnation, note.RecoveredAt), note.Members),
                 log,
                 note.Replica,
                 note.Skipped
@@ -106,6 +106,7 @@ internal sealed partial class ReplicaKeeper(
             if (
                 (_followed.TryGetValue(id, out var followed) && CatalogGroups.IsSame(followed, placement))
                 || !groups.TryFind(id, out var group)
+                || !await TryFollowRecoveryAsync(group, placement, cancellationToken)
             )
             {
                 continue;
@@ -135,7 +136,11 @@ internal sealed partial class ReplicaKeeper(
         else if (group is { Log: { } log, Replica: { } replica } && finder.TryGet(placement.Group.Name, out var family))
         {
             var batch = new WriteBatch();
-            var note = new GroupRecord(family, replica.Id, placement.Replicas) { Skipped = group.Skipped };
+            var note = new GroupRecord(family, replica.Id, placement.Replicas)
+            {
+                Skipped = group.Skipped,
+                RecoveredAt = RecoveredAt(group),
+            };
             batch.SetMetadata(log, MetaCodec.Encode(note));
             await store.WriteAsync(batch);
         }
@@ -152,7 +157,7 @@ internal sealed partial class ReplicaKeeper(
         }
 
         var machine = family.Create(
-            new GroupOrigin(id, created.Groups, record.Value.Genesis.Origin, group.Descriptor.Incarnation)
+            new GroupOrigin(id, created.Groups, record.Value.Genesis.Origin, created.Incarnation)
             {
                 SlotRule = created.SlotRule,
             }
@@ -361,7 +366,11 @@ internal sealed partial class ReplicaKeeper(
     {
         var first = CatalogGroups.Group(family, placement.Group.Index).Members;
         batch.SetConfState(log, ConfState.Of(first.Select(member => member.Replica)));
-        var note = new GroupRecord(family, replica, placement.Replicas) { Skipped = known.SkippedBy(placement.Group) };
+        var note = new GroupRecord(family, replica, placement.Replicas)
+        {
+            Skipped = known.SkippedBy(placement.Group),
+            RecoveredAt = placement.RecoveredAt,
+        };
         batch.SetMetadata(log, MetaCodec.Encode(note));
     }
 

@@ -73,6 +73,17 @@ internal sealed record CopyFindings(
         return new([.. lacking], [.. stopped], silos.ToImmutable(), FindNonHolders(catalog, placements));
     }
 
+    /// <summary>
+    /// Whether the replicas of one group that have reported are a majority of its voters. The replica that has applied
+    /// most knows the newest configuration. A replica that lags or is held up still votes.
+    /// </summary>
+    public static bool HasMajority(ReplicaReport[] reports)
+    {
+        var running = reports.Where(static report => report.Fault.Length == 0).ToArray();
+        return running.MaxBy(static report => report.Applied)?.Voters is { } voters
+            && running.Count(report => voters.Contains(report.Replica)) > voters.Count / 2;
+    }
+
     /// <summary>One sentence for each kind of finding.</summary>
     public IEnumerable<string> Describe()
     {
@@ -104,14 +115,6 @@ internal sealed record CopyFindings(
 
     private static bool Works(ReplicaReport? report) =>
         report is { Fault.Length: 0, HeldUp.Length: 0 } && report.Voters.Contains(report.Replica);
-
-    // The replica that has applied most knows the newest configuration. A replica that lags or is held up still votes.
-    private static bool HasMajority(ReplicaReport[] reports)
-    {
-        var running = reports.Where(static report => report.Fault.Length == 0).ToArray();
-        return running.MaxBy(static report => report.Applied)?.Voters is { } voters
-            && running.Count(report => voters.Contains(report.Replica)) > voters.Count / 2;
-    }
 
     private static string Explain(string group, PeerAnswer answer, ReplicaReport? report) =>
         answer.Report is null ? $"is unavailable: {answer.Failure}"

@@ -77,6 +77,7 @@ internal sealed class ReplicaRequests(
                 Group = replica.Group.ToString(),
                 Replica = replica.Id.Value,
                 Fault = replica.Fault ?? exception.Message,
+                IsPaused = replica.Fault is null,
                 StoppedEntry = replica.StoppedAt?.Entry ?? 0,
                 StoppedOffset = replica.StoppedAt?.Offset ?? 0,
             };

@@ -38,12 +38,30 @@ internal sealed record SurvivingGroup(
     {
         get
         {
-            var saved = Applied.Position.Index > 0 ? Applied.ConfState : Log.Reader.InitialState.ConfState;
             var promotion = new ConfChangeSingle(ConfChangeType.AddNode, Replica);
-            return saved.Voters.Contains(Replica)
-                || saved.VotersOutgoing.Contains(Replica)
+            return Saved.Voters.Contains(Replica)
+                || Saved.VotersOutgoing.Contains(Replica)
                 || ReadUnsaved().Exists(entry => ChangeIn(entry).Changes.Contains(promotion));
         }
+    }
+
+    /// <summary>True when the log no longer has entries that the saved state lacks.</summary>
+    public bool HasGap => Applied.Position.Index < Log.Reader.FirstIndex - 1;
+
+    private ConfState Saved => Applied.Position.Index > 0 ? Applied.ConfState : Log.Reader.InitialState.ConfState;
+
+    /// <summary>All replicas that the saved configuration or a later entry names, and the voters after the last entry.</summary>
+    public (HashSet<ReplicaId> Named, HashSet<ReplicaId> Voters) ReadMembers()
+    {
+        HashSet<ReplicaId> named = [.. Saved.Voters, .. Saved.VotersOutgoing, .. Saved.Learners, .. Saved.LearnersNext];
+        HashSet<ReplicaId> voters = [.. Saved.Voters];
+        foreach (var change in ReadUnsaved().SelectMany(static entry => ChangeIn(entry).Changes))
+        {
+            named.Add(change.Replica);
+            _ = change.Type is ConfChangeType.AddNode ? voters.Add(change.Replica) : voters.Remove(change.Replica);
+        }
+
+        return (named, voters);
     }
 
     /// <summary>The change of members that an entry holds; an empty one where it holds none.</summary>

@@ -124,6 +124,29 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     [Alias("SkipCommand")]
     Task SkipCommandAsync(string name, int index, long entry, int command);
 
+    /// <summary>
+    /// For each group that has no majority of running replicas: from which replica it would be recovered and what may be
+    /// lost, or why it can't be recovered now. Changes nothing.
+    /// </summary>
+    /// <exception cref="RaftException">The group <c>$meta/0</c> has no majority either; use <c>orleans-raft recover</c>.
+    /// Or some silos still run release 0.1.0.</exception>
+    [Alias("GetRecoveryPlans")]
+    Task<ImmutableArray<RaftRecoveryPlan>> GetRecoveryPlansAsync() => throw new NotSupportedException();
+
+    /// <summary>
+    /// Restarts a group whose majority is lost for good from its best surviving replica, and gives it new replicas on
+    /// running holders. Other groups are not affected. Completes when the decision is stored; the group serves again
+    /// within seconds. Danger: acknowledged writes that the survivor had not received are lost, and all other replicas
+    /// of the group are deleted, also on silos that return later.
+    /// </summary>
+    /// <param name="name">The group's family.</param>
+    /// <param name="index">The group's number in it.</param>
+    /// <param name="confirmation">The <see cref="RaftRecoveryPlan.Confirmation"/> of the group's plan.</param>
+    /// <exception cref="RaftException">The group has a majority, can't be recovered now, or its plan has changed;
+    /// nothing was changed.</exception>
+    [Alias("RecoverGroup")]
+    Task RecoverGroupAsync(string name, int index, string confirmation) => throw new NotSupportedException();
+
     /// <summary>Silos and groups as a table for a terminal.</summary>
     [Alias("Describe")]
     Task<string> DescribeAsync();

@@ -21,6 +21,9 @@ internal sealed class RaftManagement(
     SiloProgress progress
 )
 {
+    /// <summary>Plans and requests the recovery of groups that have lost their majority.</summary>
+    public GroupRecoveries Recoveries { get; } = new(settings, raft.Control, raft.Roster, silos, raft.Peers);
+
     /// <summary>A group as of now.</summary>
     public async Task<RaftGroupStatus> GetStatusAsync(GroupRuntime runtime, CancellationToken cancellationToken)
     {

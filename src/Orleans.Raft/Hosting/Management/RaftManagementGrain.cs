@@ -58,6 +58,28 @@ internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
         );
 
     /// <inheritdoc/>
+    public async Task<ImmutableArray<RaftRecoveryPlan>> GetRecoveryPlansAsync() =>
+        [
+            .. (await host.Management.Recoveries.PlanAsync(CancellationToken.None)).Select(
+                static plan => new RaftRecoveryPlan(
+                    plan.Group.Name,
+                    plan.Group.Index,
+                    plan.Survivor?.Silo,
+                    plan.Description,
+                    plan.Confirmation
+                )
+            ),
+        ];
+
+    /// <inheritdoc/>
+    public Task RecoverGroupAsync(string name, int index, string confirmation) =>
+        host.Management.Recoveries.RecoverAsync(
+            host.Groups.GetGroup(name, index).Id,
+            confirmation,
+            CancellationToken.None
+        );
+
+    /// <inheritdoc/>
     public async Task<string> DescribeAsync() =>
         StatusTable.Of(await host.Management.GetSilosAsync(), await host.Management.GetStatusAsync());
 

@@ -3,9 +3,9 @@ using Orleans.Raft.Hosting;
 namespace Orleans.Raft;
 
 /// <summary>
-/// Starts a new cluster from the directory of one silo that survived, when a majority of the silos' directories is lost
-/// for good. Danger: writes that were acknowledged and had not reached this silo are lost, and silos that come back
-/// with their old directories are refused. Read docs/operations.md first.
+/// Starts a new cluster from the directories of the silos that survived, when a majority of the replicas of
+/// <c>$meta/0</c> is lost for good. Danger: acknowledged writes that had not reached the survivors are lost, and silos
+/// that come back with their old directories are refused. Read docs/operations.md first.
 /// </summary>
 public static class RaftRecovery
 {
@@ -52,13 +52,103 @@ public static class RaftRecovery
         await using var state = await states.OpenAsync(settings, log, cancellationToken);
         var recovery = new SurvivorRecovery(settings.SiloName, log, state);
         await recovery.ReadAsync(cancellationToken);
-        if (confirmation != recovery.Phrase)
+        Confirm(confirmation, recovery.Phrase);
+        return await recovery.RunAsync(cancellationToken);
+    }
+
+    /// <summary>
+    /// Describes a recovery from the directories of several silos, in which each group continues from its best replica,
+    /// and names the phrase that confirms it. Changes as little as <see cref="DescribeAsync"/>.
+    /// </summary>
+    /// <param name="logs">Opens the log stores.</param>
+    /// <param name="states">Opens the state stores.</param>
+    /// <param name="survivors">Directory, service and name of each silo that is left; all must be stopped.</param>
+    /// <param name="cancellationToken">Cancels.</param>
+    /// <exception cref="RaftException">The directories can't be recovered from.</exception>
+    public static Task<string> DescribeSurvivorsAsync(
+        ILogStoreFactory logs,
+        IStateStoreFactory states,
+        IReadOnlyList<LogStoreSettings> survivors,
+        CancellationToken cancellationToken
+    ) =>
+        OpenAsync(
+            logs,
+            states,
+            survivors,
+            [],
+            static recovery => Task.FromResult(recovery.Describe()),
+            cancellationToken
+        );
+
+    /// <summary>
+    /// Makes a new cluster of the directories of several silos. A group of which they have a majority loses nothing.
+    /// Every other group continues from its best replica. If the call is interrupted, repeat it with the same silos.
+    /// </summary>
+    /// <param name="logs">Opens the log stores.</param>
+    /// <param name="states">Opens the state stores.</param>
+    /// <param name="survivors">Directory, service and name of each silo that is left; all must be stopped.</param>
+    /// <param name="confirmation">The phrase that <see cref="DescribeSurvivorsAsync"/> names.</param>
+    /// <param name="cancellationToken">Cancels.</param>
+    /// <returns>What was done.</returns>
+    /// <exception cref="RaftException">The confirmation is wrong, or the directories can't be recovered from; nothing
+    /// was changed.</exception>
+    public static Task<string> FromSurvivorsAsync(
+        ILogStoreFactory logs,
+        IStateStoreFactory states,
+        IReadOnlyList<LogStoreSettings> survivors,
+        string confirmation,
+        CancellationToken cancellationToken
+    ) =>
+        OpenAsync(
+            logs,
+            states,
+            survivors,
+            [],
+            recovery =>
+            {
+                Confirm(confirmation, recovery.Phrase);
+                return recovery.RunAsync(cancellationToken);
+            },
+            cancellationToken
+        );
+
+    private static void Confirm(string confirmation, string phrase)
+    {
+        if (confirmation != phrase)
         {
             throw new RaftException(
-                $"The confirmation is \"{confirmation}\"; expected is \"{recovery.Phrase}\". Nothing was changed."
+                $"The confirmation is \"{confirmation}\"; expected is \"{phrase}\". Nothing was changed."
             );
         }
+    }
 
-        return await recovery.RunAsync(cancellationToken);
+    // Each call opens one more directory, and closes it when the calls within it have ended.
+    private static async Task<string> OpenAsync(
+        ILogStoreFactory logs,
+        IStateStoreFactory states,
+        IReadOnlyList<LogStoreSettings> survivors,
+        SurvivorDirectory[] opened,
+        Func<ClusterRecovery, Task<string>> action,
+        CancellationToken cancellationToken
+    )
+    {
+        if (opened.Length == survivors.Count)
+        {
+            return await action(new ClusterRecovery(opened));
+        }
+
+        var settings = survivors[opened.Length];
+        if (opened.Any(directory => directory.Silo == settings.SiloName))
+        {
+            throw new RaftException($"The silo {settings.SiloName} is named twice. Nothing was changed.");
+        }
+
+        await using var log = await logs.OpenAsync(settings, cancellationToken);
+        await using var state = await states.OpenAsync(settings, log, cancellationToken);
+        var next = await SurvivorDirectory.ReadAsync(settings.SiloName, log, state, cancellationToken)
+            ?? throw new RaftException(
+                $"The directory of {settings.SiloName} holds no cluster. Leave it out. Nothing was changed."
+            );
+        return await OpenAsync(logs, states, survivors, [.. opened, next], action, cancellationToken);
     }
 }

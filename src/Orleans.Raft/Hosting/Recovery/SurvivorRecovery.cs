@@ -182,7 +182,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
 
     private void RefuseWhatIsNotWhole(SurvivorDirectory directory)
     {
-        var damaged = _groups.FirstOrDefault(group => group.Applied.Position.Index < group.Log.Reader.FirstIndex - 1);
+        var damaged = _groups.FirstOrDefault(static group => group.HasGap);
         if (damaged is not null)
         {
             throw new RaftException(
@@ -198,7 +198,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         {
             throw new RaftException(
                 $"The silo {silo} has no replica of {string.Join(", ", missing)}. Recover from a silo that has all "
-                    + $"groups. Nothing was changed."
+                    + $"groups, or from several silos at once. Nothing was changed."
             );
         }
 
@@ -206,6 +206,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         // be given out once more (docs/safety.md#replica-numbers).
         var strange = _groups.Find(group =>
             catalog.PlacementOf(group.Id)?.Replicas.Any(placed => placed.Replica == group.Replica) is not true
+            || group.Record?.RecoveredAt > catalog.PlacementOf(group.Id)!.RecoveredAt
         );
         if (strange is not null)
         {

@@ -310,6 +310,24 @@ internal sealed partial class GroupClient : IGroupClientPort
         }
     }
 
+    /// <summary>
+    /// Drops the session and what is known of leaders, since the group was recovered. A session is named by an index of
+    /// the log. If the recovery has lost that entry, another silo's session may get the same name
+    /// (docs/safety.md#group-recovery).
+    /// </summary>
+    /// <param name="reroute">Switches the routes to the recovered group. Nothing is sent while it runs.</param>
+    public void StartOver(Action reroute)
+    {
+        lock (_gate)
+        {
+            reroute();
+            RenewSession_NeedsGate();
+            (_leader, _leaderTerm, _givenUp, _givenUpTerm) = (ReplicaId.None, 0, ReplicaId.None, 0);
+            _registerAgainAt = default;
+            _routes.NeedTicks();
+        }
+    }
+
     private void OnAnswers(AnswersBody body)
     {
         if (body.Nonce != default)

@@ -198,6 +198,9 @@ internal enum RaftEvent
     /// <summary>A silo was added before the catalog could note that.</summary>
     AddedUnnoted = 181075,
 
+    /// <summary>An operator has had a group recovered from one replica, or that replica has carried it out.</summary>
+    GroupRecovered = 181076,
+
     /// <summary>A configuration key names no option.</summary>
     UnknownSetting = 181080,
 

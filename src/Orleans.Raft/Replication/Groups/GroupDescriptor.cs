@@ -16,7 +16,8 @@ internal readonly record struct GroupMember(ReplicaId Replica, string Silo)
 
 /// <summary>A group as known on a silo: its incarnation and the places of its replicas.</summary>
 /// <param name="Id">Name.</param>
-/// <param name="Incarnation">Distinguishes groups of the same name; items for another incarnation are dropped.</param>
+/// <param name="Incarnation">Distinguishes groups of the same name, and a group before and after a recovery; items for
+/// another incarnation are dropped.</param>
 /// <param name="Members">Its replicas.</param>
 internal sealed record GroupDescriptor(RaftGroupId Id, long Incarnation, IReadOnlyList<GroupMember> Members)
 {

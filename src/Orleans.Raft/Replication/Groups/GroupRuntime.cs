@@ -74,7 +74,15 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// <summary>The group's replicas have changed.</summary>
     public void Update(GroupDescriptor descriptor)
     {
-        _descriptor = descriptor;
+        if (descriptor.Incarnation == _descriptor.Incarnation)
+        {
+            _descriptor = descriptor;
+        }
+        else
+        {
+            Client.StartOver(() => _descriptor = descriptor);
+        }
+
         Replica?.PostMembers(descriptor.Members);
     }
 

@@ -175,6 +175,8 @@ internal sealed partial class Replica
             },
             HeldUp = WhyStalled ?? "",
             IsPartial = _state.IsFetching,
+            LastTerm = Node.LastId.Term,
+            LastIndex = status.LastIndex,
         };
     }
 

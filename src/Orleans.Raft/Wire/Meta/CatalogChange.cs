@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Wire;
 
@@ -35,6 +36,9 @@ internal abstract record CatalogStep
 
     /// <summary>Deletes a silo that has no replica from the catalog.</summary>
     internal sealed record Forget(string Silo) : CatalogStep;
+
+    /// <summary>Removes all replicas of a group but one, without the consent of a majority of them.</summary>
+    internal sealed record Recover(RaftGroupId Group, ReplicaId Survivor) : CatalogStep;
 
     /// <summary>Sets <see cref="Catalog.ControlFactor"/>.</summary>
     internal sealed record SetControlFactor(int Factor) : CatalogStep;

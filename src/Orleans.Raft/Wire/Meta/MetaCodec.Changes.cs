@@ -72,6 +72,10 @@ internal static partial class MetaCodec
             CatalogStep.Retire retire => new() { Retire = retire.Silo },
             CatalogStep.Forget forget => new() { Forget = forget.Silo },
             CatalogStep.SetControlFactor set => new() { ControlFactor = (uint)set.Factor },
+            CatalogStep.Recover recover => new()
+            {
+                Recover = new() { Group = recover.Group.ToString(), Survivor = ToSchema(recover.Survivor) },
+            },
             _ => throw new UnreachableException(),
         };
 
@@ -90,6 +94,10 @@ internal static partial class MetaCodec
             Schema.CatalogStep.StepOneofCase.Forget => new CatalogStep.Forget(read.Forget),
             Schema.CatalogStep.StepOneofCase.ControlFactor => new CatalogStep.SetControlFactor(
                 read.ControlFactor.ToCount()
+            ),
+            Schema.CatalogStep.StepOneofCase.Recover => new CatalogStep.Recover(
+                ToGroup(read.Recover.Group),
+                ToReplica(read.Recover.Survivor)
             ),
             Schema.CatalogStep.StepOneofCase.None => throw SchemaBytes.Unexpected("a step", "none"),
         };

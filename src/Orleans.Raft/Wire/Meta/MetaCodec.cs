@@ -69,6 +69,7 @@ internal static partial class MetaCodec
             Replica = ToSchema(value.Replica),
             Members = { value.Members.Select(ToSchema) },
             Skipped = { value.Skipped.Select(ToSchema) },
+            RecoveredAt = (ulong)value.RecoveredAt,
         }.ToByteArray();
 
     /// <summary>Reads a genesis.</summary>
@@ -108,6 +109,7 @@ internal static partial class MetaCodec
             new(ToValue(read.Family ?? new()), ToReplica(read.Replica), [.. read.Members.Select(ToValue)])
             {
                 Skipped = [.. read.Skipped.Select(ToValue)],
+                RecoveredAt = read.RecoveredAt.ToNumber(),
             }
         );
 
@@ -233,6 +235,7 @@ internal static partial class MetaCodec
             NextReplica = (ulong)value.NextReplica,
             Replicas = { value.Replicas.Select(ToSchema) },
             Removed = { value.Removed.Select(ToSchema) },
+            RecoveredAt = (ulong)value.RecoveredAt,
         };
 
     private static GroupPlacement ToValue(Schema.GroupPlacement read) =>
@@ -241,7 +244,10 @@ internal static partial class MetaCodec
             read.NextReplica.ToNumber(),
             [.. read.Replicas.Select(ToValue)],
             [.. read.Removed.Select(ToReplica)]
-        );
+        )
+        {
+            RecoveredAt = read.RecoveredAt.ToNumber(),
+        };
 
     private static Schema.PlacementChange ToSchema(PlacementChange value) =>
         new()

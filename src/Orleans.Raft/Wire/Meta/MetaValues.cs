@@ -88,6 +88,11 @@ internal sealed record GroupPlacement(
     ImmutableArray<ReplicaId> Removed
 )
 {
+    /// <summary>
+    /// The version of the catalog at the group's last recovery; 0 if it had none (docs/safety.md#group-recovery).
+    /// </summary>
+    public long RecoveredAt { get; init; }
+
     /// <summary>The replicas that are not leaving.</summary>
     public IEnumerable<PlacedReplica> Staying() => Replicas.Where(static replica => !replica.IsLeaving);
 
@@ -253,4 +258,7 @@ internal sealed record GroupRecord(CatalogFamily Family, ReplicaId Replica, Immu
 {
     /// <summary>Commands that the replica passes over, or has promised not to apply.</summary>
     public ImmutableArray<SkippedCommand> Skipped { get; init; } = [];
+
+    /// <summary>The <see cref="GroupPlacement.RecoveredAt"/> that this replica's log is in accord with.</summary>
+    public long RecoveredAt { get; init; }
 }

@@ -1,0 +1,102 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>Operators' requests to recover groups of a running cluster (<see cref="RecoveryPlanner"/>).</summary>
+/// <param name="settings">This silo.</param>
+/// <param name="control">Reads and changes the catalog.</param>
+/// <param name="roster">Knows which silos are holders.</param>
+/// <param name="members">Knows which silos are gone.</param>
+/// <param name="peers">Fetches the replicas' state.</param>
+internal sealed partial class GroupRecoveries(
+    RaftSiloSettings settings,
+    ControlGroup control,
+    SiloRoster roster,
+    IClusterMembers members,
+    PeerClient peers
+)
+{
+    /// <summary>The plans for all groups without a majority.</summary>
+    public async Task<IReadOnlyList<RecoveryPlan>> PlanAsync(CancellationToken cancellationToken)
+    {
+        var (catalog, reports) = await ObserveAsync(null, cancellationToken);
+        return
+        [
+            .. CatalogGroups
+                .Placements(catalog)
+                .Where(static placement => placement.Group != CatalogGroups.MetaId)
+                .Select(placement => RecoveryPlanner.Plan(catalog, placement, reports, members.IsGone))
+                .OfType<RecoveryPlan>(),
+        ];
+    }
+
+    /// <summary>Plans one group again, and stores its recovery if the plan is the one that was confirmed.</summary>
+    public async Task RecoverAsync(RaftGroupId group, string confirmation, CancellationToken cancellationToken)
+    {
+        var end = settings.Clock.Now + settings.RequestTimeout;
+        do
+        {
+            var (catalog, reports) = await ObserveAsync(group, cancellationToken);
+            var placement = catalog.PlacementOf(group) ?? throw Refused($"There is no group {group}.");
+            var plan = (
+                group == CatalogGroups.MetaId ? null : RecoveryPlanner.Plan(catalog, placement, reports, members.IsGone)
+            ) ?? throw Refused($"{group} has a majority, and needs no recovery.");
+            if (plan.Confirmation is null || plan.Confirmation != confirmation)
+            {
+                throw Refused(
+                    plan.Description
+                        + (plan.Confirmation is null ? "" : $" To confirm that, pass \"{plan.Confirmation}\".")
+                );
+            }
+
+            // A lost silo that returns introduces itself, which changes the version.
+            if (await control.ProposeAsync(new CatalogChange(catalog.Version, plan.Steps), cancellationToken))
+            {
+                LogRequested(settings.Logger, settings.Silo, plan.Description);
+                return;
+            }
+        } while (settings.Clock.Now < end);
+
+        throw settings.Errors.Busy(
+            $"{group}: other requests have kept changing the catalog. Ask again. Nothing was changed."
+        );
+    }
+
+    private Exception Refused(string reason) => settings.Errors.Refused($"{reason} Nothing was changed.");
+
+    private async Task<(Catalog, Dictionary<string, SiloReport>)> ObserveAsync(
+        RaftGroupId? group,
+        CancellationToken cancellationToken
+    )
+    {
+        var catalog = await roster.WithClaimsAsync(await control.ReadAsync(cancellationToken));
+        if (catalog.FeatureLevel < FeatureLevels.Holders)
+        {
+            throw Refused(
+                "Groups can be recovered only when all silos in service run this release. Upgrade them, and call "
+                    + "RemoveSiloAsync for those that are lost."
+            );
+        }
+
+        var silos = CatalogGroups.Occupied(catalog).Union(Holders.Of(catalog));
+        var reports = await peers.ReportAsync(
+            silos.Where(silo => silo == settings.Silo || !members.IsGone(silo)),
+            group
+        );
+        return (
+            catalog,
+            reports
+                .DistinctBy(static report => report.Silo)
+                .ToDictionary(static report => report.Silo, StringComparer.Ordinal)
+        );
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.GroupRecovered,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: an operator has confirmed a recovery. {Plan}"
+    )]
+    private static partial void LogRequested(ILogger logger, string silo, string plan);
+}

@@ -1,0 +1,179 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Decides how a group that has lost its majority for good is recovered (docs/safety.md#group-recovery).
+/// <para>
+/// Raft can't help such a group: every change of its members needs a majority of the present ones. So an operator
+/// overrules it, through the catalog. One change lists all replicas but the best survivor as removed, and adds new ones.
+/// The survivor's silo then appends the removals to its log as if they were committed, and restarts the replica, which
+/// elects itself. From there on it is an ordinary group that has too few replicas. The price is every write that only
+/// the lost replicas had.
+/// </para>
+/// </summary>
+internal static class RecoveryPlanner
+{
+    /// <summary>
+    /// The best of a group's copies; null if there is none. Logs are compared as in an election. A copy that lacks
+    /// payloads comes last among those with entries: it may lack any state, not only the latest.
+    /// </summary>
+    public static SurvivingCopy? Best(IEnumerable<SurvivingCopy> copies) =>
+        copies
+            .OrderByDescending(static copy =>
+                (copy.Last.Index > 0, !copy.LacksPayloads, copy.Last.Term, copy.Last.Index)
+            )
+            .ThenBy(static copy => copy.Replica)
+            .FirstOrDefault();
+
+    /// <summary>The move that gives a recovered group as many replicas as it had, as far as there are silos.</summary>
+    /// <param name="catalog">The catalog before the recovery.</param>
+    /// <param name="group">The group.</param>
+    /// <param name="survivor">The silo of the replica that stays.</param>
+    /// <param name="targets">Silos that can take replicas.</param>
+    public static PlacementChange Refill(
+        Catalog catalog,
+        RaftGroupId group,
+        string survivor,
+        IEnumerable<string> targets
+    )
+    {
+        var load = CatalogGroups
+            .Placements(catalog)
+            .SelectMany(static placement => placement.Staying())
+            .ToLookup(static replica => replica.Silo, StringComparer.Ordinal);
+        var missing = catalog.PlacementOf(group)!.Staying().Count() - 1;
+        return new(
+            group,
+            [.. targets.Where(silo => silo != survivor).OrderBy(silo => load[silo].Count()).Take(missing)],
+            []
+        );
+    }
+
+    /// <summary>Plans the recovery of a group of a running cluster; null if the group needs none.</summary>
+    /// <param name="catalog">The catalog, with the claims of all running silos.</param>
+    /// <param name="placement">The group.</param>
+    /// <param name="reports">The reports of the silos that have answered, by silo.</param>
+    /// <param name="isGone">Whether membership has given a silo up.</param>
+    public static RecoveryPlan? Plan(
+        Catalog catalog,
+        GroupPlacement placement,
+        IReadOnlyDictionary<string, SiloReport> reports,
+        Func<string, bool> isGone
+    )
+    {
+        var (group, name) = (placement.Group, placement.Group.ToString());
+        var found = placement
+            .Replicas.SelectMany(placed =>
+                (reports.GetValueOrDefault(placed.Silo)?.Replicas ?? [])
+                    .Where(report => report.Group == name && report.Replica == placed.Replica.Value)
+                    .Select(report => (Placed: placed, Report: report))
+            )
+            .ToArray();
+        var running = found.Where(static copy => copy.Report.Fault.Length == 0).ToArray();
+        if (
+            running.Any(static copy => copy.Report.Role == (int)RaftRole.Leader)
+            || CopyFindings.HasMajority([.. running.Select(static copy => copy.Report)])
+        )
+        {
+            return null;
+        }
+
+        var best = Best(
+            running.Select(static copy => new SurvivingCopy(
+                copy.Placed.Silo,
+                copy.Placed.Replica,
+                new EntryId(copy.Report.LastTerm, copy.Report.LastIndex),
+                copy.Report.IsPartial
+            ))
+        );
+        var obstacle = FindObstacle(placement, found, silo => !reports.ContainsKey(silo) && !isGone(silo))
+            ?? (
+                best is null
+                    ? "none of its replicas runs. To continue without its data, start one of its silos with an empty directory"
+                    : null
+            );
+        if (obstacle is not null)
+        {
+            return new RecoveryPlan(group, null, $"{group} can't be recovered now: {obstacle}.", []);
+        }
+
+        var idle = catalog
+            .MayRun(group)
+            .Except(running.Select(static copy => copy.Placed))
+            .Select(static placed => placed.Silo)
+            .Where(reports.ContainsKey);
+        var refill = Refill(catalog, group, best!.Silo, Holders.Of(catalog).Where(reports.ContainsKey));
+        var others = placement
+            .Replicas.Where(placed => placed.Replica != best.Replica)
+            .Select(static placed => placed.Silo)
+            .Distinct();
+        return new RecoveryPlan(
+            group,
+            best,
+            $"{group} {best.DescribeLoss()} Its other replicas, on {string.Join(", ", others)}, are deleted, also on silos "
+                + "that return later. "
+                + (
+                    refill.Add.IsEmpty
+                        ? "No running holder can take a new replica."
+                        : $"New ones are made on {string.Join(", ", refill.Add)}."
+                )
+                + string.Concat(
+                    idle.Select(static silo =>
+                        $" {silo} runs, but its replica does not and may have more: try a restart of {silo} first."
+                    )
+                ),
+            [new CatalogStep.Recover(group, best.Replica), new CatalogStep.Move(refill)]
+        );
+    }
+
+    // A replica that may come back in a moment may be the best one, so no other is chosen in its place.
+    private static string? FindObstacle(
+        GroupPlacement placement,
+        (PlacedReplica Placed, ReplicaReport Report)[] found,
+        Func<string, bool> isSilent
+    ) =>
+        placement.Replicas.FirstOrDefault(placed => isSilent(placed.Silo)) is { } silent
+            ? $"{silent.Silo} is in membership and does not answer. Wait until it answers or is declared dead"
+        : found.FirstOrDefault(static copy => copy.Report.IsPaused).Placed is { } paused
+            ? $"its replica on {paused.Silo} is being restarted or hangs. Ask again, and restart that silo if it lasts"
+        : found.Any(static copy => copy.Report.StoppedEntry > 0)
+            ? "its state machine threw on a command, which a recovery does not cure. See SkipCommandAsync"
+        : null;
+}
+
+/// <summary>A replica from which a group could be recovered.</summary>
+/// <param name="Silo">Its silo.</param>
+/// <param name="Replica">Its number.</param>
+/// <param name="Last">The last entry of its log.</param>
+/// <param name="LacksPayloads">Its backing storage does not have all of its states.</param>
+internal sealed record SurvivingCopy(string Silo, ReplicaId Replica, EntryId Last, bool LacksPayloads)
+{
+    /// <summary>What a recovery from it loses, as the rest of a sentence about the group.</summary>
+    public string DescribeLoss() =>
+        Last.Index == 0
+            ? $"continues from the replica on {Silo}, which is EMPTY: all data of the group is lost."
+            : $"continues from the replica on {Silo}, whose log ends at {Last}. Acknowledged writes that it had not "
+                + $"received are lost{(LacksPayloads ? ", and so are the states that its backing storage lacks" : "")}.";
+}
+
+/// <summary>The recovery of one group.</summary>
+/// <param name="Group">The group.</param>
+/// <param name="Survivor">The replica from which it continues; null if it can't be recovered now.</param>
+/// <param name="Description">What would happen, or why nothing can.</param>
+/// <param name="Steps">The change of the catalog.</param>
+internal sealed record RecoveryPlan(
+    RaftGroupId Group,
+    SurvivingCopy? Survivor,
+    string Description,
+    ImmutableArray<CatalogStep> Steps
+)
+{
+    /// <summary>What the operator passes back. It changes when the loss would be another.</summary>
+    public string? Confirmation =>
+        Survivor is null
+            ? null
+            : $"recover {Group} from {Survivor.Silo} at {Survivor.Last}{(Survivor.LacksPayloads ? " without what is missing" : "")}";
+}
