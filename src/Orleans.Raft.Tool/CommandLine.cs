@@ -7,7 +7,7 @@ internal static class CommandLine
 {
     private const string Help = """
         orleans-raft inspect ...    shows what a silo's data directory holds and what is wrong with it
-        orleans-raft recover ...    starts a new cluster from the silos that are left, when a majority of the directories is lost
+        orleans-raft recover ...    starts a new cluster from the silos that are left, when a majority is lost
         orleans-raft --version      prints the version
 
         Both commands need the silo stopped. Their arguments and exit codes: orleans-raft inspect --help,

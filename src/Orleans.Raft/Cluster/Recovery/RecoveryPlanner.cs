@@ -95,17 +95,22 @@ internal static class RecoveryPlanner
                     ? "none of its replicas runs. To continue without its data, start one of its silos with an empty directory"
                     : null
             );
-        if (obstacle is not null)
-        {
-            return new RecoveryPlan(group, null, $"{group} can't be recovered now: {obstacle}.", []);
-        }
+        return obstacle is null
+            ? PlanFrom(catalog, placement, best!, running.Select(static copy => copy.Placed), reports.ContainsKey)
+            : new RecoveryPlan(group, null, $"{group} can't be recovered now: {obstacle}.", []);
+    }
 
-        var idle = catalog
-            .MayRun(group)
-            .Except(running.Select(static copy => copy.Placed))
-            .Select(static placed => placed.Silo)
-            .Where(reports.ContainsKey);
-        var refill = Refill(catalog, group, best!.Silo, Holders.Of(catalog).Where(reports.ContainsKey));
+    private static RecoveryPlan PlanFrom(
+        Catalog catalog,
+        GroupPlacement placement,
+        SurvivingCopy best,
+        IEnumerable<PlacedReplica> running,
+        Func<string, bool> answers
+    )
+    {
+        var group = placement.Group;
+        var idle = catalog.MayRun(group).Except(running).Select(static placed => placed.Silo).Where(answers);
+        var refill = Refill(catalog, group, best.Silo, Holders.Of(catalog).Where(answers));
         var others = placement
             .Replicas.Where(placed => placed.Replica != best.Replica)
             .Select(static placed => placed.Silo)
