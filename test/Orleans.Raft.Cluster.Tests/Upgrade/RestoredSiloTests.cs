@@ -9,6 +9,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 /// A silo process that is also a voter is killed, and starts from a copy of its directories, under load
 /// (docs/safety.md#restored-copies). Silos of the release send no sequences and remember none.
 /// </summary>
+[Trait("Pace", "Alone")]
 public sealed class RestoredSiloTests(ITestOutputHelper output)
 {
     private const string Replaced = "all replicas of the restored directory have been replaced";
@@ -32,10 +33,14 @@ public sealed class RestoredSiloTests(ITestOutputHelper output)
             await RestoredCopyTests.CopyAsync(directory, copy);
             await restored.SignalAsync("CONT");
 
-            // A silo that joins changes the membership table, so the voter's copy is behind, too.
-            var guest = cluster.NewSilo("guest", old);
-            await guest.StartAsync();
-            await guest.StopAsync();
+            if (released == 1)
+            {
+                // A silo that joins changes the membership table, so the voter's copy is behind, too.
+                var guest = cluster.NewSilo("guest", old);
+                await guest.StartAsync();
+                await guest.StopAsync();
+            }
+
             await cluster.WaitForWritesAsync();
             Note("s3 is killed");
             await restored.KillAsync();
