@@ -36,13 +36,8 @@ public sealed class SmallVolumeTests
         await using var silos = new StoringSilos(disk.Directory);
         silos.Configure = silo => silo.AddRaftEngine(options => options.ReserveBytes = 0);
         await silos.StartAsync();
-        for (var round = 0; round < 24; round++)
-        {
-            await silos.WriteAsync(States);
-        }
-
+        await GrowLogAsync(silos, disk, 200 << 20);
         await silos.StopAsync();
-        Assert.True(StoringSilos.SizeOf(Path.Combine(disk.Directory, "log")) > 240_000_000);
         Assert.True(disk.TryLeave(2048));
 
         silos.Configure = static _ => { };
@@ -82,10 +77,7 @@ public sealed class SmallVolumeTests
         using var disk = new SmallDisk(2 << 20);
         await using var silos = new StoringSilos(disk.Directory);
         await silos.StartAsync();
-        for (var round = 0; round < 20; round++)
-        {
-            await silos.WriteAsync(States);
-        }
+        await GrowLogAsync(silos, disk, 160 << 20);
 
         // All at once, so that the silo has no warning.
         var full = StoringSilos.SizeOf(disk.Directory);
@@ -97,4 +89,14 @@ public sealed class SmallVolumeTests
         await silos.WriteAsync(10);
         Assert.True(await silos.IsIntactAsync(0));
     }
+
+    private static Task GrowLogAsync(StoringSilos silos, SmallDisk disk, long bytes) =>
+        Until.TrueAsync(
+            async () =>
+            {
+                await silos.WriteAsync(States);
+                return StoringSilos.SizeOf(Path.Combine(disk.Directory, "log")) > bytes;
+            },
+            "the log has grown"
+        );
 }

@@ -2,6 +2,7 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Storage.Engine;
 using Orleans.Raft.Storage.Tests.Clustering;
+using Orleans.Raft.Storage.Tests.Faults;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Resources;
@@ -33,12 +34,11 @@ public sealed class SpaceComesBackTests : IDisposable
         await silos.StartAsync();
         await silos.WriteAsync(1000);
         await silos.ClearAsync(1000);
-        await Until.TrueAsync(
-            () =>
-                StoringSilos.SizeOf(Path.Combine(_directory.Path, "log")) < 17 * MiB
-                && StoringSilos.SizeOf(Path.Combine(_directory.Path, "state")) < 33 * MiB,
-            "100 MB of log and of rows are gone"
-        );
+        await Until.TrueAsync(() => SizeOf("state") < 33 * MiB, "100 MB of rows are gone");
+        await Until.TrueAsync(() => SizeOf("log") < 50 * MiB, "100 MB of entries are cut");
+        await Until.TrueAsync(() => SizeOf("log") < 17 * MiB, "spare files are deleted");
+
+        long SizeOf(string folder) => StoringSilos.SizeOf(Path.Combine(_directory.Path, folder));
     }
 
     [Fact]
@@ -74,6 +74,40 @@ public sealed class SpaceComesBackTests : IDisposable
         Assert.NotNull(restarted.Get(1, BitConverter.GetBytes(950)));
     }
 
+    [SkippableFact]
+    public async Task Deleted_rows_are_compacted_away_on_a_volume_without_room_for_a_copy_of_the_others()
+    {
+        const int Rows = 6000;
+        using var disk = new SmallDisk(256 << 10);
+        var options = new RaftEngineOptions { StateFileBytes = MiB, ReclaimInterval = Options.ReclaimInterval };
+        await using var store = RocksStateStore.Open(disk.Directory, _store, options);
+        await FillAsync(store, generation: 1, Rows);
+
+        // The first call only moves the one large file down; the second splits it.
+        store.Database().CompactRange((byte[]?)null, null);
+        await FillAsync(store, generation: 1, Rows);
+        store.Database().CompactRange((byte[]?)null, null);
+        await Until.TrueAsync(
+            () => StoringSilos.SizeOf(disk.Directory) < 64 * MiB && disk.TryLeave(10 << 10),
+            "the volume is shrunk"
+        );
+
+        await Until.TrueAsync(
+            () => HasOption(disk.Directory, $"max_compaction_bytes={2 * MiB}"),
+            "the store has noticed"
+        );
+        var batch = new StateBatch(store, 1) { FreedBytes = Rows / 2 * 10_000 };
+        for (var row = 0; row < Rows / 2; row++)
+        {
+            batch.Delete(BitConverter.GetBytes(row));
+        }
+
+        await store.WriteAsync(batch);
+        await store.FlushAsync(default);
+        await Until.TrueAsync(() => StoringSilos.SizeOf(disk.Directory) < 36 * MiB, "the rows' space is free");
+        Assert.Equal("0", store.Database().GetProperty("rocksdb.background-errors"));
+    }
+
     [Fact]
     public void A_few_large_rows_among_many_count_by_their_bytes_once_the_store_is_calm_and_has_room()
     {
@@ -103,6 +137,11 @@ public sealed class SpaceComesBackTests : IDisposable
 
         Assert.InRange(compactions, 2, 10);
     }
+
+    // RocksDB keeps its two latest files of options, so the latest one is not deleted while it is read.
+    private static bool HasOption(string directory, string line) =>
+        File.ReadAllText(Directory.GetFiles(directory, "OPTIONS-??????").Max()!)
+            .Contains(line, StringComparison.Ordinal);
 
     private static async Task FillAsync(IStateStore store, long generation, int rows)
     {

@@ -38,7 +38,7 @@ internal sealed class GarbagePolicy(long leastBytes)
     /// <param name="written">Bytes written since the last check.</param>
     /// <param name="freed">Bytes that replicas have reported as freed since the last check.</param>
     /// <param name="room">Free bytes on the volume.</param>
-    /// <param name="stepBytes">The most that one step of a compaction writes before it deletes its input.</param>
+    /// <param name="stepBytes">Room that the smallest step of a compaction needs before it deletes its input.</param>
     public bool IsDue(TimeSpan now, StateFiles files, long written, long freed, long room, long stepBytes)
     {
         _freed += freed;

@@ -1,13 +1,15 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using System.Numerics;
 using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// Gives the disk space of deleted rows back, on a thread of its own. It compacts the key range of a large deleted
-/// generation, and the whole database when <see cref="GarbagePolicy"/> says so. A compaction changes no row.
+/// generation, and the whole database when <see cref="GarbagePolicy"/> says so. On a volume with little room
+/// it makes compactions go in small steps. A compaction changes no row.
 /// </summary>
 /// <param name="path">The database's directory.</param>
 /// <param name="database">The database.</param>
@@ -15,17 +17,22 @@ namespace Orleans.Raft.Storage.Engine;
 /// <param name="options">The store's sizes.</param>
 internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate, RaftEngineOptions options)
 {
-    // RocksDB splits a manual compaction into steps of at most this many files.
-    private const int FilesInStep = 25;
+    // A compaction goes in steps, each of which needs room for its output before it deletes its input. RocksDB's
+    // default is 25 files a step.
+    private const int MostFilesInStep = 25;
+    private const int LeastFilesInStep = 2;
 
     private readonly GarbagePolicy _policy = new(leastBytes: options.StateFileBytes / 2);
     private readonly ConcurrentQueue<long> _deleted = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly object _signal = new();
+    private long _step = MostFilesInStep * options.StateFileBytes;
     private long _written;
     private long _freed;
     private bool _isStopped;
     private bool _isWorking;
+
+    private long Room => PhysicalFileSystem.Instance.GetRoom(path).Free;
 
     public void Start() => new Thread(Run) { IsBackground = true, Name = "raft-state-reclaimer" }.Start();
 
@@ -79,6 +86,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
         {
             using (use)
             {
+                FitStep(Room);
                 while (!Volatile.Read(ref _isStopped) && _deleted.TryDequeue(out var generation))
                 {
                     Reclaim(StateKeys.FirstRow(generation), StateKeys.FirstRow(generation + 1));
@@ -108,11 +116,33 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
     {
         var (start, files) = (_clock.Elapsed, ReadFiles());
         var (written, freed) = (Interlocked.Exchange(ref _written, 0), Interlocked.Exchange(ref _freed, 0));
-        var room = PhysicalFileSystem.Instance.GetRoom(path).Free;
-        if (_policy.IsDue(start, files, written, freed, room, FilesInStep * options.StateFileBytes))
+        if (_policy.IsDue(start, files, written, freed, Room, LeastFilesInStep * options.StateFileBytes))
         {
             Compact(null, null);
             _policy.OnCompacted(_clock.Elapsed, _clock.Elapsed - start, files.Bytes, ReadFiles().Bytes);
+        }
+    }
+
+    // For RocksDB's own compactions, too. Several may run at once, and a power of two changes seldom.
+    private void FitStep(long room)
+    {
+        var fitting = 1L << BitOperations.Log2((ulong)room / 4);
+        var step = Math.Clamp(
+            fitting,
+            LeastFilesInStep * options.StateFileBytes,
+            MostFilesInStep * options.StateFileBytes
+        );
+        try
+        {
+            if (step != _step)
+            {
+                database.SetOptions([new("max_compaction_bytes", step.ToString(CultureInfo.InvariantCulture))]);
+                _step = step;
+            }
+        }
+        catch (RocksDbException)
+        {
+            // RocksDB could not record its options on the disk; the next turn tries again.
         }
     }
 
