@@ -194,8 +194,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
     {
         var own =
             _voter is null && _settings.IsSilo
-                ? $"{Name} is none of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote "
-                    + "(a voter's name is its SiloOptions.SiloName). "
+                ? $"{Name} is not one of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote (a "
+                    + "voter's name is its SiloOptions.SiloName). "
                     + (_settings.Voters.ContainsKey("0") ? ListHint : "")
             : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
             : "";
@@ -214,8 +214,9 @@ internal sealed class ClusteringNode : IAsyncDisposable
         if (emptied.Count > 0)
         {
             own +=
-                $"Without the folder clustering that votes: {string.Join(", ", emptied)}. If the others are no "
-                + "majority, read \"When a majority is lost\" in docs/operations.md. ";
+                $"These voters have lost their folder clustering: {string.Join(", ", emptied)}. If the others are "
+                + "not a majority, stop all silos, empty the folder clustering of every voter, and start "
+                + "the voters together. That folder holds no grain state. ";
         }
 
         var away = links.FindAll(static link => link.Peer is null);

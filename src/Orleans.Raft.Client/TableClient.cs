@@ -65,7 +65,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         return result switch
         {
             TableResult.OtherGroup => throw new TableUnavailableException(
-                $"The clustering group is another one than {_group}, with which this process has worked: restart it."
+                $"The clustering group is no longer {_group}, with which this process has worked: restart it."
             ),
             TableResult.Conflict when answer.IsRepeated => throw new TableUnavailableException(
                 "Whether the table was changed is not known: an answer was lost, and another silo has written since."

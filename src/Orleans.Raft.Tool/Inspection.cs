@@ -78,7 +78,8 @@ internal static class Inspection
             ["status" or "check" or "dump"] =>
                 $"{arguments[0]} needs the data directory of one silo, for instance raft-data/silo-1.",
             ["dump", _, var group] =>
-                $"'{group}' is no group; a group is a name and a number, for instance orders/17. dump DIR lists them.",
+                $"'{group}' is not a group; a group is a name and a number, for instance orders/17. dump DIR lists "
+                    + "them.",
             ["status" or "check" or "dump", ..] =>
                 $"{arguments[0]} doesn't take '{arguments[^1]}'. A path with blanks needs quotation marks.",
             _ => $"there is no command '{arguments[0]}', only status, check and dump.",

@@ -37,7 +37,7 @@ internal sealed class ClientConnection(FrameStream stream, PeerIdentity peer, Ti
             // RunAsync fails only the requests that are registered when it ends; a later request must check the flag.
             if (_hasEnded || !_frames.TrySend(new Frame(kind, id, body)))
             {
-                throw new TransportException($"The connection to {Peer.Silo} has ended or is clogged.");
+                throw new TransportException($"The connection to {Peer.Silo} is closed or its send queue is full.");
             }
 
             return await answered.Task.WaitAsync(cancellationToken).ConfigureAwait(false);

@@ -174,7 +174,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         }
         catch (Exception failure) when (failure is WireFormatException or TransportException)
         {
-            throw new TransportException($"What answers there is no clustering voter. {PortHint}", inner: failure);
+            throw new TransportException($"What answers there is not a clustering voter. {PortHint}", inner: failure);
         }
 
         throw new TransportException(

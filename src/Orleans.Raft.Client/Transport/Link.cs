@@ -211,7 +211,7 @@ internal sealed partial class Link(
     {
         if (!VoterAddress.TryParse(address, out var host, out var port))
         {
-            throw new TransportException("That is no host:port.");
+            throw new TransportException("The address does not have the form host:port.");
         }
 
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
@@ -292,6 +292,6 @@ internal sealed partial class Link(
     [LoggerMessage(Level = LogLevel.Information, Message = "Clustering voter {Peer} is connected at {Address}.")]
     private partial void LogConnected(string peer, string address);
 
-    [LoggerMessage(Message = "Clustering voter {Voter} cannot be reached, trying on: {Trouble}")]
+    [LoggerMessage(Message = "Clustering voter {Voter} cannot be reached, retrying: {Trouble}")]
     private partial void LogUnreachable(LogLevel level, string voter, string trouble);
 }

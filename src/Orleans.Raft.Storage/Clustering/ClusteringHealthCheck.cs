@@ -17,7 +17,7 @@ internal sealed class ClusteringHealthCheck(ClusteringNode node) : IHealthCheck
         ArgumentNullException.ThrowIfNull(context);
         if (node.Voter is not { } voter)
         {
-            return Task.FromResult(HealthCheckResult.Healthy($"{node.Name} is no clustering voter."));
+            return Task.FromResult(HealthCheckResult.Healthy($"{node.Name} is not a clustering voter."));
         }
 
         var trouble =

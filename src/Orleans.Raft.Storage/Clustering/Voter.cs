@@ -92,9 +92,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             ?? (
                 Replica is not null ? ""
                 : _silo.Introduction.IsDone
-                    ? "it is none of the group's voters. It votes when it takes another one's place "
-                        + "(IRaftClusteringManagement.ReplaceVoterAsync); for more voters see \"Adding a silo\" in "
-                        + "docs/operations.md"
+                    ? "it is not one of the current voters. To let it replace one, call "
+                        + "IRaftClusteringManagement.ReplaceVoterAsync. To change the number of voters, stop "
+                        + "all silos, empty the folder clustering of each, and start them together"
                 : _silo.Progress.WaitsFor
             );
 
@@ -405,7 +405,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
         if (command.Row is { } row && !TableMapping.IsReadable(row))
         {
-            throw new TransportException($"{peer} submits a row that is no silo's: '{row.Silo}'.");
+            throw new TransportException($"{peer} submits a row with an invalid silo address: '{row.Silo}'.");
         }
 
         var proposal = TableMachine.Wrap(body.Span);
@@ -574,7 +574,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             AnyLeadsFirst = true,
             HasFixedSilos = true,
             LastResort =
-                "empty the clustering directories of all voters and start them together: silos write the table anew",
+                "empty the clustering directories of all voters and start them together: the silos then create a "
+                + "new membership table",
             MaxWaiting = 2048,
             MaxRequestBytes = TransportLimits.MaxFrameBytes / 4,
             MaxFrameBytes = TransportLimits.MaxFrameBytes / 2,
@@ -602,7 +603,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
     [LoggerMessage(
         Level = LogLevel.Error,
-        Message = "Clustering voter {Voter}: a message could not be taken, and counts as lost."
+        Message = "Clustering voter {Voter}: a message could not be processed and was dropped."
     )]
     private partial void LogFailed(Exception failure, string voter);
 }

@@ -97,8 +97,8 @@ internal sealed record VoterSettings
         catch (SocketException failure)
         {
             throw new InvalidOperationException(
-                $"Clustering voter {Process.Name} cannot listen on {Listen}: {failure.Message}. Its port is its own, "
-                    + "beside silo and gateway port; see RaftClusteringOptions.Voters and BindAddress.",
+                $"Clustering voter {Process.Name} cannot listen on {Listen}: {failure.Message}. It needs a dedicated "
+                    + "port, not the silo or gateway port; see RaftClusteringOptions.Voters and BindAddress.",
                 failure
             );
         }

@@ -43,7 +43,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         ValidateTime();
         if (!Enum.IsDefined(options.ReadMode))
         {
-            Refuse($"{nameof(options.ReadMode)} is {options.ReadMode}, which is no read mode");
+            Refuse($"{nameof(options.ReadMode)} is {options.ReadMode}, which is not a valid read mode");
         }
 
         if (options.GrainStorageSerializer is null)

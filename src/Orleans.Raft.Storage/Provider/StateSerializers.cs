@@ -225,9 +225,9 @@ internal sealed partial class StateSerializers
     [LoggerMessage(
         EventId = 4,
         Level = LogLevel.Warning,
-        Message = "Raft grain storage '{Name}' had states before the silo's serializer {Silo} was chosen and goes on writing "
-            + "with {Writer}. To write with another one, set RaftGrainStorageOptions.GrainStorageSerializer; what is stored "
-            + "stays readable"
+        Message = "Raft grain storage '{Name}' had states before the silo's serializer {Silo} was chosen and "
+            + "continues to write with {Writer}. To write with another one, set "
+            + "RaftGrainStorageOptions.GrainStorageSerializer; what is stored stays readable"
     )]
     private partial void LogStays(string name, string writer, string silo);
 

@@ -136,8 +136,8 @@ internal static class RangeReading
         catch (RaftException exception) when (query.View != Guid.Empty)
         {
             throw new RaftUnavailableException(
-                $"{group.Id}: replica {replica} can't go on with the read of reminders that it began. What it gave so far "
-                    + "is of another moment than what other replicas have now; read again.",
+                $"{group.Id}: replica {replica} can't continue the read of reminders that it began. Read again from "
+                    + "the start, because another replica would answer as of a different time.",
                 exception
             );
         }

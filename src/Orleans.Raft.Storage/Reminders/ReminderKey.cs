@@ -39,8 +39,8 @@ internal static class ReminderKey
         catch (EncoderFallbackException exception)
         {
             throw new ArgumentException(
-                $"The name of a reminder of grain {grain} is no text: it has half of a surrogate pair at index "
-                    + $"{exception.Index}.",
+                $"The name of a reminder of grain {grain} is not valid Unicode: it has half of a surrogate pair at "
+                    + $"index {exception.Index}.",
                 nameof(name),
                 exception
             );

@@ -15,7 +15,7 @@ internal sealed class LeaseMetrics
         _refused = _meter.CreateCounter<long>(
             "orleans-raft-lease-refused-calls",
             "{call}",
-            "Grain calls that the silo refused because its lease was over."
+            "Grain calls that the silo rejected because its lease had expired."
         );
     }
 
@@ -25,7 +25,7 @@ internal sealed class LeaseMetrics
             "orleans-raft-lease-left",
             left,
             "s",
-            "How long the silo serves grain calls without a further confirmation; 0 when it refuses them."
+            "How long the silo serves grain calls without a further confirmation; 0 when it rejects them."
         );
 
     /// <summary>A call was refused.</summary>

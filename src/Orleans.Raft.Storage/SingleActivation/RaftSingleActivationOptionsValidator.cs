@@ -26,9 +26,9 @@ internal sealed class RaftSingleActivationOptionsValidator(
         if (lease < least || lease > MaxLease)
         {
             throw new OrleansConfigurationException(
-                $"RaftSingleActivationOptions.Lease: found {lease}; expected {least} to {MaxLease}. An election of the "
-                    + $"clustering voters may take 2 × ElectionTimeout ({election}) + {AfterElection} = {least}, and all "
-                    + "silos would refuse grain calls in it."
+                $"RaftSingleActivationOptions.Lease: found {lease}; expected {least} to {MaxLease}. An election of "
+                    + $"the clustering voters may take 2 × ElectionTimeout ({election}) + {AfterElection} = "
+                    + $"{least}, and all silos would reject grain calls during it."
             );
         }
 

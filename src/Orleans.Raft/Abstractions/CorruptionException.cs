@@ -10,9 +10,9 @@ public sealed class CorruptionException(string file, long offset, string expecte
     : IOException($"{file}, offset {offset}: expected {expected}, found {found}. {advice ?? DefaultAdvice}")
 {
     private const string DefaultAdvice =
-        "The directory is not opened, because cutting here could lose acknowledged writes. Keep a copy of it, check "
-        + "the disk, and let this silo "
-        + "join again with an empty directory: its replicas are then made anew from the others.";
+        "The directory is not opened, because truncating the log here could lose acknowledged writes. Keep a copy "
+        + "of it, check the disk, and let this silo join again with an empty directory: its replicas are "
+        + "then re-created from the other silos.";
 
     /// <summary>Which file.</summary>
     public string File { get; } = file;

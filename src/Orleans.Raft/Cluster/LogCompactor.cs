@@ -143,7 +143,7 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
     [LoggerMessage(
         EventId = (int)RaftEvent.CompactionFailed,
         Level = LogLevel.Error,
-        Message = "Raft on {Silo}: states can't be saved, so logs are not cut; it is tried again."
+        Message = "Raft on {Silo}: states can't be saved, so logs are not compacted. This will be retried."
     )]
     private static partial void LogCompactionFailed(ILogger logger, string silo, Exception exception);
 
@@ -151,8 +151,8 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
         EventId = (int)RaftEvent.CompactionFailed,
         Level = LogLevel.Critical,
         Message = "Replica {Group} {Replica} on {Silo}: has faulted, and an entry that it has yet to apply can't be "
-            + "read. It keeps on the disk what all groups of this silo write from now on, until the disk is full. "
-            + "Check the disk; have the replica made anew: docs/operations.md, 'A replica that keeps the log growing'."
+            + "read. The log that all groups of this silo share can no longer be compacted, and will fill the "
+            + "disk. Check the disk, and re-create the replica (RemoveReplicaAsync, then AddReplicaAsync)."
     )]
     private static partial void LogKeepsLog(ILogger logger, RaftGroupId group, long replica, string silo);
 }

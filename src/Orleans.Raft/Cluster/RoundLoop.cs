@@ -54,7 +54,7 @@ internal static partial class RoundLoop
     [LoggerMessage(
         EventId = (int)RaftEvent.RoundFailed,
         Level = LogLevel.Error,
-        Message = "Raft on {Silo}: {What} has failed; it is tried again."
+        Message = "Raft on {Silo}: {What} has failed and will be retried."
     )]
     public static partial void LogFailed(ILogger logger, string silo, string what, Exception exception);
 }

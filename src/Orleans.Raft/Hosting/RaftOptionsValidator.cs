@@ -136,8 +136,8 @@ internal sealed class RaftOptionsValidator(
         if (value is { InMemory: false, DataDirectory: null } && FindOtherSpelling(name) is { } other)
         {
             throw new OrleansConfigurationException(
-                $"SiloOptions.SiloName is {name}, which has no data directory yet, and {other} is there: letter case "
-                    + "counts in a silo's name, and this one would start empty. Spell the name as before; for a new "
+                $"SiloOptions.SiloName is {name}, which has no data directory yet, and {other} is there: silo names "
+                    + "are case-sensitive, so this silo would start empty. Spell the name as before; for a new "
                     + "silo choose another name, or set RaftOptions.DataDirectory."
             );
         }

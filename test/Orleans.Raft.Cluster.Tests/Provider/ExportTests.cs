@@ -126,7 +126,7 @@ public sealed class ExportTests(BackedCluster cluster)
         {
             while (await export.MoveNextAsync()) { }
         });
-        Assert.Contains("anew", error.Message, StringComparison.Ordinal);
+        Assert.Contains("Start the export again", error.Message, StringComparison.Ordinal);
     }
 
     private static long Latest(long grain, long until) => until - ((until - grain) % Grains);

@@ -208,7 +208,7 @@ public sealed class InspectorTests(ITestOutputHelper output) : IDisposable
         Flip(Directory.GetFiles(LogDirectory, "*.index").First(), 50);
         var report = EngineInspector.Inspect(_directory.Path);
         Assert.Equal(EngineCondition.Clean, report.Condition);
-        Assert.Contains("made again", Run("status", _directory.Path).Text.Replace("makes it again", "made again"));
+        Assert.Contains("rebuilds it", Run("status", _directory.Path).Text);
     }
 
     [Fact]

@@ -103,7 +103,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         _disk.DamagedGroups = [CatalogGroups.MetaId];
         await _host.Opened.Compactor.RunOnceAsync(CancellationToken.None);
         await _host.Opened.Compactor.RunOnceAsync(CancellationToken.None);
-        Assert.Single(_lines.All, line => line.Contains("It keeps on the disk", StringComparison.Ordinal));
+        Assert.Single(_lines.All, line => line.Contains("can no longer be compacted", StringComparison.Ordinal));
         await _host.DisposeAsync();
     }
 

@@ -28,7 +28,10 @@ internal sealed class RaftClusteringManagement(ClusteringNode node, ILogger<Raft
         ArgumentException.ThrowIfNullOrEmpty(newName);
         if (newAddress is not null && !VoterAddress.TryParse(newAddress, out _, out _))
         {
-            throw new ArgumentException($"'{newAddress}' is no address; expected host:port.", nameof(newAddress));
+            throw new ArgumentException(
+                $"'{newAddress}' is not a valid address; expected host:port.",
+                nameof(newAddress)
+            );
         }
 
         // During a replacement under the same name two voters have that name; the older one is to be replaced.
@@ -37,7 +40,7 @@ internal sealed class RaftClusteringManagement(ClusteringNode node, ILogger<Raft
             string.Equals(voter.Name, name, StringComparison.OrdinalIgnoreCase)
         )
             ?? throw new ArgumentException(
-                $"'{name}' is no voter; voters are "
+                $"'{name}' is not a voter; the voters are "
                     + $"{string.Join(", ", view.Voters.Values.Select(static voter => voter.Name))}.",
                 nameof(name)
             );

@@ -18,7 +18,7 @@ internal sealed class ServerConnection(
 
     /// <summary>Serves the peer until the connection ends. Returns when the peer closed it in order.</summary>
     public Task ServeAsync(CancellationToken cancellationToken) =>
-        _frames.RunAsync(OnFrame, "No whole frame arrived", cancellationToken);
+        _frames.RunAsync(OnFrame, "No complete frame arrived", cancellationToken);
 
     // Never waits: the next frame may be the Raft message that earlier requests need for their answers.
     private void OnFrame(Frame frame, CancellationToken cancellationToken)

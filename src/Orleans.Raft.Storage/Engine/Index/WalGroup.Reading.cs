@@ -83,8 +83,8 @@ internal sealed partial class WalGroup
     }
 
     private const string ReadAdvice =
-        "This replica stops; the others of its group still have the entry. Check the disk, and let the replica be "
-        + "made anew from them.";
+        "This replica stops; the others of its group still have the entry. Check the disk, and re-create the "
+        + "replica (RemoveReplicaAsync, then AddReplicaAsync).";
 
     private void ReadFromDisk(long low, List<LogSlot> slots, int position, List<Entry> into)
     {

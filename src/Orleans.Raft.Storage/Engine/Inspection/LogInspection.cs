@@ -160,13 +160,13 @@ internal sealed class LogInspection : IDisposable
 
         if (!Files.FileExists(path))
         {
-            findings.Notes.Add($"{path}: missing; the next opening reads the whole segment and makes it again.");
+            findings.Notes.Add($"{path}: missing; the next opening reads the whole segment and rebuilds it.");
             return "missing";
         }
 
         if (IndexFile.TryRead(Files, _paths, listed, _identity.StoreId) is not { } items)
         {
-            findings.Notes.Add($"{path}: damaged; the next opening reads the whole segment and makes it again.");
+            findings.Notes.Add($"{path}: damaged; the next opening reads the whole segment and rebuilds it.");
             return "damaged";
         }
 

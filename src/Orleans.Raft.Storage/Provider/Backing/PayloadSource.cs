@@ -22,7 +22,9 @@ internal sealed class GroupPayloadSource(
     {
         if (!RecordKey.TryParse(recordKey.Span, out var grain, out var state))
         {
-            throw new RaftException($"{origin.Id}: key {Convert.ToHexString(recordKey.Span)} is none of this format.");
+            throw new RaftException(
+                $"{origin.Id}: key {Convert.ToHexString(recordKey.Span)} is not in a known format."
+            );
         }
 
         var query = GrainQuery

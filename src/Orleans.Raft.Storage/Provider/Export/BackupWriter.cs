@@ -59,12 +59,12 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         {
             if (!destination.CanRead)
             {
-                throw Refused("is not open for reading, so that a backup can't go on with it");
+                throw Refused("is not open for reading, so an interrupted backup can't be resumed");
             }
 
             if (await EndsWithWholeBackupAsync(cancellationToken))
             {
-                throw Refused("holds a whole backup");
+                throw Refused("already holds a complete backup");
             }
 
             var headerBytes = BackupFormat.Magic.Length + BackupFormat.PrefixSize + content.Length + sizeof(ulong);
@@ -100,7 +100,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         {
             destination.Position = destination.CanSeek
                 ? Math.Min(start.Value, destination.Length)
-                : throw Refused("has a backup that was cut off, and can't go back to go on with it");
+                : throw Refused("has an interrupted backup, and can't seek to resume it");
         }
         else if (destination is { CanSeek: true, CanRead: true } && !await EndsWithWholeBackupAsync(cancellationToken))
         {
@@ -231,7 +231,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
             return end > 0 ? done : null;
         }
 
-        throw Refused("holds a whole backup");
+        throw Refused("already holds a complete backup");
     }
 
     private RaftExportProgress ProgressOf(ByteReader content)
@@ -258,7 +258,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
 
         if (time.GetUtcNow() - begun > LongestPause)
         {
-            throw Refused($"has the beginning of a backup of {begun:u}, which is too old to go on with");
+            throw Refused($"has the beginning of a backup of {begun:u}, which is too old to resume");
         }
     }
 

@@ -75,9 +75,9 @@ internal static class GroupExport
         catch (RaftException exception)
         {
             throw new RaftException(
-                $"{group.Id}: replica {replica} can't go on with the export that it began: it has stopped, or the "
-                    + $"export was not read for {OpenViews.IdleLimit}. "
-                    + "Begin the export anew; what it gave so far is of another index.",
+                $"{group.Id}: replica {replica} can't continue the export that it began: it has stopped, or the "
+                    + $"export was not read for {OpenViews.IdleLimit}. Start the export again, and discard the "
+                    + "states that it has returned so far.",
                 exception
             );
         }

@@ -23,7 +23,7 @@ internal static class ImportRun
     {
         if (!Enum.IsDefined(mode))
         {
-            throw new ArgumentOutOfRangeException(nameof(mode), mode, "That is no import mode.");
+            throw new ArgumentOutOfRangeException(nameof(mode), mode, "The value is not a valid import mode.");
         }
     }
 

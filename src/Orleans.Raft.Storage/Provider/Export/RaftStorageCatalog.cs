@@ -226,7 +226,8 @@ internal sealed class RaftStorageCatalog(
         if (!RecordKey.TryParse(key.Span, out var grainId, out var stateName))
         {
             throw new RaftException(
-                $"Group {group}: key {Convert.ToHexString(key.Span)}, version {record.Version}, is none of this format."
+                $"Group {group}: key {Convert.ToHexString(key.Span)}, version {record.Version}, is not in a known "
+                    + "format."
             );
         }
 

@@ -156,14 +156,15 @@ internal sealed partial class CommandSkipper(
     [LoggerMessage(
         EventId = (int)RaftEvent.ReplicaStartsAnew,
         Level = LogLevel.Warning,
-        Message = "Replica {Group} {Replica} on {Silo}: starts anew. Decided, or still open: {Skipped}."
+        Message = "Replica {Group} {Replica} on {Silo}: restarts. Commands that are skipped or may be skipped: "
+            + "{Skipped}."
     )]
     private partial void LogStartsAnew(RaftGroupId group, ReplicaId replica, string silo, string skipped);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.RequestFailed,
         Level = LogLevel.Debug,
-        Message = "Replica {Group} {Replica}: the request for a promise to pass over a command failed: {Reason}."
+        Message = "Replica {Group} {Replica}: the request for a promise to skip a command failed: {Reason}."
     )]
     private partial void LogRequestFailed(RaftGroupId group, ReplicaId replica, string reason);
 }

@@ -118,10 +118,10 @@ internal sealed partial class ClusterJoin(
         // Runs both checks concurrently, since each waits for silos that do not answer.
         var release = _bootstrapper.FindOtherProtocolAsync();
         return record.Genesis is { } mine && await _bootstrapper.FindOtherClusterAsync(mine) is { } theirs
-            ? $"The silo {settings.Silo} belongs to the Raft cluster {mine.Incarnation}, and silos of this "
-                + $"Orleans cluster to {theirs.Incarnation}. They hold different data under "
-                + "the same names. Was RaftOptions.InitialSilos empty on one of them, or another one? Keep the "
-                + "directories of the one whose data counts, empty the others'."
+            ? $"The silo {settings.Silo} belongs to the Raft cluster {mine.Incarnation}, and silos of this Orleans "
+                + $"cluster to {theirs.Incarnation}. They hold different data under the same names. Was "
+                + "RaftOptions.InitialSilos empty on one of them, or another one? Keep the data directories of "
+                + "the cluster whose data you need, and empty those of the other."
             : await release;
     }
 

@@ -229,7 +229,7 @@ internal sealed partial class StoreIntroduction(
             !other.IsRetired && string.Equals(other.Silo, settings.Silo, StringComparison.OrdinalIgnoreCase)
         )
             is { } twin
-            ? $"the cluster has a silo {twin.Silo}, and letter case counts in a silo's name. Spell this one's name so "
+            ? $"the cluster has a silo {twin.Silo}, and silo names are case-sensitive. Use that spelling "
                 + $"(SiloOptions.SiloName), or remove {twin.Silo} first (RemoveSiloAsync)"
             : null;
 
@@ -272,8 +272,8 @@ internal sealed partial class StoreIntroduction(
             + (
                 good > holders.Length / 2
                     ? "That is a majority, which will elect one"
-                    : "Nothing overrules those that are left. Start the silos that do not answer and bring the lost "
-                        + "directories back; only if they are gone for good, "
+                    : "The remaining silos do not continue without a majority. Start the silos that do not answer "
+                        + "and bring the lost directories back; only if they are gone for good, "
                         + settings.LastResort
             );
     }

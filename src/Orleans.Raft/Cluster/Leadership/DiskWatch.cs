@@ -116,8 +116,8 @@ internal sealed partial class DiskWatch(
     [LoggerMessage(
         EventId = (int)RaftEvent.DiskHangs,
         Level = LogLevel.Error,
-        Message = "Raft on {Silo}: a write to the log has been waiting for {Milliseconds:0} ms; the disk counts as "
-            + "hanging and the silo's leaders hand over."
+        Message = "Raft on {Silo}: a write to the log has been waiting for {Milliseconds:0} ms; the disk is "
+            + "considered stalled, and the silo hands its groups to other leaders."
     )]
     private partial void LogDiskHangs(string silo, double milliseconds);
 
@@ -131,23 +131,23 @@ internal sealed partial class DiskWatch(
     [LoggerMessage(
         EventId = (int)RaftEvent.DiskFull,
         Level = LogLevel.Error,
-        Message = "Raft on {Silo}: takes no commands, and its leaders hand over to silos that have room: {Shortage}. "
-            + "Free some space; it then goes on by itself."
+        Message = "Raft on {Silo}: takes no commands, and its leaders hand over to silos that have room: "
+            + "{Shortage}. Free some space; the silo then resumes automatically."
     )]
     private partial void LogDiskFull(string silo, string shortage);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.DiskHasRoom,
         Level = LogLevel.Information,
-        Message = "Raft on {Silo}: the disk has room again; commands are taken."
+        Message = "Raft on {Silo}: the disk has room again, and the silo accepts commands."
     )]
     private partial void LogDiskHasRoom(string silo);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.StoreFailed,
         Level = LogLevel.Critical,
-        Message = "Raft on {Silo}: the store has failed; all replicas of this silo stop. Their groups go on while a "
-            + "majority is left elsewhere. Mend the disk and restart the silo."
+        Message = "Raft on {Silo}: the store has failed; all replicas of this silo stop. Their groups remain "
+            + "available if a majority runs on other silos. Fix the disk and restart the silo."
     )]
     private partial void LogStoreFailed(string silo, Exception exception);
 }

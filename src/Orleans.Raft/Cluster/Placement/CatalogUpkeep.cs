@@ -115,7 +115,8 @@ internal sealed partial class CatalogUpkeep(
     [LoggerMessage(
         EventId = (int)RaftEvent.SilosForgotten,
         Level = LogLevel.Information,
-        Message = "Raft on {Silo}: deletes {Gone} from the catalog. They have left, are no holders and have no replicas."
+        Message = "Raft on {Silo}: deletes {Gone} from the catalog. They have left, are not holders and have no "
+            + "replicas."
     )]
     private static partial void LogForgotten(ILogger logger, string silo, string gone);
 

@@ -91,7 +91,7 @@ internal sealed partial class ClusterRequests(
         var catalog = await control.ReadAsync(cancellationToken);
         if (!catalog.Skipped.Any(request.IsSameCommand) && await FindObstacleAsync(catalog, request) is { } reason)
         {
-            throw settings.Errors.Refused($"{request} can't be passed over: {reason}. Nothing was changed.");
+            throw settings.Errors.Refused($"{request} can't be skipped: {reason}. Nothing was changed.");
         }
 
         await control.ProposeAsync(new MetaCommand { Skip = request }, cancellationToken);
@@ -102,7 +102,7 @@ internal sealed partial class ClusterRequests(
             if (catalog.Skipped.FirstOrDefault(request.IsSameCommand) is not { } known)
             {
                 throw settings.Errors.Refused(
-                    $"{request} can't be passed over: a replica has applied it meanwhile. Nothing was changed."
+                    $"{request} can't be skipped: a replica has applied it meanwhile. Nothing was changed."
                 );
             }
 
@@ -118,8 +118,8 @@ internal sealed partial class ClusterRequests(
                     .Where(replica => !known.Agreed.Contains(replica.Replica))
                     .Select(replica => replica.Silo);
                 throw settings.Errors.Unavailable(
-                    $"{request} is not passed over yet: {string.Join(", ", missing)} has not promised. The others "
-                        + $"wait for it."
+                    $"{request} is not skipped yet: {string.Join(", ", missing)} has not promised. The others wait "
+                        + "for it."
                 );
             }
 
@@ -279,8 +279,9 @@ internal sealed partial class ClusterRequests(
     [LoggerMessage(
         EventId = (int)RaftEvent.PlacedOnOther,
         Level = LogLevel.Warning,
-        Message = "{Silo} is given {Replicas} replicas although it is no holder. If it has a lasting volume, call "
-            + "AddSiloAsync for it. If not, add a holder and call RemoveSiloAsync for {Silo} before it stops for good."
+        Message = "{Silo} is given {Replicas} replicas although it is not a holder. If it has a persistent volume, "
+            + "call AddSiloAsync for it. If not, add a holder and call RemoveSiloAsync for {Silo} before you "
+            + "shut it down permanently."
     )]
     private static partial void LogPlacedOnOther(ILogger logger, string silo, int replicas);
 

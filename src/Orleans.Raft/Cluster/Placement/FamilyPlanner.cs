@@ -66,8 +66,8 @@ internal static class FamilyPlanner
         var older = catalog.Silos.Where(static silo => !silo.IsRetired && silo.FeatureLevel < FeatureLevels.Holders);
         return others.Length == 0
             ? null
-            : $"they would get replicas on {string.Join(", ", others)}, which are not known to be holders, as long as "
-                + $"{string.Join(", ", older.Select(static silo => silo.Silo))} have not started with this release. "
-                + "Finish the upgrade, and call RemoveSiloAsync for silos that are gone for good";
+            : $"they would get replicas on {string.Join(", ", others)}, which are not known to be holders, as long "
+                + $"as {string.Join(", ", older.Select(static silo => silo.Silo))} have not started with this "
+                + "release. Finish the upgrade, and call RemoveSiloAsync for silos that are gone permanently";
     }
 }

@@ -262,7 +262,7 @@ internal static class SiloPlanner
     private static Exception StillLeaving(GroupPlacement placement, string silo, IGroupErrors errors) =>
         errors.Busy(
             $"{placement.Group} needs a replica on {silo}, whose former one has not left yet. Wait until all groups "
-                + $"are whole, then ask again. Nothing was changed."
+                + "are fully replicated, then try again. Nothing was changed."
         );
 
     private static bool IsLeaving(GroupPlacement placement, string silo) =>

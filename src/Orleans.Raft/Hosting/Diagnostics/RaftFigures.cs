@@ -17,7 +17,7 @@ internal static class RaftFigures
         metrics.Show("orleans-raft-asleep", "{replica}", "Replicas of this silo whose idle group sleeps.", () =>
             groups.Replicas.Count(replica => replica.IsAsleep)
         );
-        metrics.Show("orleans-raft-faulted", "{replica}", "Replicas of this silo that stopped for good.", () =>
+        metrics.Show("orleans-raft-faulted", "{replica}", "Replicas of this silo that have faulted.", () =>
             groups.Replicas.Count(replica => replica.Fault is not null)
         );
         metrics.Show(

@@ -87,7 +87,7 @@ internal sealed class RaftHealthReporter(
             ?? Advise(
                 lacking,
                 [.. Holders.Candidates(catalog).Where(silos.IsActive)],
-                "although other silos run, which are no holders. If they have lasting volumes"
+                "although other silos run, which are not holders. If they have lasting volumes"
             );
     }
 

@@ -88,7 +88,7 @@ internal sealed class RaftMetrics
         _faults = meter.CreateCounter<long>(
             "orleans-raft-faults",
             "{replica}",
-            "Replicas of this silo that stopped for good."
+            "Replicas of this silo that stopped because of an error."
         );
     }
 

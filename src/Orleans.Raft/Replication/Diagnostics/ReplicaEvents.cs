@@ -23,8 +23,8 @@ internal static partial class ReplicaEvents
     [LoggerMessage(
         EventId = (int)RaftEvent.ReplicaFaulted,
         Level = LogLevel.Critical,
-        Message = "Replica {Group} {Replica} {Term}: has faulted and stopped. The group goes on without it while a "
-            + "majority is left. Evidence: {Reason}"
+        Message = "Replica {Group} {Replica} {Term}: has faulted and stopped. The group remains available while a "
+            + "majority of its replicas runs. Cause: {Reason}"
     )]
     public static partial void LogFaulted(
         ILogger logger,
@@ -79,8 +79,8 @@ internal static partial class ReplicaEvents
     [LoggerMessage(
         EventId = (int)RaftEvent.ReplicaHeldUp,
         Level = LogLevel.Warning,
-        Message = "Replica {Group} {Replica} {Term}: its backing storage holds up {Backlog} committed entries; it "
-            + "refuses more and hands leadership over if another voter can take it."
+        Message = "Replica {Group} {Replica} {Term}: its backing storage is blocking {Backlog} committed entries. "
+            + "It rejects further writes, and hands leadership over if another replica can take it."
     )]
     public static partial void LogHeldUp(ILogger logger, RaftGroupId group, ReplicaId replica, long term, long backlog);
 
@@ -116,7 +116,7 @@ internal static partial class ReplicaEvents
     [LoggerMessage(
         EventId = (int)RaftEvent.LogCompacted,
         Level = LogLevel.Debug,
-        Message = "Replica {Group} {Replica} {Term}: cuts its log up to {Index}."
+        Message = "Replica {Group} {Replica} {Term}: compacts its log up to {Index}."
     )]
     public static partial void LogCompacted(
         ILogger logger,
@@ -193,8 +193,8 @@ internal static partial class ReplicaEvents
     [LoggerMessage(
         EventId = (int)RaftEvent.StateNotSaved,
         Level = LogLevel.Error,
-        Message = "Replica {Group} {Replica}: its state machine could not write its state out at {Index}; the log is "
-            + "not cut."
+        Message = "Replica {Group} {Replica}: its state machine could not write its state out at {Index}; the log "
+            + "is not compacted."
     )]
     public static partial void LogNotSaved(
         ILogger logger,
@@ -221,7 +221,8 @@ internal static partial class ReplicaEvents
     [LoggerMessage(
         EventId = (int)RaftEvent.CommandPassedOver,
         Level = LogLevel.Warning,
-        Message = "Replica {Group} {Replica} {Term}: passes over command {Offset} of entry {Entry}, as was decided."
+        Message = "Replica {Group} {Replica} {Term}: skips command {Offset} of entry {Entry}, as an operator "
+            + "requested."
     )]
     public static partial void LogPassedOver(
         ILogger logger,

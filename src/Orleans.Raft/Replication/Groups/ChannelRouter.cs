@@ -103,7 +103,7 @@ internal sealed partial class ChannelRouter(
         }
         else if (item.GroupIncarnation != group.Descriptor.Incarnation)
         {
-            Refused(peer, DropReason.OtherIncarnation, $"{id} is of another incarnation there; was it created anew?");
+            Refused(peer, DropReason.OtherIncarnation, $"{id} is of another incarnation there; was it re-created?");
         }
         else if (!item.To.IsNone)
         {
@@ -219,7 +219,7 @@ internal sealed partial class ChannelRouter(
     [LoggerMessage(
         EventId = (int)RaftEvent.ChannelRefused,
         Level = LogLevel.Information,
-        Message = "Channel {Silo} from {Peer}: refused an item, {Reason}: {Detail}."
+        Message = "Channel {Silo} from {Peer}: rejected an item, {Reason}: {Detail}."
     )]
     private static partial void LogChannelRefused(
         ILogger logger,

@@ -29,7 +29,7 @@ internal sealed class SkippedCommands(ImmutableArray<SkippedCommand> known)
         {
             if (command.Index == index && !command.IsDecided)
             {
-                return $"waits until all replicas have agreed to pass over {command}";
+                return $"waits until all replicas have agreed to skip {command}";
             }
         }
 

@@ -153,7 +153,7 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
             () => _log.Warnings.Any(static line => line.Contains("cannot be reached", StringComparison.Ordinal)),
             "the line is there"
         );
-        Assert.Contains("is no clustering voter", _log.Warnings.Single(), StringComparison.Ordinal);
+        Assert.Contains("is not a clustering voter", _log.Warnings.Single(), StringComparison.Ordinal);
         Assert.Contains("neither its silo port nor its gateway port", _log.Warnings.Single(), StringComparison.Ordinal);
         Assert.DoesNotContain("layout", _log.Warnings.Single(), StringComparison.Ordinal);
     }

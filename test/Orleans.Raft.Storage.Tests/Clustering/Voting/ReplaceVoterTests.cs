@@ -247,7 +247,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         await Until.TrueAsync(
             async () =>
                 (await CheckAsync(_cluster["s1"])).Description!.Contains(
-                    "takes another one's place",
+                    "To let it replace one",
                     StringComparison.Ordinal
                 ),
             "it says that it has no vote any more"
@@ -448,7 +448,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.Contains("already", await RefusedAsync("s1", "s2"), StringComparison.Ordinal);
         Assert.Contains("s1", await RefusedAsync("s1", "s1"), StringComparison.Ordinal);
         var unknown = await Assert.ThrowsAsync<ArgumentException>(() => ReplaceAsync("s2", "s9", "s1"));
-        Assert.Contains("'s9' is no voter; voters are s1, s2, s3", unknown.Message, StringComparison.Ordinal);
+        Assert.Contains("'s9' is not a voter; the voters are s1, s2, s3", unknown.Message, StringComparison.Ordinal);
         var noAddress = await Assert.ThrowsAsync<ArgumentException>(() =>
             ManagementOf("s2").ReplaceVoterAsync("s1", "s4", "nowhere", _limit.Token)
         );
