@@ -21,9 +21,13 @@ internal static class Recovery
           --silo NAME             SiloOptions.SiloName of that silo
           --allow-missing-groups  accepts a single silo that has no replica of some groups
 
-        All silos must be stopped. It shows what the directories hold and asks for a phrase; with anything else it
-        recovers nothing. Before and after it there are other steps: read "When a majority is lost" on the page
-        Operations of the manual first.
+        It shows what the directories hold and asks for a phrase; with anything else it recovers nothing. If you can get
+        a majority of the original directories back, do that instead. Otherwise:
+
+          1. Stop all silos, and make a copy of each surviving directory.
+          2. Run this command with all surviving directories, and type the phrase.
+          3. With UseRaftClustering, empty the folder 'clustering' in each surviving directory.
+          4. Empty the data directories of all other silos, and start all silos.
 
         It exits with 0 when the new cluster was made, 1 when not, 64 when the command line is wrong.
         """;
@@ -126,8 +130,8 @@ internal static class Recovery
             ? $"{directory}: not a data directory of Orleans.Raft: it has no file 'identity'. Name that of "
                 + "one silo, for instance raft-data/s3. Nothing was changed."
         : IsVoterFolder(directory)
-            ? $"{directory} holds the membership table, which is not recovered but begun anew. Name the "
-                + "silo's data directory, one above it. Nothing was changed."
+            ? $"{directory} holds the membership table, which does not need to be recovered. Name the silo's data "
+                + "directory, which is its parent. Nothing was changed."
         : null;
 
     // A silo's own directory may be named "clustering" too; unlike a voter's, it has more than one group.

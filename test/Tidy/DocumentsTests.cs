@@ -57,6 +57,17 @@ public sealed partial class DocumentsTests
     }
 
     [Fact]
+    public void No_message_sends_the_user_of_a_package_to_a_page_of_the_repository()
+    {
+        var citing =
+            from source in Repository.Current.Source
+            from text in Texts(source)
+            where Citation().IsMatch(text)
+            select $"{source.Path}: {text}";
+        Assert.Empty(citing.Distinct());
+    }
+
+    [Fact]
     public void Every_instrument_is_on_the_page_about_monitoring()
     {
         var page = File.ReadAllText(Path.Combine(Repository.Current.Root, "docs/monitoring.md"));

@@ -181,7 +181,7 @@ internal sealed partial class RaftSilo
             if (Record.Value.IsRecovering)
             {
                 return $"Raft on {_settings.Silo}: the recovery of this directory was interrupted. Run orleans-raft "
-                    + "recover --from-survivor again (docs/operations.md).";
+                    + "recover --from-survivor again.";
             }
 
             await OpenGroupsAsync(cancellationToken);

@@ -90,7 +90,7 @@ public sealed class WorkerTests : IDisposable
             silos[0],
             "raft",
             HealthStatus.Degraded,
-            "Raft on s1: replicas are on spare, which are no holders"
+            "Raft on s1: replicas are on spare, which are not holders"
         );
 
         await silos.Management(0).AddSiloAsync("spare");

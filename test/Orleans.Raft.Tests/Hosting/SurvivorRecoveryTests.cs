@@ -224,7 +224,7 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
         await Assert.ThrowsAsync<InvalidOperationException>(RecoverAsync);
         _disk.MostBytes = long.MaxValue;
         var shown = await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
-        Assert.Contains("was interrupted. What it called no full copy still is none", shown, StringComparison.Ordinal);
+        Assert.Contains("was interrupted. A replica that it reported as incomplete", shown, StringComparison.Ordinal);
         await RecoverAsync();
         shown = await RaftRecovery.DescribeAsync(this, this, Settings, CancellationToken.None);
         Assert.DoesNotContain("was interrupted", shown, StringComparison.Ordinal);

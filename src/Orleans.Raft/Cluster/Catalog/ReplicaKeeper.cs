@@ -412,7 +412,7 @@ internal sealed partial class ReplicaKeeper(
         EventId = (int)RaftEvent.ConfigurationDiffers,
         Level = LogLevel.Warning,
         Message = "Raft on {Silo}: family {Family} is configured with {Groups} groups of {Factor} replicas; it was "
-            + "created with {CreatedGroups} of {CreatedFactor}, and that counts."
+            + "created with {CreatedGroups} of {CreatedFactor}. The new values are ignored."
     )]
     private partial void LogDiffers(
         string silo,
@@ -434,24 +434,25 @@ internal sealed partial class ReplicaKeeper(
     [LoggerMessage(
         EventId = (int)RaftEvent.NeverCut,
         Level = LogLevel.Warning,
-        Message = "Raft on {Silo}: the state machine of {Family}, {Machine}, has no snapshots. Its groups' logs are never "
-            + "cut: they grow with every command, and every start applies all of them. Implement ISnapshotStateMachine, "
-            + "or IStoredStateMachine."
+        Message = "Raft on {Silo}: the state machine of {Family}, {Machine}, has no snapshots. Its groups' logs are "
+            + "never compacted: they grow with every command, and every start applies all of them. Implement "
+            + "ISnapshotStateMachine, or IStoredStateMachine."
     )]
     private partial void LogNeverCut(string silo, string family, Type machine);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.ReplicaLost,
         Level = LogLevel.Critical,
-        Message = "Replica {Group} on {Silo}: was made here once and its log is gone. It is not made anew, since it "
-            + "would lack its votes; replace it."
+        Message = "Replica {Group} on {Silo}: was made here once and its log is gone. It does not start empty, "
+            + "because it would have forgotten its votes. Re-create it (RemoveReplicaAsync, then "
+            + "AddReplicaAsync)."
     )]
     private partial void LogReplicaLost(RaftGroupId group, string silo);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.ReplicaPlaced,
         Level = LogLevel.Information,
-        Message = "Replica {Group} {Replica} on {Silo}: is made, to join its group."
+        Message = "Replica {Group} {Replica} on {Silo}: was created and is joining its group."
     )]
     private partial void LogPlaced(RaftGroupId group, ReplicaId replica, string silo);
 

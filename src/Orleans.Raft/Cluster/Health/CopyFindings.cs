@@ -104,8 +104,8 @@ internal sealed record CopyFindings(
 
         if (!NonHolders.IsEmpty)
         {
-            yield return $"replicas are on {string.Join(", ", NonHolders)}, which are no holders: call AddSiloAsync for "
-                + "each that has a lasting volume, and RemoveSiloAsync for the others before they stop";
+            yield return $"replicas are on {string.Join(", ", NonHolders)}, which are not holders: call AddSiloAsync "
+                + "for each that has a lasting volume, and RemoveSiloAsync for the others before they stop";
         }
     }
 
@@ -123,7 +123,7 @@ internal sealed record CopyFindings(
             + (
                 report.Fault.Length > 0 ? report.Fault
                 : report.HeldUp.Length > 0 ? report.HeldUp
-                : "is no voter (yet)"
+                : "has no vote yet"
             ).Split('\n')[0];
 
     // A silo with older binaries can't tell its claim. If its name may make it a holder, it is not reported.

@@ -36,7 +36,7 @@ internal sealed class ReplicaRequests(
                 },
                 PeerRequest.QuestionOneofCase.Mark => new PeerAnswer { Outcome = await MarkAsync(request.Mark) },
                 PeerRequest.QuestionOneofCase.Checksum => await ChecksumAsync(request.Checksum),
-                _ => new PeerAnswer { Failure = $"{settings.Silo} does not answer questions of this kind" },
+                _ => new PeerAnswer { Failure = $"{settings.Silo} does not support requests of this kind" },
             };
         }
         catch (Exception exception)
@@ -101,7 +101,7 @@ internal sealed class ReplicaRequests(
             && channels.To(target)?.PeerPhase is > SiloPhase.Running
         )
         {
-            return Refused($"{target} stops and takes no leadership");
+            return Refused($"{target} is stopping and does not accept leadership");
         }
 
         var result = await replica.TransferAsync(to);

@@ -107,8 +107,8 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     Task<int> RemoveSiloAsync(string silo);
 
     /// <summary>
-    /// Skips a command on which a group's state machine throws, so that the group goes on without it
-    /// (docs/operations.md). Completes when every replica has promised not to apply the command; the decision is then
+    /// Skips a command on which a group's state machine throws, so that the group continues without it.
+    /// Completes when every replica has promised not to apply the command; the decision is then
     /// final on all replicas. Danger: the command's caller was told that the outcome is unknown, and the command will
     /// never take effect.
     /// </summary>

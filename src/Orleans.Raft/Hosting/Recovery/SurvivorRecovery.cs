@@ -49,8 +49,8 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         if (_meta.IsRecovering)
         {
             text.AppendLine(
-                "A recovery of this directory was interrupted. What it called no full copy still is none, though it may "
-                    + "not be called so here any more."
+                "A recovery of this directory was interrupted. A replica that it reported as incomplete is still "
+                    + "incomplete, even if it is not marked above."
             );
         }
 
@@ -60,13 +60,14 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         }
 
         text.AppendLine(
-            "Compare group by group with every other survivor: the log of the higher term is ahead, of equal terms the "
-                + "longer one. Take the silo that is behind in no group; if there is none, stop here and read "
-                + "docs/operations.md. Writes that were acknowledged and are not in these logs are lost."
+            "Compare group by group with every other survivor: the log of the higher term is ahead, of equal terms "
+                + "the longer one. Take the silo that is behind in no group; if there is none, stop here and "
+                + "recover from all survivors together, by repeating --from-survivor and --silo. "
+                + "Writes that were acknowledged and are not in these logs are lost."
         );
         text.AppendLine(
-            "All other silos must be stopped, and start with empty directories afterwards: what they hold belongs to "
-                + "the former cluster and is refused."
+            "All other silos must be stopped, and start with empty directories afterwards: what they hold belongs "
+                + "to the former cluster and is rejected."
         );
         text.Append(CultureInfo.InvariantCulture, $"To confirm, type: {Phrase}");
         return text.ToString();

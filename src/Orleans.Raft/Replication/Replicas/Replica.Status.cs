@@ -87,7 +87,7 @@ internal sealed partial class Replica
 
         if (!_confState.Voters.Contains(Id))
         {
-            return "is no voter (yet)";
+            return "has no vote yet";
         }
 
         return _context.Soft.Leader.IsNone ? "knows no leader"
@@ -138,7 +138,7 @@ internal sealed partial class Replica
     private string? WhyStalled =>
         _applyBlockedReason
         ?? (
-            IsBackingStuck ? $"is held up by its backing storage: {_state.Refusal ?? "it does not answer"}"
+            IsBackingStuck ? $"is blocked by its backing storage: {_state.Refusal ?? "it does not answer"}"
             : _state.IsFetching
                 ? $"is no full copy: {_state.Refusal ?? "it fetches the payloads that it lacks from the other replicas"}"
             : null
