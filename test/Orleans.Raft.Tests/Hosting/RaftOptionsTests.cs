@@ -74,6 +74,7 @@ public sealed class RaftOptionsTests
             ["CompactionBytes"] = "1000000000",
             ["CompactionTailEntries"] = "20",
             ["ReplacementDelay"] = "00:00:21",
+            ["ResumeIrreplaceableReplicas"] = "true",
         };
         var bound = Validate(values);
 
