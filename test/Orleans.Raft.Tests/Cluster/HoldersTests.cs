@@ -146,6 +146,32 @@ public sealed class HoldersTests
     }
 
     [Fact]
+    public void Holders_are_not_removed_until_a_worker_is_needed_for_a_majority()
+    {
+        _scene.Create("orders", 8, 3, Founders);
+        _scene.Start("web-a");
+        Retire("db-0");
+        Assert.Contains(
+            "no majority on holders",
+            Assert.Throws<RaftException>(() => Retire("db-1")).Message,
+            StringComparison.Ordinal
+        );
+        Retire("web-a");
+        Retire("db-1");
+        Assert.Equal("db-2", _scene.SilosOf("orders"));
+    }
+
+    [Fact]
+    public void Replicas_that_an_earlier_release_put_on_workers_are_drained_and_not_passed_to_the_next_worker()
+    {
+        _scene = new CatalogScene("db-0");
+        Array.ForEach(["web-a", "web-b", "web-c"], silo => _scene.Start(silo));
+        _scene.Create("orders", 8, 3, "db-0 web-a web-b web-c");
+        Array.ForEach(["web-a", "web-b", "web-c"], silo => Retire(silo));
+        Assert.Equal(["db-0"], CatalogGroups.Occupied(_scene.Catalog));
+    }
+
+    [Fact]
     public void A_replica_that_is_placed_by_hand_follows_the_same_rule()
     {
         _scene.Create("orders", 1, 3, Founders);

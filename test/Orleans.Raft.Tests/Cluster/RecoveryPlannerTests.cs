@@ -83,7 +83,21 @@ public sealed class RecoveryPlannerTests : IFrameOutlet
         (other.Fault, other.IsPaused) = ("has stopped", true);
         Assert.Null(Plan()!.Confirmation);
         other.IsPaused = false;
+        Assert.Null(Plan()!.Confirmation);
+        Report(1, 3, 10);
         Assert.EndsWith("try a restart of db-1 first.", Plan()!.Description, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_repeated_recovery_is_a_new_placement_and_no_command_beyond_the_survivors_log_stays_skipped()
+    {
+        _scene.Machine.Change(_scene.Catalog with { Skipped = [new(Orders, 9, 0), new(Orders, 11, 0)] });
+        var step = new CatalogStep.Recover(Orders, new ReplicaId(1), 10);
+        _scene.Do(step);
+        var first = _scene.Catalog.PlacementOf(Orders)!;
+        _scene.Do(step);
+        Assert.False(CatalogGroups.IsSame(first, _scene.Catalog.PlacementOf(Orders)!));
+        Assert.Equal(9, Assert.Single(_scene.Catalog.Skipped).Index);
     }
 
     [Fact]

@@ -134,7 +134,7 @@ internal static class CatalogChanges
         }
 
         var recovered = CatalogMoves.KeepOnly(placement, step.Survivor) with { RecoveredAt = catalog.Version };
-        catalog = catalog with { Placements = catalog.Placements.SetItem(step.Group, recovered) };
+        catalog = CatalogMoves.WithRecovered(catalog, recovered, step.LastIndex);
         return null;
     }
 

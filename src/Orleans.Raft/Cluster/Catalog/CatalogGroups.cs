@@ -132,7 +132,7 @@ internal static class CatalogGroups
     public static bool IsSame(GroupPlacement left, GroupPlacement right) =>
         ReferenceEquals(left, right)
         || (
-            left.NextReplica == right.NextReplica
+            (left.NextReplica, left.RecoveredAt) == (right.NextReplica, right.RecoveredAt)
             && left.Replicas.SequenceEqual(right.Replicas)
             && left.Removed.SequenceEqual(right.Removed)
         );

@@ -81,6 +81,19 @@ internal static class CatalogMoves
             ],
         };
 
+    /// <summary>
+    /// Stores the placement of a recovered group. Other commands will get the indexes beyond the survivor's log, so none of
+    /// those is skipped any more.
+    /// </summary>
+    public static Catalog WithRecovered(Catalog catalog, GroupPlacement placement, long lastIndex) =>
+        catalog with
+        {
+            Placements = catalog.Placements.SetItem(placement.Group, placement),
+            Skipped = catalog.Skipped.RemoveAll(skipped =>
+                skipped.Group == placement.Group && skipped.Index > lastIndex
+            ),
+        };
+
     /// <summary>Marks a replica as leaving.</summary>
     public static GroupPlacement MarkLeaving(GroupPlacement placement, PlacedReplica replica) =>
         placement with

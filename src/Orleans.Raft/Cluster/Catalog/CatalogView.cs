@@ -81,14 +81,16 @@ internal sealed class CatalogView(
         }
     }
 
-    /// <summary>Asks all silos in service at once, and takes the newest catalog. May run beside the follower.</summary>
+    /// <summary>Asks all silos that start or run at once, and takes the newest catalog. May run beside the follower.</summary>
     public Task CatchUpAsync(Genesis genesis) =>
         Task.WhenAll(
-            members.ActiveOthers.Select(async name =>
-            {
-                var answer = await peers.AskAsync(name, new PeerRequest { Catalog = Current?.Version ?? -1 });
-                return answer?.Catalog is { } found && TryTake(genesis, name, found);
-            })
+            members
+                .ActiveOthers.Union(members.Others ?? [])
+                .Select(async name =>
+                {
+                    var answer = await peers.AskAsync(name, new PeerRequest { Catalog = Current?.Version ?? -1 });
+                    return answer?.Catalog is { } found && TryTake(genesis, name, found);
+                })
         );
 
     /// <summary>The answer to a silo that has <paramref name="knownVersion"/> of the catalog.</summary>

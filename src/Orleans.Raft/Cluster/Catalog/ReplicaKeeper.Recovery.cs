@@ -66,12 +66,15 @@ internal sealed partial class ReplicaKeeper
             return true;
         }
 
+        // A restored copy from before the recovery looks like a survivor that has yet to carry it out.
+        if (!progress.IsSettled || progress.Refusal is not null || progress.Void.Contains(placement.Group, former.Id))
+        {
+            return false;
+        }
+
         // The replica may hang, and the other groups must not wait for it. Each round tries again.
         var ending = former.EndAsync();
-        if (
-            progress.Refusal is not null
-            || await Task.WhenAny(ending, Task.Delay(PeerClient.Timeout, settings.Time, cancellationToken)) != ending
-        )
+        if (await Task.WhenAny(ending, Task.Delay(PeerClient.Timeout, settings.Time, cancellationToken)) != ending)
         {
             return false;
         }
@@ -81,13 +84,21 @@ internal sealed partial class ReplicaKeeper
         var note = MetaCodec.ReadGroupRecord(log.Metadata);
         var survivor = new SurvivingGroup(placement.Group, log, former.Id, states.GetApplied(log.Generation), note);
         var last = survivor.Last;
+        group.Skipped = note.Skipped.RemoveAll(skipped => skipped.Index > last.Index);
 
         // One write, so that a crash leaves the recovery either done or to be done.
         var batch = new WriteBatch();
         survivor.AppendRemoval(batch, survivor.ReadMembers().Named.Order());
         batch.SetMetadata(
             log,
-            MetaCodec.Encode(note with { Members = placement.Replicas, RecoveredAt = placement.RecoveredAt })
+            MetaCodec.Encode(
+                note with
+                {
+                    Members = placement.Replicas,
+                    Skipped = group.Skipped,
+                    RecoveredAt = placement.RecoveredAt,
+                }
+            )
         );
         await store.WriteAsync(batch);
 

@@ -55,7 +55,8 @@ internal static class SiloPlanner
 
     /// <summary>
     /// Plans the removal of a silo. Each of its replicas moves to the least loaded holder that has no replica of that
-    /// group. If there is none, it moves to another running silo, provided that a majority of the group stays on holders.
+    /// group. If there is none, a holder's replica moves to another running silo, provided that a majority of the group
+    /// stays on holders.
     /// </summary>
     /// <param name="catalog">What is decided.</param>
     /// <param name="silo">The silo that goes.</param>
@@ -76,8 +77,9 @@ internal static class SiloPlanner
         var successors = holders.Where(isAlive).ToArray();
 
         // The newest first: it is the likeliest to have been started as the replacement. Using one silo for all groups
-        // leaves the operator one silo to add or remove.
-        var others = Holders.Candidates(catalog).Where(other => other != silo && isAlive(other)).Reverse().ToArray();
+        // leaves the operator one silo to add or remove. The replicas of a worker don't go to the next worker.
+        var isHolder = Holders.Of(catalog).Contains(silo);
+        var others = Holders.Candidates(catalog).Where(other => isHolder && isAlive(other)).Reverse().ToArray();
         var changes = ImmutableArray.CreateBuilder<PlacementChange>();
         foreach (var placement in placements.Where(placement => placement.StayingOn(silo) is not null))
         {
@@ -110,26 +112,33 @@ internal static class SiloPlanner
     }
 
     /// <summary>
-    /// Refuses a move to a silo that is no holder, unless a majority of the group stays on holders: then the group
-    /// survives the loss of all other silos (docs/safety.md#holders).
+    /// Refuses a change that relies more on silos that are no holders, unless a majority of the group stays on holders:
+    /// then the group survives the loss of all other silos (docs/safety.md#holders).
     /// </summary>
     public static void RequireHolders(Catalog catalog, PlacementChange change, IGroupErrors errors)
     {
-        var others = change.Add.Select(catalog.BindingOf).OfType<SiloBinding>().Where(silo => !Holders.Includes(silo));
-        if (others.FirstOrDefault() is not { } other || CatalogMoves.TryMove(ref catalog, change) is not null)
+        if (CatalogMoves.TryMove(ref catalog, change) is not null)
         {
             // An impossible move is refused by the control group, with its own reason.
             return;
         }
 
-        RequireWilling(other, errors);
+        var holders = Holders.Of(catalog).ToHashSet(StringComparer.Ordinal);
+        var added = change.Add.FirstOrDefault(silo => !holders.Contains(silo));
+        if (added is null && change.Leave.Count(holders.Contains) <= change.Add.Length)
+        {
+            return;
+        }
+
+        RequireWilling(added is null ? null : catalog.BindingOf(added), errors);
         var staying = catalog.PlacementOf(change.Group)!.Staying().Select(static replica => replica.Silo).ToArray();
-        if (staying.Intersect(Holders.Of(catalog)).Count() <= staying.Length / 2)
+        if (staying.Count(holders.Contains) <= staying.Length / 2)
         {
             throw errors.Refused(
                 $"{change.Group} would be on {string.Join(", ", staying)}, with no majority on holders. If "
-                    + $"{other.Silo} has a lasting volume, call AddSiloAsync for it first, or start it with "
-                    + "RaftOptions.HoldsReplicas = true. Nothing was changed."
+                    + $"{added ?? staying.First(silo => !holders.Contains(silo))} has a lasting volume, call AddSiloAsync "
+                    + "for it first. If not, add another holder, or remove the silos that are no holders first. Nothing "
+                    + "was changed."
             );
         }
     }

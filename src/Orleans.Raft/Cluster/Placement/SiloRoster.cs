@@ -95,17 +95,33 @@ internal sealed class SiloRoster(
     /// The catalog with the claims of running silos that it does not record yet: a silo declares its claim a moment after
     /// its introduction, and during an upgrade only at the end. For planning; never stored.
     /// </summary>
-    public async Task<Catalog> WithClaimsAsync(Catalog known) =>
-        WithClaims(
-            known,
-            await AskAsync(
-                known.Silos.Where(silo =>
-                    silo.Claim == HolderClaim.Unknown && (silo.Silo == settings.Silo || !members.IsGone(silo.Silo))
-                )
-            )
+    public async Task<Catalog> WithClaimsAsync(Catalog known)
+    {
+        var asked = known.Silos.Where(silo =>
+            silo.Claim == HolderClaim.Unknown && (silo.Silo == settings.Silo || !members.IsGone(silo.Silo))
         );
+        var claimed = WithClaims(known, await AskAsync(asked));
 
-    /// <summary>The same from answers that are at hand.</summary>
+        // Older binaries can't tell their claim. Operators must be able to manage their silos all the same.
+        return claimed with
+        {
+            Silos =
+            [
+                .. claimed.Silos.Select(silo =>
+                    silo.Claim == HolderClaim.Unknown
+                    && Holders.IsNamedLikeFounder(known.Silos, silo.Silo)
+                    && Occupied(known).Contains(silo.Silo)
+                        ? silo with
+                        {
+                            Claim = HolderClaim.Holds,
+                        }
+                        : silo
+                ),
+            ],
+        };
+    }
+
+    /// <summary>The catalog with the claims in answers that are at hand, and those of the voters.</summary>
     public Catalog WithClaims(Catalog known, IReadOnlyDictionary<string, PeerAnswer> answers) =>
         known with
         {

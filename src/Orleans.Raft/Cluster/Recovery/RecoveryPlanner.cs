@@ -23,7 +23,7 @@ internal static class RecoveryPlanner
     public static SurvivingCopy? Best(IEnumerable<SurvivingCopy> copies) =>
         copies
             .OrderByDescending(static copy =>
-                (copy.Last.Index > 0, !copy.LacksPayloads, copy.Last.Term, copy.Last.Index)
+                (copy.Last.Index > 0, copy.RecoveredAt, !copy.LacksPayloads, copy.Last.Term, copy.Last.Index)
             )
             .ThenBy(static copy => copy.Replica)
             .FirstOrDefault();
@@ -89,14 +89,16 @@ internal static class RecoveryPlanner
                 copy.Report.IsPartial
             ))
         );
+        var idle = catalog
+            .MayRun(group)
+            .Except(running.Select(static copy => copy.Placed))
+            .Select(static placed => placed.Silo)
+            .Where(reports.ContainsKey)
+            .ToArray();
         var obstacle = FindObstacle(placement, found, silo => !reports.ContainsKey(silo) && !isGone(silo))
-            ?? (
-                best is null
-                    ? "none of its replicas runs. To continue without its data, start one of its silos with an empty directory"
-                    : null
-            );
+            ?? WhyNoSurvivor(best, idle);
         return obstacle is null
-            ? PlanFrom(catalog, placement, best!, running.Select(static copy => copy.Placed), reports.ContainsKey)
+            ? PlanFrom(catalog, placement, best!, idle, reports.ContainsKey)
             : new RecoveryPlan(group, null, $"{group} can't be recovered now: {obstacle}.", []);
     }
 
@@ -104,12 +106,11 @@ internal static class RecoveryPlanner
         Catalog catalog,
         GroupPlacement placement,
         SurvivingCopy best,
-        IEnumerable<PlacedReplica> running,
+        string[] idle,
         Func<string, bool> answers
     )
     {
         var group = placement.Group;
-        var idle = catalog.MayRun(group).Except(running).Select(static placed => placed.Silo).Where(answers);
         var refill = Refill(catalog, group, best.Silo, Holders.Of(catalog).Where(answers));
         var others = placement
             .Replicas.Where(placed => placed.Replica != best.Replica)
@@ -130,9 +131,19 @@ internal static class RecoveryPlanner
                         $" {silo} runs, but its replica does not and may have more: try a restart of {silo} first."
                     )
                 ),
-            [new CatalogStep.Recover(group, best.Replica), new CatalogStep.Move(refill)]
+            [new CatalogStep.Recover(group, best.Replica, best.Last.Index), new CatalogStep.Move(refill)]
         );
     }
+
+    // A replica that does not run may have the only data that is left, and a recovery would delete it.
+    private static string? WhyNoSurvivor(SurvivingCopy? best, string[] idle) =>
+        best is { Last.Index: > 0 } ? null
+        : idle.Length > 0
+            ? $"no running replica has data, and the one on {idle[0]} does not run. Restart that silo. If that does not help, "
+                + "orleans-raft recover can use its directory; to give the data up, empty the directory"
+        : best is null
+            ? "none of its replicas runs. To continue without its data, start one of its silos with an empty directory"
+        : null;
 
     // A replica that may come back in a moment may be the best one, so no other is chosen in its place.
     private static string? FindObstacle(
@@ -156,6 +167,9 @@ internal static class RecoveryPlanner
 /// <param name="LacksPayloads">Its backing storage does not have all of its states.</param>
 internal sealed record SurvivingCopy(string Silo, ReplicaId Replica, EntryId Last, bool LacksPayloads)
 {
+    /// <summary>The last recovery that its log has taken part in. Terms from before and after it can't be compared.</summary>
+    public long RecoveredAt { get; init; }
+
     /// <summary>What a recovery from it loses, as the rest of a sentence about the group.</summary>
     public string DescribeLoss() =>
         Last.Index == 0

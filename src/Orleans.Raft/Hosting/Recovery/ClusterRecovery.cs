@@ -20,6 +20,7 @@ internal sealed class ClusterRecovery
 {
     private readonly SurvivorDirectory[] _silos;
     private readonly SurvivorDirectory _control;
+    private readonly HashSet<string> _restored;
     private readonly List<string> _lines = [];
     private Catalog _catalog;
     private bool _isPartial;
@@ -52,7 +53,9 @@ internal sealed class ClusterRecovery
             throw Refused($"The directories of {other.Silo} and {_control.Silo} belong to different clusters");
         }
 
-        _catalog = Complete(_control.ReadCatalog());
+        var catalog = _control.ReadCatalog();
+        _restored = [.. silos.Where(silo => IsRestored(silo, catalog)).Select(static silo => silo.Silo)];
+        _catalog = Complete(catalog);
         foreach (var group in CatalogGroups.All(_catalog).ToArray())
         {
             PlanGroup(group, group == CatalogGroups.MetaId ? best : null);
@@ -71,6 +74,9 @@ internal sealed class ClusterRecovery
             [
                 $"Cluster {_control.Record.Genesis.Incarnation:N}: {_lines.Count} groups, {_silos.Length} surviving silos.",
                 .. _lines.Select(static line => $"  {line}"),
+                .. _restored.Select(static silo =>
+                    $"The directory of {silo} is an earlier copy. It does not count for a majority."
+                ),
                 "All other silos must be stopped. Their directories belong to the former cluster afterwards, and are "
                     + "refused. If one of them still exists, add it to this command.",
                 $"To confirm, type: {Phrase}",
@@ -141,6 +147,16 @@ internal sealed class ClusterRecovery
         await _control.Store.WriteAsync(batch);
     }
 
+    // Whether a directory is an earlier copy, by its own notes, by the catalog, or by what another survivor has seen of it.
+    private bool IsRestored(SurvivorDirectory silo, Catalog catalog) =>
+        silo.Record.Copies is not { IsAllVoid: false, Void.IsEmpty: true }
+        || silo.Record.Introduced < catalog.BindingOf(silo.Silo)?.OpenCounter
+        || _silos
+            .SelectMany(static other => other.Record.Copies.Marks)
+            .Any(mark =>
+                mark.Store.StoreId == silo.Store.Identity.StoreId && mark.Sequence > silo.Store.DurableSequence
+            );
+
     // Adds the silos and families that the catalog has not heard of, and gives it a version above all that were in use.
     private Catalog Complete(Catalog catalog)
     {
@@ -174,7 +190,16 @@ internal sealed class ClusterRecovery
                     .Concat([_control.Meta.Last.Index, _control.Meta.Applied.Position.Index])
                     .Max() + 1,
             FeatureLevel = Math.Max(catalog.FeatureLevel, FeatureLevels.Holders),
-            Silos = [.. catalog.Silos.UnionBy(bindings, static silo => silo.Silo)],
+
+            // The new cluster must accept the openings of restored copies, too.
+            Silos =
+            [
+                .. catalog
+                    .Silos.Select(silo =>
+                        _restored.Contains(silo.Silo) ? silo with { OpenCounter = 0, Process = default } : silo
+                    )
+                    .UnionBy(bindings, static silo => silo.Silo),
+            ],
             Families =
             [
                 .. catalog.Families.UnionBy(records.Select(static record => record.Family), static family =>
@@ -234,10 +259,7 @@ internal sealed class ClusterRecovery
             best.Silo,
             _silos.Select(static silo => silo.Silo).Where(MayHold)
         );
-        _catalog = _catalog with
-        {
-            Placements = _catalog.Placements.SetItem(group, CatalogMoves.KeepOnly(known, best.Replica)),
-        };
+        _catalog = CatalogMoves.WithRecovered(_catalog, CatalogMoves.KeepOnly(known, best.Replica), best.Last.Index);
         if (CatalogMoves.TryMove(ref _catalog, refill) is { } refusal)
         {
             throw Refused(refusal);
@@ -257,7 +279,7 @@ internal sealed class ClusterRecovery
 
     // True if the copies are a majority of the members that both the catalog and the best log name. A restored copy of a
     // directory has forgotten what it acknowledged, and must not vote.
-    private static bool IsIntact(GroupPlacement placement, Copy[] copies, SurvivingCopy best)
+    private bool IsIntact(GroupPlacement placement, Copy[] copies, SurvivingCopy best)
     {
         var placed = placement.Replicas.Select(static replica => replica.Replica).ToHashSet();
         var (named, voters) = copies.Single(copy => copy.Summary == best).Group.ReadMembers();
@@ -268,7 +290,7 @@ internal sealed class ClusterRecovery
             && copies.All(copy =>
                 placed.Contains(copy.Group.Replica)
                 && copy.Group.Record!.RecoveredAt == placement.RecoveredAt
-                && copy.Silo.Record.Copies is { IsAllVoid: false, Void.IsEmpty: true }
+                && !_restored.Contains(copy.Silo.Silo)
             );
     }
 
@@ -282,6 +304,10 @@ internal sealed class ClusterRecovery
 
     private sealed record Copy(SurvivorDirectory Silo, SurvivingGroup Group)
     {
-        public SurvivingCopy Summary => new(Silo.Silo, Group.Replica, Group.Last, Group.LacksPayloads);
+        public SurvivingCopy Summary =>
+            new(Silo.Silo, Group.Replica, Group.Last, Group.LacksPayloads)
+            {
+                RecoveredAt = Group.Record?.RecoveredAt ?? 0,
+            };
     }
 }

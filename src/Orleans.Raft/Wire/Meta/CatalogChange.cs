@@ -38,7 +38,7 @@ internal abstract record CatalogStep
     internal sealed record Forget(string Silo) : CatalogStep;
 
     /// <summary>Removes all replicas of a group but one, without the consent of a majority of them.</summary>
-    internal sealed record Recover(RaftGroupId Group, ReplicaId Survivor) : CatalogStep;
+    internal sealed record Recover(RaftGroupId Group, ReplicaId Survivor, long LastIndex) : CatalogStep;
 
     /// <summary>Sets <see cref="Catalog.ControlFactor"/>.</summary>
     internal sealed record SetControlFactor(int Factor) : CatalogStep;

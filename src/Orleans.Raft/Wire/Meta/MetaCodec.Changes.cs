@@ -74,7 +74,12 @@ internal static partial class MetaCodec
             CatalogStep.SetControlFactor set => new() { ControlFactor = (uint)set.Factor },
             CatalogStep.Recover recover => new()
             {
-                Recover = new() { Group = recover.Group.ToString(), Survivor = ToSchema(recover.Survivor) },
+                Recover = new()
+                {
+                    Group = recover.Group.ToString(),
+                    Survivor = ToSchema(recover.Survivor),
+                    LastIndex = (ulong)recover.LastIndex,
+                },
             },
             _ => throw new UnreachableException(),
         };
@@ -97,7 +102,8 @@ internal static partial class MetaCodec
             ),
             Schema.CatalogStep.StepOneofCase.Recover => new CatalogStep.Recover(
                 ToGroup(read.Recover.Group),
-                ToReplica(read.Recover.Survivor)
+                ToReplica(read.Recover.Survivor),
+                read.Recover.LastIndex.ToNumber()
             ),
             Schema.CatalogStep.StepOneofCase.None => throw SchemaBytes.Unexpected("a step", "none"),
         };
