@@ -79,21 +79,15 @@ internal sealed class VoidReplicas
         var staying = placement.StayingOn(silo);
         if (staying?.Replica == entry.Replica)
         {
-            // A replica that was added since has not joined: the group has had no leader.
-            return placement.Staying().Count() - 1 >= OthersNeeded && entry.Stage is not VoidStage.Indispensable
+            return placement.Staying().Count() - 1 >= OthersNeeded
                 ? (entry with { Stage = VoidStage.Leaving }, new PlacementChange(entry.Group, [], [silo]))
                 : (entry with { Stage = VoidStage.Indispensable }, null);
         }
 
         if (local == entry.Replica || placement.Replicas.Any(replica => replica.Replica == entry.Replica))
         {
-            // The group's leader has not removed it yet, or this silo has not erased it. A small group may have no
-            // leader for that, so the operator must still be able to resume the replica.
-            var isNeeded =
-                entry.Stage is VoidStage.Stopped
-                && placement.Staying().Count() <= OthersNeeded
-                && !placement.Removed.Contains(entry.Replica);
-            return (isNeeded ? entry with { Stage = VoidStage.Indispensable } : entry, null);
+            // The group's leader has not removed it yet, or this silo has not erased it.
+            return (entry.Stage is VoidStage.Indispensable ? entry with { Stage = VoidStage.Stopped } : entry, null);
         }
 
         // A replica that an operator has moved or removed does not come back.
