@@ -31,6 +31,11 @@ internal sealed record SurvivorDirectory(
     )
     {
         await MetaRemoval.EndAsync(store);
+        if (!store.Groups.Contains(CatalogGroups.MetaId))
+        {
+            return null;
+        }
+
         var groups = new List<SurvivingGroup>();
         MetaRecord? meta = null;
         foreach (var id in store.Groups.ToArray())
