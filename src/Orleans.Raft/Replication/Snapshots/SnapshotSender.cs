@@ -8,11 +8,14 @@ namespace Orleans.Raft.Replication;
 /// </summary>
 internal sealed class SnapshotSender(ReplicaContext context)
 {
+    // How long a receiver has to show progress. On a small volume compactions may follow each other at once.
+    private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(1.5);
+
     // By addressee.
     private readonly Dictionary<ReplicaId, SnapshotTransfer> _transfers = [];
 
     // Replicas that have got a snapshot and may lack what follows it, with how much that was at the last compaction.
-    private readonly Dictionary<ReplicaId, long> _receivers = [];
+    private readonly Dictionary<ReplicaId, (long Lacked, TimeSpan At)> _receivers = [];
     private bool _isTooLargeLogged;
 
     /// <summary>True when none is under way.</summary>
@@ -112,17 +115,21 @@ internal sealed class SnapshotSender(ReplicaContext context)
         }
 
         var status = context.Node.Status();
-        foreach (var (receiver, lacked) in _receivers.ToArray())
+        foreach (var (receiver, (lacked, at)) in _receivers.ToArray())
         {
             var match = status.Peers.FirstOrDefault(peer => peer.Id == receiver).Match;
             var lacks = status.LastIndex - match;
-            if (lacks >= lacked)
+            if (lacked == long.MaxValue || context.Clock.Now - at >= CatchUpTime)
             {
-                _receivers.Remove(receiver);
-                continue;
+                if (lacks >= lacked)
+                {
+                    _receivers.Remove(receiver);
+                    continue;
+                }
+
+                _receivers[receiver] = (lacks, context.Clock.Now);
             }
 
-            _receivers[receiver] = lacks;
             least = Math.Min(least, match);
         }
 
@@ -181,7 +188,7 @@ internal sealed class SnapshotSender(ReplicaContext context)
         transfer.Dispose();
         if (succeeded)
         {
-            _receivers[transfer.To] = long.MaxValue;
+            _receivers[transfer.To] = (long.MaxValue, default);
         }
 
         context.Node.ReportSnapshot(transfer.To, succeeded);

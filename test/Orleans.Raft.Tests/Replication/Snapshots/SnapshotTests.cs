@@ -345,6 +345,7 @@ public sealed class SnapshotTests
         arrives = true;
         cluster.TickUntil(() => cluster.Ask(absent, node => node.Applied) > 30);
         Assert.True(IsLogKept());
+        Assert.True(IsLogKept(), "A compaction that follows at once must not judge the receiver.");
         isSlow = false;
         cluster.TickUntil(() => cluster.Ask(absent, node => node.Applied) == cluster.Ask(leader, node => node.Applied));
         Assert.Single(transfers);
@@ -356,6 +357,7 @@ public sealed class SnapshotTests
             cluster.Finish(cluster.AddAsync(leader, 1));
         }
 
+        cluster.Advance(TimeSpan.FromSeconds(2));
         Assert.False(IsLogKept());
 
         bool IsLogKept()
