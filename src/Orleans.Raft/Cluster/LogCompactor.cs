@@ -67,12 +67,13 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
         // A sleeping replica's log does not grow, so only sweeps check it. Hanging replicas are left out: each would
         // delay all others by a request timeout.
         var damaged = status.DamagedGroups;
+        var cutsOld = !settings.HasConfiguredTail && status.LiveBytes > Math.Min(SmallLogs, budget.Total / 4);
         var due = groups
             .Replicas.Where(replica =>
                 replica is { Fault: null, IsHanging: false }
                 && (isSweep || budget.IsExceeded || !replica.IsAsleep)
                 && (
-                    (isSweep && replica.Sweep(cutsOld: status.LiveBytes > Math.Min(SmallLogs, budget.Total / 4)))
+                    (isSweep && replica.Sweep(cutsOld))
                     || replica.IsCutDue(settings.CompactionEntries)
                     || damaged.Contains(replica.Group)
                 )

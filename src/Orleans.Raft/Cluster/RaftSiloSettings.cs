@@ -123,6 +123,9 @@ internal sealed record RaftSiloSettings
     /// <summary>Entries that a cut keeps although the saved state covers them.</summary>
     public long TailEntries { get; init; } = 1_000;
 
+    /// <summary>True when the user has asked for a longer tail, which idle logs then keep, too.</summary>
+    public bool HasConfiguredTail { get; init; }
+
     /// <summary>Bytes that all logs may take together before they are cut.</summary>
     public long CompactionBytes { get; init; } = 4L << 30;
 

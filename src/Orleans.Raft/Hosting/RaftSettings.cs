@@ -73,6 +73,7 @@ internal static class RaftSettings
             Compacts = options.InMemory || services.GetService<IStateStoreFactory>() is not null,
             CompactionEntries = options.CompactionEntries,
             TailEntries = options.CompactionTailEntries,
+            HasConfiguredTail = options.CompactionTailEntries > RaftOptions.DefaultCompactionTailEntries,
             CompactionBytes = options.CompactionBytes ?? usualBytes,
             HasConfiguredCompactionBytes = options.CompactionBytes is not null,
             LogMemoryBytes = options is { InMemory: true, CompactionBytes: null }

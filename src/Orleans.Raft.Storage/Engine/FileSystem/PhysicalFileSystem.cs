@@ -63,7 +63,11 @@ internal sealed class PhysicalFileSystem : IFileSystem
         {
             var path = Path.GetFullPath(directory);
             var volume = new DriveInfo(OperatingSystem.IsWindows() ? Path.GetPathRoot(path)! : path);
-            return (volume.AvailableFreeSpace, volume.TotalSize);
+
+            // Some file systems, such as ramfs, report no size at all.
+            return volume.TotalSize == 0
+                ? (long.MaxValue, long.MaxValue)
+                : (volume.AvailableFreeSpace, volume.TotalSize);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
