@@ -211,7 +211,8 @@ public sealed class RaftOptions
     /// Accepts the loss of writes in groups of one or two replicas after this silo's directory was restored from a
     /// copy. The replicas of such a directory are stopped and replaced, but these groups have no majority that could
     /// replace them. With this option they run from the copy after the silo's next start. Set it for that start only,
-    /// when the check <c>raft</c> asks for it.
+    /// when the check <c>raft</c> asks for it. First recover the groups of two from their other replica, which loses
+    /// nothing (<c>IRaftManagementGrain.RecoverGroupAsync</c>).
     /// </summary>
     /// <value>False.</value>
     public bool ResumeIrreplaceableReplicas { get; set; }

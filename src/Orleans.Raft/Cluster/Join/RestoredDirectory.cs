@@ -256,7 +256,8 @@ internal sealed partial class RestoredDirectory(
                     stuck.IsEmpty
                         ? ""
                         : $". The replicas of {Name(stuck)} stay stopped, because their groups have fewer than three replicas. "
-                            + "To run them from the copy, and give up what it lacks, restart this silo with "
+                            + "Recover a group that has a second replica from that one, with RecoverGroupAsync. To run "
+                            + "the others from the copy, and give up what it lacks, restart this silo with "
                             + "RaftOptions.ResumeIrreplaceableReplicas"
                 );
     }

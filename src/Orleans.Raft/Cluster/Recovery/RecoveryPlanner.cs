@@ -128,7 +128,7 @@ internal static class RecoveryPlanner
                 )
                 + string.Concat(
                     idle.Select(static silo =>
-                        $" {silo} runs, but its replica does not and may have more: try a restart of {silo} first."
+                        $" {silo} runs, but its replica does not and may have more. Unless it is a restored copy, try a restart of {silo} first."
                     )
                 ),
             [new CatalogStep.Recover(group, best.Replica, best.Last.Index), new CatalogStep.Move(refill)]
