@@ -8,6 +8,9 @@ internal sealed class LogLines : ILoggerFactory, ILogger
 {
     private readonly ConcurrentQueue<(LogLevel Level, string Text)> _lines = new();
 
+    /// <summary>All lines, including repeated warnings that were lowered to the level Debug.</summary>
+    public IEnumerable<string> All => _lines.Select(static line => line.Text);
+
     public IEnumerable<string> Warnings =>
         _lines.Where(static line => line.Level >= LogLevel.Warning).Select(static line => line.Text);
 

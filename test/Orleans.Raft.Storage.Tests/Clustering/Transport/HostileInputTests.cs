@@ -22,10 +22,10 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
 
     private int Port => _cluster.PortOf("s1");
 
-    private int Closed =>
-        _cluster.Log.Warnings.Count(static line =>
-            line.StartsWith("Clustering connection from", StringComparison.Ordinal)
-        );
+    private IEnumerable<string> Closings =>
+        _cluster.Log.All.Where(static line => line.StartsWith("Clustering connection from", StringComparison.Ordinal));
+
+    private int Closed => Closings.Count();
 
     public async Task InitializeAsync()
     {
@@ -194,13 +194,13 @@ public sealed class HostileInputTests(ITestOutputHelper output) : IAsyncLifetime
         await Until.TrueAsync(() => Closed == open.Count, "one line for each of them");
         Assert.Equal(
             20,
-            _cluster.Log.Warnings.Count(static line =>
+            Closings.Count(static line =>
                 line.Contains("had not finished the handshake when", StringComparison.Ordinal)
             )
         );
         Assert.Equal(
             open.Count - 20,
-            _cluster.Log.Warnings.Count(static line => line.Contains("did not end within", StringComparison.Ordinal))
+            Closings.Count(static line => line.Contains("did not end within", StringComparison.Ordinal))
         );
         await ReadAsync();
     }

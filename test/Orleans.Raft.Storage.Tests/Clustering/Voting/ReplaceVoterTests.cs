@@ -290,7 +290,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Add("s5");
         await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
         await Until.TrueAsync(
-            () => _cluster["s4"].Voter!.Trouble.Contains("none of the group's voters", StringComparison.Ordinal),
+            () => _cluster["s4"].Voter!.Trouble.Contains("not one of the current voters", StringComparison.Ordinal),
             "s4 has introduced itself"
         );
         _cluster.Stores.Hang("s4");
@@ -347,7 +347,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
 
         await Task.WhenAll(_cluster.StartAsync("s3"), _cluster.StartAsync("s4"));
         await Until.TrueAsync(
-            () => _cluster["s2"].DescribeWaiting().Contains("that votes: s3, s4.", StringComparison.Ordinal),
+            () => _cluster["s2"].DescribeWaiting().Contains("clustering: s3, s4.", StringComparison.Ordinal),
             "s2 names both"
         );
         Assert.DoesNotContain("Start these", _cluster["s2"].DescribeWaiting(), StringComparison.Ordinal);
