@@ -76,6 +76,7 @@ internal static class ProviderHost
                     {
                         "whole" => AreWholeAsync(host.Services),
                         "votes" => Task.FromResult(Votes(host.Services)),
+                        "introduced" => Task.FromResult(IsIntroduced(host.Services)),
                         "level" => Task.FromResult($"done {Nothing} {Level(host.Services)}"),
                         _ => DoAsync(storage, reminders, words),
                     }
@@ -124,6 +125,13 @@ internal static class ProviderHost
     private static string Votes(IServiceProvider services) =>
         $"{(services.GetRequiredService<ClusteringNode>().Voter is { HasLeader: true } ? "done" : "failed")} {Nothing} "
         + Nothing;
+
+    // True once the cluster has accepted this start, of the silo's store and of its voter's.
+    private static string IsIntroduced(IServiceProvider services) =>
+        services.GetRequiredService<RaftHost>().Opened.Progress.IsSettled
+        && services.GetRequiredService<ClusteringNode>().Voter is Voter { Announcing.IsCompleted: true }
+            ? $"done {Nothing} {Nothing}"
+            : $"failed {Nothing} {Nothing}";
 
     private static int Level(IServiceProvider services) =>
         ((IFamilyCatalog)services.GetRequiredService<IRaftGroupFactory>()).FeatureLevel;

@@ -145,6 +145,7 @@ public sealed class RestoredCopyTests : IAsyncLifetime
             .Index;
         var alone = _silos[0].GetRequiredService<IRaftGroupFactory>().GetGroup(Later, index);
         await SiloSet.SetAsync(alone, "k", "in the copy");
+        await Until.AsyncTrue(() => CheckAsync("raft-ready"), static ready => ready.Status is HealthStatus.Healthy);
         await CopyAsync(Path.Combine(_directory.Path, "s3"), Path.Combine(_directory.Path, "copy"));
         await SiloSet.SetAsync(alone, "k", "lost");
         await _silos.StopAsync(2);

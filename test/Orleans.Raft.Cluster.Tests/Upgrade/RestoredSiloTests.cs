@@ -28,6 +28,9 @@ public sealed class RestoredSiloTests(ITestOutputHelper output)
         var (restored, directory, copy) = (silos[2], cluster.DirectoryOf("s3"), cluster.DirectoryOf("copy"));
         await cluster.RunAsync(stateClients: 2, reminderClients: 0, async () =>
         {
+            // A copy from before the silo's introduction would be refused like one from before its start.
+            await ProviderCluster.IsDoneAsync(restored, "introduced");
+            await cluster.WaitForWritesAsync();
             await ProviderCluster.IsDoneAsync(restored, "whole");
             await restored.SignalAsync("STOP");
             await RestoredCopyTests.CopyAsync(directory, copy);
