@@ -131,7 +131,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         await UntilAsync(() => leader.Silo.Channels.To("Learner1")!.PeerPhase == SiloPhase.Stopping);
         var refused = await TransferAsync(leader, 1);
         Assert.Equal(GroupOutcome.Types.Verdict.Refused, refused.Verdict);
-        Assert.Contains("Learner1 stops", refused.Reason, StringComparison.Ordinal);
+        Assert.Contains("Learner1 is stopping", refused.Reason, StringComparison.Ordinal);
         Assert.Equal(GroupOutcome.Types.Verdict.NoVoter, (await TransferAsync(leader, 99)).Verdict);
     }
 

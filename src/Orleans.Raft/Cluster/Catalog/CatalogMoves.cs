@@ -82,8 +82,8 @@ internal static class CatalogMoves
         };
 
     /// <summary>
-    /// Stores the placement of a recovered group. Other commands will get the indexes beyond the survivor's log, so none of
-    /// those is skipped any more.
+    /// Stores the placement of a recovered group. Other commands will get the indexes beyond the survivor's log, so
+    /// none of those is skipped any more.
     /// </summary>
     public static Catalog WithRecovered(Catalog catalog, GroupPlacement placement, long lastIndex) =>
         catalog with

@@ -147,7 +147,8 @@ internal sealed class ClusterRecovery
         await _control.Store.WriteAsync(batch);
     }
 
-    // Whether a directory is an earlier copy, by its own notes, by the catalog, or by what another survivor has seen of it.
+    // Whether a directory is an earlier copy, by its own notes, by the catalog, or by what another survivor has seen of
+    // it.
     private bool IsRestored(SurvivorDirectory silo, Catalog catalog) =>
         silo.Record.Copies is not { IsAllVoid: false, Void.IsEmpty: true }
         || silo.Record.Introduced < catalog.BindingOf(silo.Silo)?.OpenCounter
