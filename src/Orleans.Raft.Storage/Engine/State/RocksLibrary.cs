@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using RocksDbSharp;
@@ -18,6 +19,7 @@ internal static class RocksLibrary
 
     private static readonly Lazy<Exception?> Failure = new(Load);
 
+    [UnconditionalSuppressMessage("SingleFile", "IL3000", Justification = "An empty location is what is tested.")]
     private static bool IsSingleFile => typeof(Native).Assembly.Location.Length == 0;
 
     /// <summary>
