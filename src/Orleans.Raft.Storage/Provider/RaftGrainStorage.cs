@@ -234,7 +234,7 @@ internal sealed partial class RaftGrainStorage(
     }
 
     // Failures that no retry fixes are logged as well as thrown: Orleans' event sourcing catches every failure of the
-    // storage and retries for ever, so the grain would hang without a message.
+    // storage and keeps retrying, so the grain would hang without a message.
     private static bool IsPermanent(Exception exception) =>
         exception
             is not (OperationCanceledException or TimeoutException or RaftUnavailableException or RaftBusyException);
