@@ -38,8 +38,13 @@ internal static class FeatureLevels
     /// </summary>
     public const int Holders = 6;
 
+    /// <summary>
+    /// The cluster runs itself. The catalog records zones, dead silos, replication factors and the planner's events.
+    /// </summary>
+    public const int Autopilot = 7;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = Holders;
+    public const int Known = Autopilot;
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>
