@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace Orleans.Raft.Benchmarks;
 
 /// <summary>
@@ -29,4 +31,8 @@ internal sealed record BenchmarkArguments(
     /// <summary>The word behind an option of the benchmark's own; null if it was not given.</summary>
     public string? Option(string name) =>
         Rest.SkipWhile(word => !string.Equals(word, name, StringComparison.Ordinal)).Skip(1).FirstOrDefault();
+
+    /// <summary>The number behind an option of the benchmark's own, or its default.</summary>
+    public double Number(string name, double otherwise) =>
+        Option(name) is { } word ? double.Parse(word, CultureInfo.InvariantCulture) : otherwise;
 }

@@ -1,5 +1,12 @@
 using System.Globalization;
 using Orleans.Raft.Benchmarks;
+using Orleans.Raft.Benchmarks.Silos;
+
+if (args is [SiloWorker.Command])
+{
+    SiloWorker.Run();
+    return 0;
+}
 
 // dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- NAME [--rounds N] [--seconds N] [--data DIR]
 // [--write] --write puts the result into docs/benchmarks.md; without it the result is only printed.

@@ -20,6 +20,7 @@ internal static class Revision
         "Orleans.Raft.Benchmarks.csproj",
         "Provider",
         "Providers",
+        "Silos",
     ];
 
     /// <summary>Builds the revision and returns the path of its benchmark program.</summary>

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Npgsql;
 using Orleans.Hosting;
 using StackExchange.Redis;
 
@@ -11,8 +10,10 @@ namespace Orleans.Raft.Benchmarks.Providers;
 /// </summary>
 internal sealed class Databases : IAsyncDisposable
 {
-    private readonly List<ServerProcess> _servers = [];
-    private readonly List<Action<ISiloBuilder>> _storages = [];
+    private readonly List<IAsyncDisposable> _servers = [];
+
+    /// <summary>Their grain storages.</summary>
+    public List<StorageSettings> Storages { get; } = [];
 
     /// <summary>Their reminder tables, by the names of their storages.</summary>
     public Dictionary<string, Action<IServiceCollection>> Reminders { get; } = new(StringComparer.Ordinal);
@@ -42,7 +43,7 @@ internal sealed class Databases : IAsyncDisposable
 
         if (isWanted("postgresql"))
         {
-            await databases.StartPostgreSqlAsync(Path.Combine(data, "postgresql"));
+            await databases.StartPostgreSqlAsync("postgresql", Path.Combine(data, "postgresql"));
         }
 
         return databases;
@@ -53,7 +54,7 @@ internal sealed class Databases : IAsyncDisposable
         Missing.Any(missing => missing.StartsWith(name + " ", StringComparison.Ordinal));
 
     /// <summary>Adds their storages to a silo.</summary>
-    public void AddTo(ISiloBuilder silo) => _storages.ForEach(add => add(silo));
+    public void AddTo(ISiloBuilder silo) => Storages.ForEach(storage => storage.AddTo(silo));
 
     public async ValueTask DisposeAsync()
     {
@@ -80,94 +81,29 @@ internal sealed class Databases : IAsyncDisposable
                 ["--port", $"{port}", "--bind", "127.0.0.1", "--dir", data, .. settings]
             )
         );
-        _storages.Add(silo =>
-            silo.AddRedisGrainStorage(name, options =>
-                options.ConfigurationOptions = ConfigurationOptions.Parse($"127.0.0.1:{port}")
-            )
-        );
+        Storages.Add(new StorageSettings(StorageKind.Redis, name, $"127.0.0.1:{port}"));
         Reminders[name] = services =>
             services.UseRedisReminderService(options =>
                 options.ConfigurationOptions = ConfigurationOptions.Parse($"127.0.0.1:{port}")
             );
     }
 
-    private async Task StartPostgreSqlAsync(string data)
+    private async Task StartPostgreSqlAsync(string name, string data)
     {
-        var version = Directory.Exists("/usr/lib/postgresql")
-            ? Directory.GetDirectories("/usr/lib/postgresql").Order(StringComparer.Ordinal).LastOrDefault()
-            : null;
-        if (version is null || Environment.UserName != "root")
+        if (!PostgreSqlServer.CanStart)
         {
-            Missing.Add("postgresql (apt-get install postgresql; root, who becomes the user postgres)");
+            Missing.Add($"{name} ({PostgreSqlServer.Needs})");
             return;
         }
 
-        Directory.CreateDirectory(data);
-        await ServerProcess.RunAsync("chown", "postgres", data);
-        await ServerProcess.RunAsync(
-            "runuser",
-            "-u",
-            "postgres",
-            "--",
-            $"{version}/bin/initdb",
-            "-D",
-            $"{data}/db",
-            "-A",
-            "trust"
-        );
-        var port = ServerProcess.FreePort();
-        _servers.Add(
-            await ServerProcess.StartAsync(
-                port,
-                "runuser",
-                "-u",
-                "postgres",
-                "--",
-                $"{version}/bin/postgres",
-                "-D",
-                $"{data}/db",
-                "-p",
-                $"{port}",
-                "-c",
-                "listen_addresses=127.0.0.1",
-                "-c",
-                "unix_socket_directories="
-            )
-        );
-        var connection = $"Host=127.0.0.1;Port={port};Username=postgres;Database=postgres;Maximum Pool Size=30";
-        await CreateTablesAsync(connection);
-        _storages.Add(silo =>
-            silo.AddAdoNetGrainStorage("postgresql", options =>
-                (options.Invariant, options.ConnectionString) = ("Npgsql", connection)
-            )
-        );
-        Reminders["postgresql"] = services =>
+        var server = await PostgreSqlServer.StartAsync(data);
+        _servers.Add(server);
+        Storages.Add(new StorageSettings(StorageKind.PostgreSql, name, server.Connection));
+        Reminders[name] = services =>
             services.UseAdoNetReminderService(builder =>
-                builder.Configure(options => (options.Invariant, options.ConnectionString) = ("Npgsql", connection))
+                builder.Configure(options =>
+                    (options.Invariant, options.ConnectionString) = ("Npgsql", server.Connection)
+                )
             );
-    }
-
-    private static async Task CreateTablesAsync(string connection)
-    {
-        using var pace = new PeriodicTimer(ServerProcess.Pace);
-        for (var attempt = 1; ; attempt++)
-        {
-            try
-            {
-                await using var database = new NpgsqlConnection(connection);
-                await database.OpenAsync();
-                await using var script = new NpgsqlCommand(
-                    await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "postgresql.sql")),
-                    database
-                );
-                await script.ExecuteNonQueryAsync();
-                return;
-            }
-            catch (PostgresException exception)
-                when (exception.SqlState == PostgresErrorCodes.CannotConnectNow && attempt < 100)
-            {
-                await pace.WaitForNextTickAsync();
-            }
-        }
     }
 }

@@ -1,0 +1,46 @@
+using System.Text.Json;
+using Orleans.Raft.Benchmarks.Providers;
+
+namespace Orleans.Raft.Benchmarks.Silos;
+
+/// <summary>What the benchmark asks of a <see cref="SiloWorker"/>.</summary>
+internal enum Verb
+{
+    StartSilo,
+    StopSilo,
+
+    /// <summary>Starts a load, and is answered when its last call has ended.</summary>
+    RunLoad,
+    EndLoad,
+    TakeTally,
+    GetUsage,
+    GetGroups,
+    AddSilo,
+}
+
+/// <summary>One line of a worker's standard input.</summary>
+internal sealed record Request(int Id, Verb Verb, string Silo, JsonElement Argument);
+
+/// <summary>One line of a worker's standard output.</summary>
+internal sealed record Reply(int Id, JsonElement Result, string? Error);
+
+/// <summary>How a silo is set up.</summary>
+internal sealed record SiloSettings(
+    string Directory,
+    int Port,
+    Dictionary<string, string> Voters,
+    IReadOnlyList<StorageSettings> Storages
+);
+
+/// <summary>A Raft group, and the silos of its replicas.</summary>
+internal sealed record GroupView(string Name, bool IsWhole, string[] Silos);
+
+/// <summary>What processes have used since their start. <c>Resident</c> and <c>Heap</c> are current sizes.</summary>
+internal sealed record Usage(
+    double ProcessorMilliseconds,
+    long Resident,
+    long Heap,
+    long Allocated,
+    long WorkItems,
+    long Snapshots
+);
