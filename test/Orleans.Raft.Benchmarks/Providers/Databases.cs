@@ -5,8 +5,7 @@ using StackExchange.Redis;
 namespace Orleans.Raft.Benchmarks.Providers;
 
 /// <summary>
-/// The databases behind Orleans' own providers: two Redis servers and a PostgreSQL, each alone, with the settings that
-/// their rows name.
+/// The databases that Raft is compared with: Redis, PostgreSQL and etcd, with the settings that their rows name.
 /// </summary>
 internal sealed class Databases : IAsyncDisposable
 {
@@ -24,29 +23,30 @@ internal sealed class Databases : IAsyncDisposable
     public static async Task<Databases> StartAsync(string data, Func<string, bool> isWanted)
     {
         var databases = new Databases();
-        if (isWanted("redis"))
+        (string Name, Func<string, string, Task> Start)[] all =
+        [
+            ("redis", (name, path) => databases.StartRedisAsync(name, path)),
+            ("redis-synced", (name, path) =>
+                databases.StartRedisAsync(name, path, "--appendonly", "yes", "--appendfsync", "always")
+            ),
+            ("postgresql", (name, path) => databases.StartPostgreSqlAsync(name, path, hasStandby: false)),
+            ("postgresql-standby", (name, path) => databases.StartPostgreSqlAsync(name, path, hasStandby: true)),
+            ("etcd", databases.StartEtcdAsync),
+        ];
+        try
         {
-            await databases.StartRedisAsync("redis", Path.Combine(data, "redis"));
-        }
+            foreach (var (name, start) in all.Where(database => isWanted(database.Name)))
+            {
+                await start(name, Path.Combine(data, name));
+            }
 
-        if (isWanted("redis-synced"))
+            return databases;
+        }
+        catch
         {
-            await databases.StartRedisAsync(
-                "redis-synced",
-                Path.Combine(data, "redis-synced"),
-                "--appendonly",
-                "yes",
-                "--appendfsync",
-                "always"
-            );
+            await databases.DisposeAsync();
+            throw;
         }
-
-        if (isWanted("postgresql"))
-        {
-            await databases.StartPostgreSqlAsync("postgresql", Path.Combine(data, "postgresql"));
-        }
-
-        return databases;
     }
 
     /// <summary>True if a storage could not be started.</summary>
@@ -88,7 +88,20 @@ internal sealed class Databases : IAsyncDisposable
             );
     }
 
-    private async Task StartPostgreSqlAsync(string name, string data)
+    private async Task StartEtcdAsync(string name, string data)
+    {
+        if (ServerProcess.Find("etcd") is not { } command)
+        {
+            Missing.Add($"{name} (apt-get install etcd-server)");
+            return;
+        }
+
+        var cluster = await EtcdCluster.StartAsync(command, data);
+        _servers.Add(cluster);
+        Storages.Add(new StorageSettings(StorageKind.Etcd, name, cluster.Leader));
+    }
+
+    private async Task StartPostgreSqlAsync(string name, string data, bool hasStandby)
     {
         if (!PostgreSqlServer.CanStart)
         {
@@ -98,6 +111,11 @@ internal sealed class Databases : IAsyncDisposable
 
         var server = await PostgreSqlServer.StartAsync(data);
         _servers.Add(server);
+        if (hasStandby)
+        {
+            _servers.Add(await server.StartStandbyAsync($"{data}-second"));
+        }
+
         Storages.Add(new StorageSettings(StorageKind.PostgreSql, name, server.Connection));
         Reminders[name] = services =>
             services.UseAdoNetReminderService(builder =>

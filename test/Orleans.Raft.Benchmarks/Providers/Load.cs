@@ -11,6 +11,11 @@ internal sealed record Load(IStore Store, bool IsRead, int Callers)
     /// <summary>Runs the closed loops for a time.</summary>
     public Task<Sample> MeasureAsync(TimeSpan duration)
     {
+        if (Store is ProcessStore elsewhere)
+        {
+            return elsewhere.MeasureAsync(IsRead, Callers, duration);
+        }
+
         var began = Stopwatch.GetTimestamp();
         return MeasureAsync(() => Stopwatch.GetElapsedTime(began) >= duration);
     }

@@ -2,12 +2,13 @@ using System.Globalization;
 using System.Text;
 using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Provider;
+using Orleans.Raft.Benchmarks.Silos;
 
 namespace Orleans.Raft.Benchmarks.Providers;
 
 /// <summary>
-/// The comparison of the README: the same grain over Orleans' providers and over Raft, and beside them what people
-/// build on DotNext or etcd, all on one machine and one disk, in rounds that go through all of them.
+/// The comparison of the README: the same grain over Orleans' providers, etcd and Raft, and beside them what people
+/// build on DotNext, all on one machine and one disk, in rounds that go through all of them.
 /// </summary>
 internal sealed class ProvidersBenchmark : IBenchmark
 {
@@ -16,7 +17,6 @@ internal sealed class ProvidersBenchmark : IBenchmark
     public const int ValueBytes = 256;
 
     private const string Peer = "redis-synced";
-    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(10);
 
     private static readonly (string Name, string GrainType, string Durability)[] GrainStores =
     [
@@ -24,6 +24,8 @@ internal sealed class ProvidersBenchmark : IBenchmark
         ("redis", "redis-state", "none at once: in one server's memory, a snapshot now and then (its default)"),
         (Peer, "redis-synced-state", "fsynced by one server (`appendfsync always`)"),
         ("postgresql", "postgresql-state", "fsynced by one server (its default)"),
+        ("postgresql-standby", "postgresql-standby-state", "fsynced by a server and its synchronous standby"),
+        ("etcd", "etcd-state", "fsynced by a majority of three members"),
         ("raft", "raft-state", "fsynced by a majority of three silos"),
         ("raft-placed", "raft-placed-state", "as raft; grains with `[RaftPlacement]`"),
         ("raft-64", "raft-64-state", "as raft; 64 groups"),
@@ -38,7 +40,7 @@ internal sealed class ProvidersBenchmark : IBenchmark
     public string Description =>
         "Writes and reads with memory, Redis, PostgreSQL, DotNext, etcd and Raft in one run "
         + "[--only raft,raft-placed,raft-64,raft-256,redis-synced] [--calls writes|reads] "
-        + "[--callers 1,64,256] [--groups 16] [--counts] [--types]";
+        + "[--callers 1,64,256] [--groups 16] [--processes] [--warm-up 30] [--counts] [--types]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
@@ -48,28 +50,36 @@ internal sealed class ProvidersBenchmark : IBenchmark
         var measured = new Dictionary<Load, List<Sample>>();
         var stores = new List<IStore>();
         await using var databases = await Databases.StartAsync(arguments.DataDirectory, IsWanted);
-        await using var cluster = await BenchmarkCluster.StartAsync(
-            arguments.DataDirectory,
-            groups,
-            inMemory: false,
-            silo =>
-            {
-                databases.AddTo(silo);
-                foreach (var (name, count) in ManyGroups.Where(provider => IsWanted(provider.Key)))
-                {
-                    silo.AddRaftGrainStorage(name, options => options.Groups = count);
-                }
-            }
-        );
+        var storages = StoragesOf(databases, groups, IsWanted);
+        var data = arguments.DataDirectory;
+        await using var processes = HasProcesses(arguments)
+            ? new SiloCluster(data, hasProcessPerSilo: true, storages)
+            : null;
+        await using var cluster = processes is null
+            ? await BenchmarkCluster.StartAsync(data, (_, silo) => storages.ForEach(storage => storage.AddTo(silo)))
+            : null;
+        await (processes?.StartAsync(SiloCluster.First) ?? Task.CompletedTask);
         try
         {
-            await AddStoresAsync(stores, IsWanted, databases, cluster, arguments.DataDirectory);
-            var loads = LoadsOf(stores, arguments);
-            foreach (var store in stores)
+            stores.AddRange(
+                GrainStores
+                    .Where(store => IsWanted(store.Name) && !databases.IsMissing(store.Name))
+                    .Select(
+                        IStore (store) =>
+                            processes is null
+                                ? new GrainStore(store.Name, store.Durability, store.GrainType, cluster!.Grains)
+                                : new ProcessStore(store.Name, store.Durability, store.GrainType, processes)
+                    )
+            );
+
+            // DotNext's members would run in this process, and so not be comparable with silos in their own.
+            if (IsWanted("dotnext") && processes is null)
             {
-                await WarmUpAsync(store);
+                stores.Add(await DotNextStore.StartAsync(Path.Combine(data, "dotnext")));
             }
 
+            var loads = LoadsOf(stores, arguments);
+            await WarmUpAsync(loads, WarmUp.LeastOf(arguments));
             var turns = arguments.Rest.Contains("--turns") ? new Turns(rounds * loads.Length) : null;
             for (var round = 1; round <= rounds; round++)
             {
@@ -82,7 +92,7 @@ internal sealed class ProvidersBenchmark : IBenchmark
                 }
             }
 
-            return Print(loads, measured, databases.Missing, groups, rounds, seconds);
+            return Print(loads, measured, databases.Missing, groups, rounds, seconds, processes is not null);
         }
         finally
         {
@@ -95,33 +105,23 @@ internal sealed class ProvidersBenchmark : IBenchmark
         bool IsWanted(string name) => only?.Contains(name, StringComparer.Ordinal) ?? !ManyGroups.ContainsKey(name);
     }
 
-    private static async Task AddStoresAsync(
-        List<IStore> stores,
-        Func<string, bool> isWanted,
-        Databases databases,
-        BenchmarkCluster cluster,
-        string data
-    )
+    private static bool HasProcesses(BenchmarkArguments arguments)
     {
-        stores.AddRange(
-            GrainStores
-                .Where(store => isWanted(store.Name) && !databases.IsMissing(store.Name))
-                .Select(store => new GrainStore(store.Name, store.Durability, store.GrainType, cluster.Grains))
-        );
-        if (isWanted("dotnext"))
-        {
-            stores.Add(await DotNextStore.StartAsync(Path.Combine(data, "dotnext")));
-        }
-
-        if (isWanted("etcd") && await EtcdStore.StartAsync(Path.Combine(data, "etcd")) is { } etcd)
-        {
-            stores.Add(etcd);
-        }
-        else if (isWanted("etcd"))
-        {
-            databases.Missing.Add("etcd (apt-get install etcd-server)");
-        }
+        var hasProcesses = arguments.Rest.Contains("--processes");
+        return hasProcesses && arguments.Rest.Any(static word => word is "--counts" or "--types")
+            ? throw new ArgumentException("--counts and --types observe this process. Leave out --processes.")
+            : hasProcesses;
     }
+
+    private static List<StorageSettings> StoragesOf(Databases databases, int groups, Func<string, bool> isWanted) =>
+        [
+            new(StorageKind.Memory, "memory"),
+            new(StorageKind.Raft, "raft", $"{groups}"),
+            .. databases.Storages,
+            .. ManyGroups
+                .Where(provider => isWanted(provider.Key))
+                .Select(static provider => new StorageSettings(StorageKind.Raft, provider.Key, $"{provider.Value}")),
+        ];
 
     // Neighbours in a round have the same number of callers, so that a ratio compares the same moment.
     private static Load[] LoadsOf(List<IStore> stores, BenchmarkArguments arguments)
@@ -167,28 +167,34 @@ internal sealed class ProvidersBenchmark : IBenchmark
         return sample;
     }
 
-    // All keys are written once, so that their grains are active and their states exist; then the load goes on until
-    // the code that it runs through is compiled for good.
-    private static async Task WarmUpAsync(IStore store)
+    // A store's reads and writes share most of their code, and so do the stores. Only the first load, and the first of
+    // Raft with its much larger code, have the full minimum time.
+    private static async Task WarmUpAsync(Load[] loads, TimeSpan least)
     {
-        var next = -1;
-        await Task.WhenAll(
-            Enumerable
-                .Range(0, 64)
-                .Select(async _ =>
-                {
-                    for (var key = Interlocked.Increment(ref next); key < Keys; key = Interlocked.Increment(ref next))
-                    {
-                        await store.WriteAsync(key);
-                    }
-                })
-        );
-        await new Load(store, IsRead: false, 64).MeasureAsync(WarmUp);
-        if (store.HasReads)
+        foreach (var store in loads.Select(static load => load.Store).Distinct())
         {
-            await new Load(store, IsRead: true, 64).MeasureAsync(WarmUp);
+            await (store is ProcessStore elsewhere ? elsewhere.WriteAllAsync() : WriteAllAsync(store));
+        }
+
+        Load[] kinds = [.. loads.Select(static load => load with { Callers = 64 }).Distinct()];
+        var firstOfRaft = kinds.FirstOrDefault(static load =>
+            load.Store.Name.StartsWith("raft", StringComparison.Ordinal)
+        );
+        foreach (var load in kinds)
+        {
+            await WarmUp.UntilFlatAsync(
+                $"{load}",
+                load == kinds[0] || load == firstOfRaft ? least : least / 3,
+                async window => (await load.MeasureAsync(window)).PerSecond
+            );
         }
     }
+
+    // Afterwards all grains are active, and their states exist.
+    private static Task WriteAllAsync(IStore store) =>
+        Parallel.ForAsync(0, Keys, new ParallelOptions { MaxDegreeOfParallelism = 64 }, async (key, _) =>
+            await store.WriteAsync(key)
+        );
 
     private static string Print(
         Load[] loads,
@@ -196,7 +202,8 @@ internal sealed class ProvidersBenchmark : IBenchmark
         List<string> missing,
         int groups,
         int rounds,
-        double seconds
+        double seconds,
+        bool hasProcesses
     )
     {
         var callers = loads.Select(static load => load.Callers).Distinct().ToArray();
@@ -205,7 +212,9 @@ internal sealed class ProvidersBenchmark : IBenchmark
             ## Beside other stores
 
             Closed loops over {Keys:N0} grains with {ValueBytes} random bytes; raft with {groups} groups and default options.
-            {WarmUp.TotalSeconds} s of warm-up, {rounds} rounds of {seconds} s.
+            {SiloCluster.Describe(
+                hasProcesses
+            )} After a warm-up until the rate is flat, there are {rounds} rounds of {seconds} s.
             Calls a second (ratio to {Peer}), p99 in ms.
 
             | store | durable when a write returns | callers: {string.Join(" | ", callers)} |

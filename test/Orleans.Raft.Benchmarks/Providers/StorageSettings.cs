@@ -1,5 +1,7 @@
 using System.Globalization;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
+using Orleans.Storage;
 using StackExchange.Redis;
 
 namespace Orleans.Raft.Benchmarks.Providers;
@@ -10,6 +12,7 @@ internal enum StorageKind
     Raft,
     Redis,
     PostgreSql,
+    Etcd,
 }
 
 /// <summary>A grain storage, in a form that can be passed to another process.</summary>
@@ -30,6 +33,11 @@ internal sealed record StorageSettings(StorageKind Kind, string Name, string Set
             ),
             StorageKind.PostgreSql => silo.AddAdoNetGrainStorage(Name, options =>
                 (options.Invariant, options.ConnectionString) = ("Npgsql", Setting)
+            ),
+            StorageKind.Etcd => silo.ConfigureServices(services =>
+                services.AddKeyedSingleton<IGrainStorage>(Name, (provider, _) =>
+                    new EtcdGrainStorage(Setting, provider.GetRequiredService<IGrainStorageSerializer>())
+                )
             ),
         };
 }

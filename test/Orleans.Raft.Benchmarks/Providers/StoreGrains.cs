@@ -35,3 +35,14 @@ internal sealed class Raft64StateGrain([PersistentState("state", "raft-64")] IPe
 [GrainType("raft-256-state")]
 internal sealed class Raft256StateGrain([PersistentState("state", "raft-256")] IPersistentState<BenchmarkState> state)
     : StateGrain(state);
+
+/// <summary>State in a PostgreSQL whose commits wait until a standby has synced them too.</summary>
+[GrainType("postgresql-standby-state")]
+internal sealed class StandbyStateGrain(
+    [PersistentState("state", "postgresql-standby")] IPersistentState<BenchmarkState> state
+) : StateGrain(state);
+
+/// <summary>State in three members of etcd.</summary>
+[GrainType("etcd-state")]
+internal sealed class EtcdStateGrain([PersistentState("state", "etcd")] IPersistentState<BenchmarkState> state)
+    : StateGrain(state);
