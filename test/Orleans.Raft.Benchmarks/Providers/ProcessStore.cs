@@ -28,17 +28,9 @@ internal sealed class ProcessStore(string name, string durability, string grainT
         );
     }
 
-    // One caller goes through the keys in order.
+    /// <summary>Writes each key once.</summary>
     public async Task WriteAllAsync() =>
-        Checked(
-            await silos.MeasureAsync(
-                OrderOf(isRead: false, callers: 1) with
-                {
-                    Calls = ProvidersBenchmark.Keys,
-                },
-                silos: SiloCluster.First[..1]
-            )
-        );
+        Checked(await silos.MeasureAsync(OrderOf(isRead: false, callers: 64) with { Calls = ProvidersBenchmark.Keys }));
 
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 

@@ -59,7 +59,9 @@ internal sealed class SiloLoad
         while (!_isEnding && NextNumber() is var number && !(number >= _order.Calls))
         {
             // As in one process, each caller of grains goes through its own share of them.
-            var key = _order.Operation is Operation.GrainWrite or Operation.GrainRead ? own : KeyOf(number, random);
+            var key = _order is { Operation: Operation.GrainWrite or Operation.GrainRead, Calls: null }
+                ? own
+                : KeyOf(number, random);
             own = own + _order.Callers < _order.Keys ? own + _order.Callers : caller;
             var attempts = _order.Calls is null ? 1 : MostAttempts;
             while (!await TryCallAsync(key, Stopwatch.GetTimestamp()) && --attempts > 0)
@@ -125,7 +127,8 @@ internal sealed class SiloLoad
     private long NextNumber() => ((Interlocked.Increment(ref _started) - 1) * _order.Shares) + _order.Share;
 
     private long KeyOf(long number, Random random) =>
-        _order.FirstKey + (_order.Operation == Operation.Insert ? number : random.NextInt64(_order.Keys));
+        _order.FirstKey
+        + (_order.Operation is Operation.Insert or Operation.GrainWrite ? number : random.NextInt64(_order.Keys));
 
     // Neighboring seeds would give related sequences, so they are hashed.
     private Random RandomOf(int caller) =>
