@@ -48,6 +48,7 @@ internal static class EngineSizes
             StateMemoryBytes = options.StateMemory.Chosen
                 ?? Math.Max(state, Math.Min(4 * writeBuffer, RaftEngineOptions.DefaultStateMemoryBytes)),
             StateWriteBufferBytes = writeBuffer,
+            StateCompactionBytesPerSecond = options.StateCompactionBytesPerSecond,
             StateFileBytes = file,
             StatePendingBytes = Size(memory / 64, 8 * MiB, StateOverlay.DefaultMaxBytes),
 

@@ -131,6 +131,16 @@ public sealed class RaftEngineOptions
     }
 
     /// <summary>
+    /// Bytes per second that the state store's compactions may read, and so about what they write. The limit leaves the
+    /// disk time for the log's fsyncs, for which every write waits. Set it to half of the volume's throughput. If
+    /// compactions fall behind, callers are slowed down.
+    /// </summary>
+    /// <value>
+    /// Defaults to null: 64 MiB for each processor, which all silos of the process share. At least 64 KiB.
+    /// </value>
+    public long? StateCompactionBytesPerSecond { get; set; }
+
+    /// <summary>
     /// Space kept free on the data directory's volume. With less free space the silo rejects writes, cuts its logs,
     /// and hands its leadership to silos that have room. It resumes by itself when space is free again. The membership
     /// table may use the reserve, so that the silo can still restart.
@@ -155,6 +165,7 @@ public sealed class RaftEngineOptions
         Check(nameof(ReserveBytes), ReserveBytes, 0, long.MaxValue);
         Check(nameof(StateMemoryBytes), StateMemoryBytes, 4 << 20, long.MaxValue);
         Check(nameof(StateWriteBufferBytes), StateWriteBufferBytes, 64 << 10, StateMemoryBytes);
+        Check(nameof(StateCompactionBytesPerSecond), StateCompactionBytesPerSecond ?? 64 << 10, 64 << 10, 1L << 40);
         Check(nameof(IdleMark), IdleMark.Ticks, TimeSpan.TicksPerMillisecond, TimeSpan.TicksPerHour);
     }
 

@@ -25,12 +25,21 @@ internal sealed class RocksHandles : IDisposable
     private const int Level0Slowed = 32;
     private const int Level0Stopped = 48;
 
+    // Debt begins above what gathers during one compaction, and is at its most just before RocksDB slows writes down
+    // itself, which it does abruptly: at Level0Slowed, and at 64 GiB of pending compactions.
+    private const int Level0Free = 14;
+    private const int Level0Most = Level0Slowed - 2;
+    private const int PendingFilesFree = 128;
+    private const int PendingFilesMost = 768;
+
+    private readonly long _fileBytes;
     private readonly Cache _cache;
     private IntPtr _bufferManager;
 
     public RocksHandles(RaftEngineOptions options)
     {
         RocksLibrary.EnsureLoaded();
+        _fileBytes = options.StateFileBytes;
         _cache = Cache.CreateLru((ulong)options.StateMemoryBytes);
         var table = new BlockBasedTableOptions()
             .SetBlockCache(_cache)
@@ -60,6 +69,7 @@ internal sealed class RocksHandles : IDisposable
             .SetBlockBasedTableFactory(table);
 
         Native.Instance.rocksdb_options_set_max_background_jobs(Options.Handle, RocksThreads.Jobs);
+        CompactionRate.Limit(Options, options.StateCompactionBytesPerSecond);
 
         // Otherwise a new manifest claims 4 MiB at once, which a store that opens on a full volume needs for its log.
         Native.Instance.rocksdb_options_set_manifest_preallocation_size(Options.Handle, ManifestStep);
@@ -88,6 +98,15 @@ internal sealed class RocksHandles : IDisposable
     public DbOptions Options { get; }
 
     public FlushOptions FlushOptions { get; }
+
+    /// <summary>The database's debt, from 0 to 1 (<see cref="IStateDebt"/>).</summary>
+    /// <param name="level0">Files in level 0.</param>
+    /// <param name="pendingBytes">Bytes that compactions have to rewrite until all levels have their sizes.</param>
+    public double DebtOf(long level0, long pendingBytes) =>
+        Math.Max(
+            IStateDebt.Between(level0, Level0Free, Level0Most),
+            IStateDebt.Between((double)pendingBytes / _fileBytes, PendingFilesFree, PendingFilesMost)
+        );
 
     public void Dispose()
     {

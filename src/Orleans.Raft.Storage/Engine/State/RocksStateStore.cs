@@ -278,7 +278,10 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
         using var use = _gate.Enter();
         try
         {
-            return _database.Get(whole, null, options);
+            var began = Stopwatch.GetTimestamp();
+            var value = _database.Get(whole, null, options);
+            _speed.OnRead(began);
+            return value;
         }
         catch (RocksDbException e)
         {

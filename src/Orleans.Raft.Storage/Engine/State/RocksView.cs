@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
@@ -50,7 +51,10 @@ internal sealed partial class RocksStateStore
                 .SetIterateUpperBound(to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to))
                 .SetFillCache(!from.IsEmpty);
             using var iterator = store._database.NewIterator(null, reading);
-            for (iterator.Seek(RowKey(from)); iterator.Valid(); iterator.Next())
+            var began = Stopwatch.GetTimestamp();
+            iterator.Seek(RowKey(from));
+            store._speed.OnRead(began);
+            for (; iterator.Valid(); iterator.Next())
             {
                 yield return new StateRow(iterator.GetKeySpan()[StateKeys.PrefixSize..].ToArray(), iterator.Value());
             }

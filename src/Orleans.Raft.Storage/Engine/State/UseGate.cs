@@ -11,13 +11,16 @@ internal sealed class UseGate(string what)
     private bool _isClosed;
 
     /// <summary>Admits a call, which leaves by disposing the result, once.</summary>
-    public Use Enter()
+    public Use Enter() => TryEnter() ?? throw new ObjectDisposedException(what);
+
+    /// <summary>The same, with null once the gate is closed.</summary>
+    public Use? TryEnter()
     {
         lock (_lock)
         {
             if (_isClosed)
             {
-                throw new ObjectDisposedException(what);
+                return null;
             }
 
             _users++;

@@ -1,0 +1,34 @@
+using System.Diagnostics;
+
+namespace Orleans.Raft.Storage.Engine;
+
+/// <summary>
+/// Tells whether reads wait for the disk, from the share of slow ones among the recent ones. An average time would not
+/// do: on busy processors, a rare read takes milliseconds without any disk. Threads update the share without a lock,
+/// since a lost sample does no harm.
+/// </summary>
+internal sealed class ReadSpeed
+{
+    private const double Weight = 1.0 / 128;
+    private const double SlowFrom = 1.0 / 20;
+    private const double QuickFrom = 1.0 / 100;
+
+    private static readonly TimeSpan SlowRead = TimeSpan.FromMicroseconds(200);
+
+    // A store that has just opened has nothing in its cache.
+    private double _share = SlowFrom;
+
+    /// <summary>True while a notable part of the recent reads was slow.</summary>
+    public bool IsSlow { get; private set; } = true;
+
+    /// <summary>A read that began at this timestamp has ended.</summary>
+    public void OnRead(long began) => Add(Stopwatch.GetElapsedTime(began));
+
+    /// <summary>A read has taken so long.</summary>
+    public void Add(TimeSpan time)
+    {
+        // The floor keeps the share from becoming a denormal number, with which arithmetic is slow.
+        var share = _share = Math.Max(1e-6, _share + (((time >= SlowRead ? 1 : 0) - _share) * Weight));
+        IsSlow = share >= (IsSlow ? QuickFrom : SlowFrom);
+    }
+}

@@ -1,0 +1,96 @@
+using RocksDbSharp;
+
+namespace Orleans.Raft.Storage.Engine;
+
+/// <content>What the store tells replicas about its load: how far compaction lags, and which reads are slow.</content>
+internal sealed partial class RocksStateStore : IStateDebt, IColdRows
+{
+    // Reads only memtables and cached blocks.
+    private const int CacheTier = 1;
+    private const long DebtMilliseconds = 200;
+
+    private readonly ReadOptions _cached = new ReadOptions().SetReadTier(CacheTier);
+    private readonly RowReaders _readers = new();
+    private readonly ReadSpeed _speed = new();
+    private volatile float _debt;
+
+    // When the debt is to be measured again; long.MaxValue during a measurement.
+    private long _debtDueAt;
+
+    /// <inheritdoc/>
+    public double Debt
+    {
+        get
+        {
+            // Measured on the pool, because RocksDB's properties wait for the database's lock.
+            var due = Volatile.Read(ref _debtDueAt);
+            if (
+                Environment.TickCount64 >= due
+                && Interlocked.CompareExchange(ref _debtDueAt, long.MaxValue, due) == due
+            )
+            {
+                ThreadPool.UnsafeQueueUserWorkItem(static store => store.MeasureDebt(), this, preferLocal: false);
+            }
+
+            return _debt;
+        }
+    }
+
+    /// <inheritdoc/>
+    public bool IsSlow => _speed.IsSlow;
+
+    /// <inheritdoc/>
+    public bool TryReadAside(Action read) => _readers.TryRun(read);
+
+    /// <inheritdoc/>
+    public unsafe bool IsCached(long generation, ReadOnlySpan<byte> key)
+    {
+        if (_overlay.Find(generation) is { } pending && pending.TryGet(key, mayShare: true, out _))
+        {
+            _speed.Add(TimeSpan.Zero);
+            return true;
+        }
+
+        Span<byte> whole =
+            key.Length <= ShortKey
+                ? stackalloc byte[StateKeys.PrefixSize + key.Length]
+                : new byte[StateKeys.PrefixSize + key.Length];
+        StateKeys.WriteRow(whole, generation, key);
+        using var use = _gate.Enter();
+        fixed (byte* bytes = whole)
+        {
+            // The native call, because the wrapper would throw for each row that needs the disk.
+            var native = Native.Instance;
+            var row = native.rocksdb_get_pinned(
+                _database.Handle,
+                _cached.Handle,
+                bytes,
+                (nuint)whole.Length,
+                out var error
+            );
+            native.rocksdb_pinnableslice_destroy(row);
+            native.rocksdb_free(error);
+            return error == IntPtr.Zero;
+        }
+    }
+
+    private void MeasureDebt()
+    {
+        // A closed store is not measured again.
+        if (_gate.TryEnter() is not { } use)
+        {
+            return;
+        }
+
+        using (use)
+        {
+            _debt = (float)
+                _handles.DebtOf(
+                    ReadNumber("rocksdb.num-files-at-level0"),
+                    ReadNumber("rocksdb.estimate-pending-compaction-bytes")
+                );
+        }
+
+        Volatile.Write(ref _debtDueAt, Environment.TickCount64 + DebtMilliseconds);
+    }
+}

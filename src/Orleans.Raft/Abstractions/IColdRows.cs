@@ -1,0 +1,14 @@
+namespace Orleans.Raft;
+
+/// <summary>A state store whose reads may wait for a disk, and which has threads for such reads.</summary>
+internal interface IColdRows
+{
+    /// <summary>True while a notable part of the recent reads has waited for the disk.</summary>
+    bool IsSlow { get; }
+
+    /// <summary>True if the row, or the fact that there is none, can be read without the disk.</summary>
+    bool IsCached(long generation, ReadOnlySpan<byte> key);
+
+    /// <summary>Runs a read, which must not throw, on one of the store's threads. False if too many wait.</summary>
+    bool TryReadAside(Action read);
+}
