@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Reminders;
 /// every replica comes to the same verdict. In families that place reminders by slots, the group refuses reminders in
 /// slots that it does not own (docs/safety.md#finding-groups).
 /// </summary>
-internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMachine
+internal sealed class ReminderStateMachine(GroupOrigin origin) : IKeyedStateMachine
 {
     // Null in older families: their verdicts must stay what they were, since logs are applied again.
     private readonly StoredFacts? _facts = origin.SlotRule is SlotRule.State ? null : new StoredFacts(origin);
@@ -36,6 +36,18 @@ internal sealed class ReminderStateMachine(GroupOrigin origin) : IStoredStateMac
                 ? Answer(rows, decoded)
                 : ReminderAnswer.Of(ReminderVerdict.Malformed)
         ).Encode();
+
+    /// <inheritdoc/>
+    public byte[]? RowOf(ReadOnlyMemory<byte> command) =>
+        ReminderCommand.TryDecode(command, out var decoded) && decoded.Kind is not ReminderCommandKind.Upsert
+            ? decoded.Key.ToArray()
+            : null;
+
+    /// <inheritdoc/>
+    public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
+        ReminderQuery.TryDecode(query, out var decoded) && (decoded.IsExport || decoded.View != Guid.Empty)
+            ? QueryReach.Page
+            : QueryReach.Ranges;
 
     private ReminderAnswer Answer(IStateReader rows, in ReminderQuery query)
     {

@@ -4,7 +4,7 @@ namespace Orleans.Raft.Tests.Hosting;
 /// A state store in memory that can fall behind: what is written then is neither seen nor done until it is let go, in
 /// order. A crash loses it.
 /// </summary>
-internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore
+internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, IStateDebt, IColdRows
 {
     private readonly Queue<(Func<ValueTask> Write, TaskCompletionSource Done)> _held = new();
 
@@ -17,6 +17,16 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore
 
     /// <summary>True while what comes waits.</summary>
     public bool IsLate { get; set; }
+
+    public double Debt { get; set; }
+
+    /// <summary>Says of a row's key whether it is on the disk only; null while reads are quick.</summary>
+    public Func<byte[], bool>? IsCold { get; set; }
+
+    /// <summary>Reads that wait for the disk, until the test runs them.</summary>
+    public Queue<Action> Aside { get; } = new();
+
+    bool IColdRows.IsSlow => IsCold is not null;
 
     /// <summary>True while no row can be read.</summary>
     public bool IsDamaged { get; set; }
@@ -45,6 +55,14 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore
         IsDamaged
             ? throw new CorruptionException("state/000012.sst", 0, "a row", "a block checksum mismatch")
             : inner.Get(generation, key);
+
+    bool IColdRows.IsCached(long generation, ReadOnlySpan<byte> key) => !IsCold!(key.ToArray());
+
+    bool IColdRows.TryReadAside(Action read)
+    {
+        Aside.Enqueue(read);
+        return true;
+    }
 
     public ValueTask WriteAsync(StateBatch batch) => Enqueue(() => inner.WriteAsync(batch));
 

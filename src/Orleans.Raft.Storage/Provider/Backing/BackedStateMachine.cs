@@ -40,7 +40,7 @@ internal sealed partial class BackedStateMachine(
     ILogger logger,
     bool keepsPayloads = false,
     int largest = int.MaxValue
-) : IProjectedStateMachine
+) : IProjectedStateMachine, IKeyedStateMachine
 {
     /// <summary>Maximum number of parallel storage calls for one batch, page or search.</summary>
     private const int Parallelism = 16;
@@ -82,6 +82,12 @@ internal sealed partial class BackedStateMachine(
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
         _machine.Apply(rows, position, command);
+
+    /// <inheritdoc/>
+    public byte[]? RowOf(ReadOnlyMemory<byte> command) => _machine.RowOf(command);
+
+    /// <inheritdoc/>
+    public QueryReach ReachOf(ReadOnlyMemory<byte> query) => _machine.ReachOf(query);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Query(IStateReader rows, ReadOnlyMemory<byte> query) =>

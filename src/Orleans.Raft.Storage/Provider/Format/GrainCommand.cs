@@ -156,6 +156,15 @@ internal readonly record struct GrainCommand(
             && (!isWrite || checksum == ChecksumOf(payload.Span));
     }
 
+    /// <summary>The key of a command, without any check of the rest; empty if the bytes have none.</summary>
+    public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> bytes)
+    {
+        var reader = new ByteReader(bytes);
+        reader.Bytes(FixedSize - 1 - sizeof(int));
+        ReadExpectation(ref reader);
+        return reader.Bytes();
+    }
+
     private static Expectation ReadExpectation(ref ByteReader reader)
     {
         var flags = reader.Byte();

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// commands left them. So all replicas reach the same verdict, and two conflicting commands in one entry cannot both
 /// win (docs/safety.md#verdicts, #overlay).
 /// </summary>
-internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachine
+internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachine, IKeyedStateMachine
 {
     private readonly StoredFacts _facts = new(origin);
 
@@ -43,6 +43,20 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
                 GrainQueryKind.Export => Export((GenerationRows)rows, decoded).Encode(),
             }
             : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null).Encode();
+
+    /// <inheritdoc/>
+    public byte[]? RowOf(ReadOnlyMemory<byte> command) =>
+        GrainCommand.KeyOf(command) is { IsEmpty: false } key ? RecordRow.KeyOf(key.Span) : null;
+
+    /// <inheritdoc/>
+    public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
+        GrainQuery.TryDecode(query, out var decoded) && decoded.Kind is GrainQueryKind.Get
+            ? QueryReach.Row
+            : QueryReach.Page;
+
+    /// <inheritdoc/>
+    public byte[] RowOfQuery(ReadOnlyMemory<byte> query) =>
+        GrainQuery.TryDecode(query, out var decoded) ? RecordRow.KeyOf(decoded.Key.Span) : [];
 
     /// <summary>The record that a query reads, as the rows have it.</summary>
     public GrainAnswer Get(IStateReader rows, in GrainQuery query)

@@ -69,7 +69,39 @@ internal sealed partial class Replica
         }
     }
 
-    private Message? NextToApply() => _tasks is not null && _tasks.ToApply.TryDequeue(out var message) ? message : null;
+    private void QueueToApply(Message message)
+    {
+        var rows = _state.LoadRowsAsync(message.Entries.AsSpan());
+        Tasks.ToApply.Enqueue((message, rows));
+        if (!rows.IsCompleted)
+        {
+            // Any event will do: each burst applies what it can.
+            rows.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(() => PostAction(static () => { }));
+        }
+
+        if (message.Entries.Count > 0)
+        {
+            _entryBytes += (message.Entries[^1].Data.Length - _entryBytes) / 8;
+        }
+    }
+
+    private Message? NextToApply()
+    {
+        if (_tasks is null || !_tasks.ToApply.TryPeek(out var next))
+        {
+            return null;
+        }
+
+        if (!next.Rows.IsCompleted)
+        {
+            _applyingSince = _waitsForRows ? _applyingSince : _context.Clock.Now;
+            _waitsForRows = true;
+            return null;
+        }
+
+        _waitsForRows = false;
+        return _tasks.ToApply.Dequeue().Entries;
+    }
 
     private async Task AwaitAppliedAsync(ValueTask written, Message message)
     {

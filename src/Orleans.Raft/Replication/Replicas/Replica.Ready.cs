@@ -42,7 +42,7 @@ internal sealed partial class Replica
                         _tasks?.Proposals.OnCommitted(message.Entries[^1].Index);
                     }
 
-                    Tasks.ToApply.Enqueue(message);
+                    QueueToApply(message);
                 }
                 else
                 {

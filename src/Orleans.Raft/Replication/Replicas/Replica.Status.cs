@@ -95,6 +95,20 @@ internal sealed partial class Replica
             : null;
     }
 
+    /// <summary>
+    /// How long the replica has waited for the silo's state store, and the bytes of committed entries in its log that it
+    /// has yet to apply. Nothing for a replica that lags for a reason of its own. Roughly, from any thread.
+    /// </summary>
+    public (TimeSpan Wait, long Bytes) Behind(TimeSpan now) =>
+        _isAsleep || HasEnded || IsHanging || _applyBlockedReason is not null || _state.IsProjected
+            ? default
+            : (
+                StoreWait(now),
+                _confState.Voters.Contains(Id)
+                    ? Math.Max(0, Node.Committed - Volatile.Read(ref _applied)) * _entryBytes
+                    : 0
+            );
+
     /// <summary>The replica's report.</summary>
     /// <exception cref="RaftException">It has faulted or stopped.</exception>
     public Task<ReplicaReport> ReportAsync() => AskAsync(Report);
@@ -119,6 +133,9 @@ internal sealed partial class Replica
         };
     }
 
+    private TimeSpan StoreWait(TimeSpan now) =>
+        !_state.IsProjected && (_applying is not null || _waitsForRows) ? now - _applyingSince : TimeSpan.Zero;
+
     // True while committed entries can't be applied: the silo must be upgraded, or the backing storage exceeds
     // MaxBacklog or StallLimit.
     private bool IsApplyStalled => _applyBlockedReason is not null || StalledFor is not null;
@@ -132,13 +149,16 @@ internal sealed partial class Replica
         : null;
 
     private bool IsBackingStuck =>
-        _state.IsProjected && _applying is not null && _context.Clock.Now - _applyingSince > Silo.StallLimit;
+        _state.IsProjected
+        && (_applying is not null || _waitsForRows)
+        && _context.Clock.Now - _applyingSince > Silo.StallLimit;
 
     // A leader that is held up takes no more commands, so its lag does not show it. Read from any thread.
     private string? WhyStalled =>
         _applyBlockedReason
         ?? (
             IsBackingStuck ? $"is blocked by its backing storage: {_state.Refusal ?? "it does not answer"}"
+            : StoreWait(_context.Clock.Now) > 5 * Silo.StallLimit ? "is blocked by its silo's state store"
             : _state.IsFetching
                 ? $"is no full copy: {_state.Refusal ?? "it fetches the payloads that it lacks from the other replicas"}"
             : null

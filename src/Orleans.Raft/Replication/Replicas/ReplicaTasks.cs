@@ -18,8 +18,8 @@ internal sealed record ReplicaTasks(
     SnapshotReceiver Receiver
 )
 {
-    /// <summary>Committed entries that wait to be applied, in order.</summary>
-    public Queue<Message> ToApply { get; } = new();
+    /// <summary>Committed entries that wait to be applied, in order, and the loading of the rows they read.</summary>
+    public Queue<(Message Entries, Task Rows)> ToApply { get; } = new();
 
     /// <summary>The commands of the entry that is being applied.</summary>
     public List<Command> Commands { get; } = [];

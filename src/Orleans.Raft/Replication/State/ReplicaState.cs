@@ -70,6 +70,9 @@ internal abstract class ReplicaState(IStateStore store, long generation)
     /// </summary>
     public abstract ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command);
 
+    /// <summary>Brings the rows into memory that the commands of committed entries will read. Never fails.</summary>
+    public virtual Task LoadRowsAsync(ReadOnlySpan<Entry> entries) => Task.CompletedTask;
+
     /// <summary>A change of the group's members is in force.</summary>
     public virtual void OnConfigured(CommandPosition position, ConfChangeV2 change, ConfState members)
     {

@@ -18,7 +18,9 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     private readonly IStoredStateMachine _machine;
     private readonly IProjectedStateMachine? _projected;
     private readonly ReplicaHome _home;
-    private ReplicaPlace _place;
+    private readonly ColdRows? _cold;
+    private volatile ReplicaPlace _place;
+    private volatile bool _isStopped;
     private OpenViews? _views;
 
     // Made by the first change; it belongs to the store while a commit is under way.
@@ -37,6 +39,8 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     {
         _machine = machine;
         _projected = machine as IProjectedStateMachine;
+        _cold =
+            machine is IKeyedStateMachine keyed && store is IColdRows disk ? new ColdRows(keyed, store, disk) : null;
         _home = home;
         _place = PlaceOf(generation);
     }
@@ -104,7 +108,13 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
 
     /// <inheritdoc/>
     public override ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReadOnlyMemory<byte> query) =>
-        _projected is null ? base.QueryAsync(query) : _projected.QueryAsync(_place, query);
+        _projected is not null ? _projected.QueryAsync(_place, query)
+        : _cold?.AsideReach(Generation, query) is { } reach ? QueryAsideAsync(_cold, reach, query)
+        : base.QueryAsync(query);
+
+    /// <inheritdoc/>
+    public override Task LoadRowsAsync(ReadOnlySpan<Entry> entries) =>
+        _cold?.LoadAsync(Generation, entries) ?? Task.CompletedTask;
 
     /// <inheritdoc/>
     public override Task ForgetAsync(long generation, CancellationToken cancellationToken) =>
@@ -113,6 +123,7 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     /// <inheritdoc/>
     public override void Stop()
     {
+        _isStopped = true;
         Views.Stop();
         _projected?.Stop();
     }
@@ -231,6 +242,18 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     protected override void Load(IStateView view)
     {
         Sessions.Read(view);
+    }
+
+    private ValueTask<ReadOnlyMemory<byte>> QueryAsideAsync(ColdRows cold, QueryReach reach, ReadOnlyMemory<byte> query)
+    {
+        var place = _place;
+        var view = reach is QueryReach.Ranges ? Store.OpenView(Generation) : null;
+        var rows = view is null ? place.Rows : new GenerationRows(Store, Generation, this, view);
+        return cold.QueryAsync(
+            () => _machine.Query(rows, query),
+            view,
+            () => !_isStopped && ReferenceEquals(_place, place)
+        );
     }
 
     // A row that is replaced by one of similar size needs no hint: the writes themselves lead to compactions.

@@ -1,0 +1,30 @@
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// A state machine that can tell beforehand what its commands and queries will read, for <see cref="ColdRows"/>. Its
+/// queries may run on any thread, beside each other and beside commands. These members never throw.
+/// </summary>
+internal interface IKeyedStateMachine : IStoredStateMachine
+{
+    /// <summary>The key of the row that a command will read; null if it reads none.</summary>
+    byte[]? RowOf(ReadOnlyMemory<byte> command);
+
+    /// <summary>How much a query reads.</summary>
+    QueryReach ReachOf(ReadOnlyMemory<byte> query);
+
+    /// <summary>The key of the row that a query of <see cref="QueryReach.Row"/> reads.</summary>
+    byte[] RowOfQuery(ReadOnlyMemory<byte> query) => [];
+}
+
+/// <summary>How much a query reads.</summary>
+internal enum QueryReach
+{
+    /// <summary>One row that commands change.</summary>
+    Row,
+
+    /// <summary>Several rows or short ranges, which must be of one moment.</summary>
+    Ranges,
+
+    /// <summary>Many rows, in a single scan or from a view that the query holds itself.</summary>
+    Page,
+}
