@@ -24,6 +24,7 @@ internal sealed partial class RaftSilo
     private readonly CancellationTokenSource _stopping = new();
     private readonly UnstartedScheduler _unstarted = new();
     private readonly ReplicaRequests _requests;
+    private readonly Admission _admission;
     private readonly ReplicaKeeper _keeper;
     private readonly RestoredDirectory _restored;
     private readonly MarkKeeper _marks;
@@ -65,6 +66,8 @@ internal sealed partial class RaftSilo
         Peers = new PeerClient(settings, members, peers, AnswerItselfAsync);
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
+        Load = new LoadWatch(settings, states, groups, Channels, Successors);
+        _admission = new Admission(Load.DebtOf);
         Shared = ShareSettings();
         Replicas = new ReplicaFactory(
             Shared,
@@ -159,6 +162,9 @@ internal sealed partial class RaftSilo
 
     /// <summary>Watches the disk.</summary>
     public DiskWatch Disk { get; }
+
+    /// <summary>Measures how far the disk and the state store are behind.</summary>
+    public LoadWatch Load { get; }
 
     /// <summary>Cuts logs.</summary>
     public LogCompactor Compactor { get; }
@@ -411,6 +417,7 @@ internal sealed partial class RaftSilo
             MaxFrameBytes = _settings.MaxFrameBytes,
             WindowBytes = _settings.WindowBytes,
             Log = () => _restored.Sequences,
+            Load = () => Load.Own,
             OnShortOf = _restored.OnShortOf,
             HasAddress = peer => _members.Find(peer) is not null,
             IsEarlierCopy = (peer, store, introduced) =>
@@ -437,6 +444,8 @@ internal sealed partial class RaftSilo
         if (slot == 0)
         {
             var status = _store.GetStatus();
+            Load.Watch(status);
+            _admission.OnTick(Load.IsAnyInDebt);
             Disk.Watch(status);
             Compactor.OnTick(status);
             Router.WatchSilos(Channels);
@@ -478,7 +487,7 @@ internal sealed partial class RaftSilo
     private LeaderBalancer NewBalancer(TimeSpan interval)
     {
         var preferred = new PreferredGroups(_settings, Catalog, Groups, Channels, Peers, () =>
-            IsInService && Progress.Refusal is null && !Disk.IsStalled
+            IsInService && Progress.Refusal is null && !Disk.IsStalled && !Load.IsBehind
         );
         return new LeaderBalancer(preferred, _settings.Clock, interval);
     }
@@ -512,6 +521,7 @@ internal sealed partial class RaftSilo
             MaxBatchBytes = _settings.MaxEntryBytes,
             MaxRequestBytes = _settings.MaxRequestBytes,
             MaxWaiting = _settings.MaxWaiting,
+            Admission = family == CatalogGroups.MetaId.Name ? null : _admission,
             EntryFormatOf = family == CatalogGroups.MetaId.Name ? MetaCodec.EntryFormatOf : null,
             FirstRequest = ReplicaFactory.RandomNumber() >> 1,
             Metrics = _settings.Metrics,

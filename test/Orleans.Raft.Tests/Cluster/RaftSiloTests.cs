@@ -155,6 +155,50 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_leader_stays_while_all_disks_are_equally_slow_and_leaves_when_its_own_alone_is()
+    {
+        var leader = await LeaderAsync();
+        var others = _nodes.Values.Where(node => node != leader).ToList();
+        others.ForEach(node => node.Disk.Hang(TimeSpan.FromSeconds(2)));
+        leader.Disk.Hang();
+        var write = leader.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+        await UntilAsync(() => others.All(node => leader.Silo.Channels.Find(node.Name)?.PeerLoad?.DiskWait > 0));
+        leader.Disk.Hang(TimeSpan.FromSeconds(2));
+        await TicksAsync(leader);
+        Assert.Equal(0, leader.Replica.GivenAwayTerm);
+
+        others.ForEach(node => node.Disk.LetGo());
+        await UntilAsync(() => others.Any(node => node.Replica.IsLeader));
+        leader.Disk.LetGo();
+        await write;
+    }
+
+    [Fact]
+    public async Task A_leader_stays_while_all_state_stores_stall_and_leaves_when_its_own_alone_does()
+    {
+        var leader = await LeaderAsync();
+        var others = _nodes.Values.Where(node => node != leader).ToList();
+        others.ForEach(node => node.States.Debt = 1);
+        await UntilAsync(() => others.All(node => leader.Silo.Load.DebtOf(node.Name) == SiloLoad.MostDebt));
+        leader.States.Debt = 1;
+        await UntilAsync(() => leader.Silo.Load.Own.Debt == SiloLoad.MostDebt);
+        await TicksAsync(leader);
+        Assert.Equal(0, leader.Replica.GivenAwayTerm);
+
+        others[1].States.Debt = 0;
+        await UntilAsync(() => others[1].Replica.IsLeader);
+        Assert.True(leader.Silo.Load.IsBehind);
+    }
+
+    // Longer than a silo waits before it hands over.
+    private static async Task TicksAsync(Node node)
+    {
+        var ticks = 0;
+        node.Silo.Ticked += () => Interlocked.Increment(ref ticks);
+        await UntilAsync(() => Volatile.Read(ref ticks) >= 15);
+    }
+
+    [Fact]
     public async Task Idle_silos_tick_only_for_heartbeats_until_a_group_wakes_or_a_silo_is_lost()
     {
         // A late heartbeat may end the idleness just before the write does.
@@ -492,7 +536,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
             Silo = new RaftSilo(
                 settings,
                 Disk,
-                new MemoryStateStore(),
+                States,
                 this,
                 this,
                 this,
@@ -509,6 +553,8 @@ public sealed class RaftSiloTests : IAsyncLifetime
         public WatchedTime Time { get; } = new();
 
         public GatedLogStore Disk { get; } = new(new MemoryLogStore());
+
+        public LateStateStore States { get; } = new(new MemoryStateStore());
 
         public Replica Replica => Silo.Groups.ReplicaOf(CatalogGroups.MetaId)!;
 

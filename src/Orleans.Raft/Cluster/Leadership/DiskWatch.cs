@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
@@ -8,7 +9,8 @@ namespace Orleans.Raft.Cluster;
 /// Watches a disk that may hang, fill up or fail. While the disk hangs, this silo's leaders can still send, but can
 /// neither acknowledge nor apply; while it is full, they accept no commands. In both cases they hand leadership over
 /// before followers or callers have waited for long. When the disk has failed, every replica of the silo stops for
-/// good, and leaders announce that first.
+/// good, and leaders announce that first. A disk that is as slow as those of all other silos is busy and not faulty:
+/// leaders then stay, since a change would only add a pause.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="store">The log on the disk.</param>
@@ -21,6 +23,12 @@ internal sealed partial class DiskWatch(
     Successors successors
 )
 {
+    // A successor's disk must be this many times as quick.
+    private const int Quicker = 4;
+
+    // Election timeouts after which a disk is reported even if all others are as slow.
+    private const int LongestBusy = 5;
+
     private readonly ILogger _logger = settings.Logger;
 
     private readonly HandOverPolicy _policy = new(settings.ElectionTimeout / 2);
@@ -39,6 +47,9 @@ internal sealed partial class DiskWatch(
     /// </summary>
     public bool IsStalled => store.GetStatus().OldestPendingAge >= settings.ElectionTimeout / 2;
 
+    /// <summary>True while it is stalled, unless it is merely as busy as those of all other silos.</summary>
+    public bool IsHanging => IsStalled && !IsBusyLikeOthers(store.GetStatus().OldestPendingAge);
+
     /// <summary>Looks at the disk. Called with each tick.</summary>
     public void Watch(LogStoreStatus status)
     {
@@ -55,6 +66,11 @@ internal sealed partial class DiskWatch(
             return;
         }
 
+        if (_fullSince is null && IsBusyLikeOthers(status.OldestPendingAge))
+        {
+            return;
+        }
+
         var fullFor = now - (_fullSince ?? now);
         if (!_policy.IsOver(fullFor > status.OldestPendingAge ? fullFor : status.OldestPendingAge, now))
         {
@@ -67,7 +83,7 @@ internal sealed partial class DiskWatch(
             LogDiskHangs(settings.Silo, status.OldestPendingAge.TotalMilliseconds);
         }
 
-        HandOver(now);
+        HandOver(_fullSince is null ? QuickerThan(status.OldestPendingAge) : static _ => true, now);
     }
 
     /// <summary>The log or the state store has failed for good.</summary>
@@ -81,21 +97,22 @@ internal sealed partial class DiskWatch(
         }
     }
 
-    private void HandOver(TimeSpan now)
+    private static Func<SiloLoad, bool> QuickerThan(TimeSpan wait) =>
+        load => load.DiskWait < wait.TotalMilliseconds / Quicker;
+
+    private bool IsBusyLikeOthers(TimeSpan wait) =>
+        wait < LongestBusy * settings.ElectionTimeout && successors.AreAllAsLoaded(QuickerThan(wait));
+
+    private void HandOver(Func<SiloLoad, bool> isBetter, TimeSpan now)
     {
-        var leading = groups.All.Where(successors.Has).ToArray();
-        if (leading.Length > 0)
+        var reason = _fullSince is null ? "its silo's disk hangs" : "its silo's disk is full";
+        if (successors.HandOverAll(groups, isBetter, reason) > 0)
         {
             _policy.HandedOver(now);
         }
         else
         {
             _policy.Postpone(now);
-        }
-
-        foreach (var group in leading)
-        {
-            successors.HandOver(group, _fullSince is null ? "its silo's disk hangs" : "its silo's disk is full");
         }
     }
 

@@ -1,4 +1,5 @@
 using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
@@ -21,6 +22,27 @@ internal sealed class Successors(RaftSiloSettings settings, IClusterMembers memb
     public bool Has(GroupRuntime group) =>
         group.Replica is { IsLeader: true } && group.Descriptor.Members.Any(member => CanLead(member.Silo));
 
-    /// <summary>Makes this silo's replica hand leadership over.</summary>
-    public void HandOver(GroupRuntime group, string reason) => group.Replica?.PostHandOver(CanLead, reason);
+    /// <summary>True if there are peers that could take leadership, and the load of none of them is better.</summary>
+    public bool AreAllAsLoaded(Func<SiloLoad, bool> isBetter)
+    {
+        var loads = channels.Senders.Where(pair => CanLead(pair.Key)).Select(pair => pair.Value.PeerLoad).ToArray();
+        return loads.Length > 0 && !loads.Any(load => load is { } known && isBetter(known));
+    }
+
+    /// <summary>
+    /// Makes this silo's leaders hand over to silos with a better load. Returns how many have such a successor.
+    /// </summary>
+    public int HandOverAll(GroupRegistry groups, Func<SiloLoad, bool> isBetter, string reason)
+    {
+        var leaders = groups
+            .All.Where(group => group.Descriptor.Members.Any(member => IsEligible(member.Silo)))
+            .Select(static group => group.Replica)
+            .OfType<Replica>()
+            .Where(static replica => replica.IsLeader)
+            .ToList();
+        leaders.ForEach(replica => replica.PostHandOver(IsEligible, reason));
+        return leaders.Count;
+
+        bool IsEligible(string peer) => CanLead(peer) && channels.Find(peer)?.PeerLoad is { } load && isBetter(load);
+    }
 }

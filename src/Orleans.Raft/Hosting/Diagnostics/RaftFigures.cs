@@ -44,6 +44,12 @@ internal static class RaftFigures
             "Age of the oldest write to the log that is not durable yet.",
             () => store.GetStatus().OldestPendingAge.TotalMilliseconds
         );
+        metrics.Show(
+            "orleans-raft-state-debt",
+            "{point}",
+            "How near the state store is to stalling, from 0 to 100.",
+            () => silo.Load.Own.Debt
+        );
         metrics.ShowByPeer(
             "orleans-raft-lane-window",
             "By",

@@ -55,7 +55,7 @@ internal sealed class RaftHealthReporter(
             StoreFailure = raft.Disk.Failure,
             Shortage = status.Shortage,
             OldestWrite = status.OldestPendingAge,
-            IsStalled = raft.Disk.IsStalled,
+            IsStalled = raft.Disk.IsHanging,
             Faulted = faulted,
             LastingFaults = lasting,
             NotReady = notReady,

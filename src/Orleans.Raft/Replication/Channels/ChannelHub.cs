@@ -93,6 +93,9 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     /// <summary>The channel to a silo; null before the channels are open.</summary>
     public ChannelSender? To(string peer) => _open is { } open ? To(peer, open) : null;
 
+    /// <summary>The channel to a silo, if there is one already.</summary>
+    public ChannelSender? Find(string peer) => _senders.GetValueOrDefault(peer);
+
     /// <summary>Whether a silo answers on its channel.</summary>
     public bool IsAlive(string peer) => To(peer) is { SilentSince: null };
 

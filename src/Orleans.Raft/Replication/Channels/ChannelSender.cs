@@ -77,6 +77,7 @@ internal sealed class ChannelSender
     private StoreIdentity _peerIncarnation;
     private StoreIdentity _lastIncarnation;
     private volatile SiloPhase _peerPhase;
+    private SiloLoad _peerLoad;
     private TimeSpan _silentSince;
     private long _controlBytes;
     private bool _isFlushPosted;
@@ -155,6 +156,18 @@ internal sealed class ChannelSender
 
     /// <summary>How far the peer's shutdown has come, by the last batch of its present incarnation.</summary>
     public SiloPhase PeerPhase => _peerPhase;
+
+    /// <summary>The peer's load by its last batch; null while the channel is broken.</summary>
+    public SiloLoad? PeerLoad
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _peerIncarnation.IsDefault ? null : _peerLoad;
+            }
+        }
+    }
 
     /// <summary>Since when the peer has not answered; null while it does.</summary>
     public TimeSpan? SilentSince
@@ -286,6 +299,7 @@ internal sealed class ChannelSender
             SeePhase_NeedsGate(incarnation, (SiloPhase)header.FromPhase);
             _received.Add(incarnation, header, isRefused);
             _received.ShortOf = shortOf;
+            _peerLoad = header.FromLoad;
             var isFreed = !isRefused && TakeReceipt_NeedsGate(header.Receipt);
             if (isFreed && _peerIncarnation.IsDefault)
             {
@@ -506,6 +520,7 @@ internal sealed class ChannelSender
             ToOpenCounter = isNamed ? to.OpenCounter : 0,
             Session = _open.Session,
             FromPhase = (int)_settings.Phase(),
+            FromLoad = _settings.Load(),
             Receipt = isNamed ? receipt : default,
 
             // Read after the frames were queued, so it covers every write that they acknowledge.

@@ -70,6 +70,9 @@ internal sealed record ChannelSettings
     /// </summary>
     public Action<string, long> OnShortOf { get; init; } = static (_, _) => { };
 
+    /// <summary>How far this silo's disk and state store are behind; each batch carries it.</summary>
+    public Func<SiloLoad> Load { get; init; } = static () => default;
+
     /// <summary>How far this silo's shutdown has come; each batch carries it.</summary>
     public Func<SiloPhase> Phase { get; init; } = static () => SiloPhase.Running;
 

@@ -33,7 +33,7 @@ internal sealed partial class GroupClient
             return;
         }
 
-        while (Tasks.Queue.Count > 0 && Tasks.Batches.Count < _settings.MaxBatches)
+        while (Tasks.Queue.First?.Value.NotBefore <= now && Tasks.Batches.Count < _settings.MaxBatches)
         {
             if (!TrySendBatch_NeedsGate(now))
             {
@@ -78,7 +78,7 @@ internal sealed partial class GroupClient
         var bytes = 0;
         var attempts = 0;
         var most = _isProbing ? 1 : _settings.MaxBatchCommands;
-        while (Tasks.Queue.First is { } node && batch.Commands.Count < most)
+        while (Tasks.Queue.First is { } node && node.Value.NotBefore <= now && batch.Commands.Count < most)
         {
             if (batch.Commands.Count > 0 && bytes + node.Value.Data.Length > _settings.MaxBatchBytes)
             {
@@ -220,6 +220,7 @@ internal sealed partial class GroupClient
     {
         command.IsFinished = true;
         _waiting--;
+        _settings.Admission?.Count(-1, -command.Data.Length);
         _settings.Metrics.Proposed(_group.Name, outcome, _clock.Now - command.Deadline + _settings.Budget);
     }
 
@@ -354,6 +355,9 @@ internal sealed partial class GroupClient
         public ReadOnlyMemory<byte> Data { get; } = data;
 
         public TimeSpan Deadline { get; } = deadline;
+
+        /// <summary>Until then <see cref="Admission"/> holds it back.</summary>
+        public TimeSpan NotBefore { get; set; }
 
         public TaskCompletionSource<ReadOnlyMemory<byte>> Answer { get; } =
             new(TaskCreationOptions.RunContinuationsAsynchronously);

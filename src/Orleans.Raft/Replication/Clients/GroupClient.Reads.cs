@@ -68,14 +68,7 @@ internal sealed partial class GroupClient
         lock (_gate)
         {
             RefuseIfGivenUp_NeedsGate();
-            if (Tasks.Reads.Count >= _settings.MaxWaiting)
-            {
-                throw _settings.Errors.Busy(
-                    $"{_group}: {Tasks.Reads.Count} reads of this silo wait already; the limit is "
-                        + $"{_settings.MaxWaiting}. Try later."
-                );
-            }
-
+            AdmitRead_NeedsGate();
             read.Request = _nextRead++;
             Tasks.Reads.Add(read.Request, read);
             Tasks.ReadsToSend.Enqueue(read);
@@ -96,7 +89,7 @@ internal sealed partial class GroupClient
         {
             lock (_gate)
             {
-                _tasks?.Reads.Remove(read.Request);
+                Remove_NeedsGate(read);
             }
         }
     }
@@ -146,6 +139,7 @@ internal sealed partial class GroupClient
             {
                 case RefusalKind.None:
                     End_NeedsGate(read, "done");
+                    Tasks.ReadBacklog.OnAnswer();
                     read.By = by;
                     read.Answer.TrySetResult(answer);
                     break;
@@ -183,8 +177,16 @@ internal sealed partial class GroupClient
 
     private void End_NeedsGate(OpenRead read, string outcome)
     {
-        Tasks.Reads.Remove(read.Request);
-        _settings.Metrics.Read(_group.Name, outcome, _clock.Now - read.Deadline + _settings.Budget);
+        Remove_NeedsGate(read);
+        _settings.Metrics.Read(_group.Name, outcome, AgeOf(read.Deadline, _clock.Now));
+    }
+
+    private void Remove_NeedsGate(OpenRead read)
+    {
+        if (_tasks?.Reads.Remove(read.Request) is true)
+        {
+            _settings.Admission?.Count(-1, 0);
+        }
     }
 
     private void Refuse_NeedsGate(OpenRead read, string reason)
@@ -259,8 +261,10 @@ internal sealed partial class GroupClient
 
     private void OnReadTick_NeedsGate(TimeSpan now)
     {
+        var (first, grace) = (now + _settings.Budget, ResendGrace);
         foreach (var read in Tasks.Reads.Values)
         {
+            first = read.Deadline < first ? read.Deadline : first;
             if (now >= read.Deadline)
             {
                 End_NeedsGate(read, "unavailable");
@@ -272,7 +276,7 @@ internal sealed partial class GroupClient
                     )
                 );
             }
-            else if (now >= read.SendAgainAt)
+            else if ((read.To.IsNone ? now : now - grace) >= read.SendAgainAt)
             {
                 // A leader that is slow to answer a read still leads: commands must not look for another one because of
                 // it. If there is another one, the next replica's answer names it.
@@ -282,6 +286,8 @@ internal sealed partial class GroupClient
                 Tasks.ReadsToSend.Enqueue(read);
             }
         }
+
+        Tasks.ReadBacklog.OnTick(now, AgeOf(first, now), _settings.Budget);
     }
 
     private void RetryReads_NeedsGate(ReplicaId refusedBy)

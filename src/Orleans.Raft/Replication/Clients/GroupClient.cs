@@ -28,6 +28,9 @@ internal sealed partial class GroupClient : IGroupClientPort
     private ReplicaId _leader;
     private long _leaderTerm;
 
+    // The last term of which a leader was known.
+    private long _electedTerm;
+
     // The leader that was given up last, and of which term it was.
     private ReplicaId _givenUp;
     private long _givenUpTerm;
@@ -91,18 +94,12 @@ internal sealed partial class GroupClient : IGroupClientPort
     {
         cancellationToken.ThrowIfCancellationRequested();
         RefuseIfTooLarge(command);
-        var pending = new PendingCommand(command, _clock.Now + _settings.Budget);
+        var now = _clock.Now;
+        var pending = new PendingCommand(command, now + _settings.Budget);
         lock (_gate)
         {
             RefuseIfGivenUp_NeedsGate();
-            if (_waiting >= _settings.MaxWaiting)
-            {
-                throw _settings.Errors.Busy(
-                    $"{_group}: {_waiting} commands of this silo wait already; the limit is {_settings.MaxWaiting}. "
-                        + $"Nothing was done; try later."
-                );
-            }
-
+            pending.NotBefore = AdmitCommand_NeedsGate(command.Length, now);
             _waiting++;
             Tasks.ByDeadline.Enqueue(pending);
             Tasks.Queue.AddLast(pending);
@@ -128,9 +125,10 @@ internal sealed partial class GroupClient : IGroupClientPort
         {
             var now = _clock.Now;
             ExpireCommands_NeedsGate(now);
+            MeasureCommands_NeedsGate(now);
             for (var i = Tasks.Batches.Count - 1; i >= 0; i--)
             {
-                if (now >= Tasks.Batches[i].ResendAt)
+                if (now - ResendGrace >= Tasks.Batches[i].ResendAt)
                 {
                     Requeue_NeedsGate(Tasks.Batches[i]);
                     ForgetLeader_NeedsGate();
@@ -189,6 +187,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             if (!isExpired)
             {
                 Finish_NeedsGate(command, "done");
+                Tasks.CommandBacklog.OnAnswer();
                 command.Answer.TrySetResult(answer);
                 while (Tasks.ByDeadline.TryPeek(out var oldest) && oldest.IsFinished)
                 {
@@ -323,7 +322,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             reroute();
             RenewSession_NeedsGate();
             (_leader, _leaderTerm, _givenUp, _givenUpTerm) = (ReplicaId.None, 0, ReplicaId.None, 0);
-            _registerAgainAt = default;
+            (_registerAgainAt, _electedTerm) = (default, 0);
             _routes.NeedTicks();
         }
     }
@@ -391,6 +390,13 @@ internal sealed partial class GroupClient : IGroupClientPort
             // A replica may still name a deposed leader, and commands would bounce between the two as fast as the
             // network allows. The same leader in a new term is accepted at once.
             return;
+        }
+
+        if (term > _electedTerm)
+        {
+            _electedTerm = term;
+            _tasks?.CommandBacklog.OnElected(_clock.Now, _settings.Budget);
+            _tasks?.ReadBacklog.OnElected(_clock.Now, _settings.Budget);
         }
 
         _leader = leader;
@@ -505,6 +511,10 @@ internal sealed partial class GroupClient : IGroupClientPort
 
         /// <summary>Those of them that are to be sent, for the first time or again.</summary>
         public Queue<OpenRead> ReadsToSend { get; } = new();
+
+        public Backlog CommandBacklog { get; } = new();
+
+        public Backlog ReadBacklog { get; } = new();
 
         public bool IsEmpty =>
             ByDeadline.Count == 0 && Queue.Count == 0 && Numbered.Count == 0 && Batches.Count == 0 && Reads.Count == 0;

@@ -56,6 +56,9 @@ internal sealed record GroupClientSettings
     /// <summary>Commands waiting at once; more are refused.</summary>
     public int MaxWaiting { get; init; } = 100_000;
 
+    /// <summary>Holds commands back and rejects requests in an overload; null for a group that is exempt.</summary>
+    public Admission? Admission { get; init; }
+
     /// <summary>Where latencies are counted.</summary>
     public RaftMetrics Metrics { get; init; } = RaftMetrics.Unobserved;
 }

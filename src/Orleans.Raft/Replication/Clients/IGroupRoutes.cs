@@ -18,6 +18,9 @@ internal interface IGroupRoutes
     /// <summary>The replicas that requests can be sent to, the silo's own first.</summary>
     IReadOnlyList<ReplicaId> Replicas { get; }
 
+    /// <summary>The group's replicas with their silos.</summary>
+    IReadOnlyList<GroupMember> Members { get; }
+
     /// <summary>Sends to a replica, here or elsewhere. False when it can't be sent now.</summary>
     bool TrySend(ReplicaId replica, ChannelItemKind kind, long request, ReadOnlyMemory<byte> body);
 

@@ -66,6 +66,9 @@ internal enum RaftEvent
     /// <summary>It answers again.</summary>
     DiskAnswers = 181061,
 
+    /// <summary>The silo's state store can't keep up while others can, and its leaders hand over.</summary>
+    StateStoreStalls = 181092,
+
     /// <summary>The silo's disk has too little room for more commands.</summary>
     DiskFull = 181090,
 

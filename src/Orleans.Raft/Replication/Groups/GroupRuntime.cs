@@ -71,6 +71,9 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// <inheritdoc/>
     public IReadOnlyList<ReplicaId> Replicas => InOrder(_descriptor);
 
+    /// <inheritdoc/>
+    public IReadOnlyList<GroupMember> Members => _descriptor.Members;
+
     /// <summary>The group's replicas have changed.</summary>
     public void Update(GroupDescriptor descriptor)
     {

@@ -54,6 +54,9 @@ internal readonly record struct ChannelHeader(
     /// </summary>
     public long ToShortOf { get; init; }
 
+    /// <summary>How far the sender's disk and state store are behind; default where it does not say.</summary>
+    public SiloLoad FromLoad { get; init; }
+
     /// <summary>How far the sending silo is on its way out: a number that only grows.</summary>
     public int FromPhase { get; init; }
 
@@ -75,6 +78,15 @@ internal readonly record struct ChannelHeader(
 /// <param name="ListedIn">The opening in which the silo gave up all replicas of earlier openings, because its directory
 /// was a restored copy; 0 if it never did.</param>
 internal readonly record struct LogSequences(long Opened, long Durable, long ListedIn);
+
+/// <summary>How far a silo's disk and state store are behind (docs/overload.md).</summary>
+/// <param name="Debt">0 while the state store keeps up, <see cref="MostDebt"/> when it stalls.</param>
+/// <param name="DiskWait">Milliseconds that a write to the log has waited lately; 0 if they were few.</param>
+internal readonly record struct SiloLoad(int Debt, int DiskWait)
+{
+    /// <summary>The debt of a state store that stalls.</summary>
+    public const int MostDebt = 100;
+}
 
 /// <summary>What an item is. Numbers are on the wire.</summary>
 internal enum ChannelItemKind

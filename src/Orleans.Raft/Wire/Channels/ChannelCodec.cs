@@ -93,6 +93,8 @@ internal static class ChannelCodec
         }
 
         writer.OptionalNumber(24, header.ToShortOf);
+        writer.OptionalNumber(25, header.FromLoad.Debt);
+        writer.OptionalNumber(26, header.FromLoad.DiskWait);
         foreach (ref readonly var item in items)
         {
             writer.Nested(ItemsField, (header, item), WriteItem);
@@ -202,6 +204,8 @@ internal static class ChannelCodec
                 19 => header with { WantsReceipt = reader.Boolean() },
                 20 => header with { FromPhase = reader.Number(int.MaxValue) },
                 24 => header with { ToShortOf = reader.Number() },
+                25 => header with { FromLoad = header.FromLoad with { Debt = reader.Number(SiloLoad.MostDebt) } },
+                26 => header with { FromLoad = header.FromLoad with { DiskWait = reader.Number(int.MaxValue) } },
                 _ => header,
             };
             log = reader.Field switch

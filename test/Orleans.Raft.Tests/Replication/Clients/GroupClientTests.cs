@@ -331,6 +331,8 @@ public sealed class GroupClientTests
 
         IReadOnlyList<ReplicaId> IGroupRoutes.Replicas { get; } = [new(1), new(2), new(3)];
 
+        public IReadOnlyList<GroupMember> Members => [];
+
         public bool TrySend(ReplicaId replica, ChannelItemKind kind, long request, ReadOnlyMemory<byte> body)
         {
             Bodies.Add(body);

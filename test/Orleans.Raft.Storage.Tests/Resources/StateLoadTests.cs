@@ -1,0 +1,109 @@
+using System.Collections.Concurrent;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Storage.Engine;
+using Orleans.Raft.Storage.Tests.Clustering;
+using Orleans.Raft.Storage.Tests.Faults;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Resources;
+
+/// <summary>What the state store says of its load, and what a silo makes of it.</summary>
+public sealed class StateLoadTests : IDisposable
+{
+    private readonly TemporaryDirectory _directory = new();
+    private readonly Guid _store = Guid.NewGuid();
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public async Task A_row_is_cached_once_it_was_written_or_read_and_not_after_a_start()
+    {
+        await using (var first = Open())
+        {
+            await WriteAsync(first, [1]);
+            Assert.True(first.IsCached(1, [1]));
+        }
+
+        await using var store = Open();
+        Assert.True(store.IsSlow);
+        Assert.False(store.IsCached(1, [1]));
+        Assert.NotNull(store.Get(1, [1]));
+        Assert.True(store.IsCached(1, [1]));
+    }
+
+    [Fact]
+    public async Task Reads_that_wait_for_the_disk_overlap()
+    {
+        var readers = new RowReaders();
+        using var together = new Barrier(50);
+        var met = new ConcurrentBag<bool>();
+        for (var read = 0; read < together.ParticipantCount; read++)
+        {
+            Assert.True(readers.TryRun(() => met.Add(together.SignalAndWait(Until.Limit))));
+        }
+
+        await Until.TrueAsync(() => met.Count == 50, "all reads have ended");
+        Assert.All(met, Assert.True);
+    }
+
+    [Theory]
+    [InlineData(1000, false)]
+    [InlineData(10, true)]
+    public void Reads_count_as_slow_from_a_notable_share_on(int oneIn, bool isSlow)
+    {
+        var speed = new ReadSpeed();
+        for (var read = 1; read < 10_000; read++)
+        {
+            speed.Add(TimeSpan.FromMilliseconds(read > 1000 && read % oneIn == 0 ? 2 : 0.01));
+        }
+
+        Assert.Equal(isSlow, speed.IsSlow);
+    }
+
+    [Fact]
+    public async Task The_debt_follows_the_files_that_wait_for_compaction()
+    {
+        await using var store = Open();
+        store.Database().SetOptions([new("level0_file_num_compaction_trigger", "32")]);
+        for (var file = 0; file < 21; file++)
+        {
+            await WriteAsync(store, [1]);
+        }
+
+        await Until.TrueAsync(() => store.Debt is >= 0.4 and <= 0.6, "the debt has risen");
+        store.Database().SetOptions([new("level0_file_num_compaction_trigger", "8")]);
+        await Until.TrueAsync(() => store.Debt == 0, "the debt is paid");
+    }
+
+    [Fact]
+    [Trait("Suite", "Slow")]
+    public async Task Callers_of_a_silo_whose_compactions_lag_are_slowed_down_and_none_fails()
+    {
+        await using var silos = new StoringSilos(_directory.Path);
+        silos.Configure = silo =>
+            silo.AddRaftEngine(options =>
+                (options.StateWriteBufferBytes, options.StateCompactionBytesPerSecond) = (128 << 10, 1 << 20)
+            );
+        await silos.StartAsync();
+
+        for (var (rounds, inDebt) = (0, 0); inDebt < 5; rounds++)
+        {
+            Assert.InRange(rounds, 0, 2000);
+            await silos.WriteAsync(256, bytes: 1000);
+            inDebt += silos[0].Opened.Load.Own.Debt >= 50 ? 1 : 0;
+        }
+
+        Assert.True(await silos.IsIntactAsync(0));
+    }
+
+    private RocksStateStore Open() => RocksStateStore.Open(_directory.Path, _store, new RaftEngineOptions());
+
+    private static async Task WriteAsync(RocksStateStore store, byte[] key)
+    {
+        var batch = new StateBatch(store, 1);
+        batch.Put(key, new byte[100]);
+        await store.WriteAsync(batch);
+        await store.FlushAsync(default);
+    }
+}
