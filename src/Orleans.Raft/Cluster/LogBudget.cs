@@ -37,6 +37,10 @@ internal readonly record struct LogBudget(long Total, long Share, bool IsExceede
             : new LogBudget(total, usual, IsExceeded: false, held);
     }
 
+    /// <summary>True while the logs take less than half of what they may take together.</summary>
+    public static bool HasSpare(RaftSiloSettings settings, LogStoreStatus status) =>
+        status.LiveBytes < Math.Min(TotalOf(settings, status), settings.CompactionBytes) / 2;
+
     /// <summary>The same as <see cref="Total"/>.</summary>
     public static long TotalOf(RaftSiloSettings settings, LogStoreStatus status) =>
         status switch

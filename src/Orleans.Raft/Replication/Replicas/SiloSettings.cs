@@ -36,6 +36,12 @@ internal sealed record SiloSettings
     /// </summary>
     public long MaxHeldEntries { get; set; }
 
+    /// <summary>
+    /// True while the logs together are far below their budget. One that keeps entries for a member may then exceed
+    /// <see cref="MaxLogBytes"/>.
+    /// </summary>
+    public bool HasSpareLogBytes { get; set; }
+
     /// <summary>Whether leadership may be handed to the replica on a silo now.</summary>
     public Func<string, bool> MayLead { get; init; } = static _ => true;
 

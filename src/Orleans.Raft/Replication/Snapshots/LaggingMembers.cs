@@ -6,30 +6,36 @@ namespace Orleans.Raft.Replication;
 /// Finds the entries that other members of a group still need from this replica's log. A member that gets them from the
 /// log needs no snapshot, which costs as much as the whole state.
 /// </summary>
-internal static class LaggingMembers
+internal struct LaggingMembers
 {
+    // How long a member that was absent is taken to be catching up.
+    private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(75);
+
+    private TimeSpan? _absentAt;
+
     /// <summary>The last index that may be cut without making a member need a snapshot.</summary>
     /// <param name="context">The replica.</param>
     /// <param name="members">The group's configuration.</param>
-    public static long FindCutLimit(ReplicaContext context, ConfState members)
+    public long FindCutLimit(ReplicaContext context, ConfState members)
     {
         var compacted = context.Settings.Log.Reader.FirstIndex - 1;
+        var isOneAbsent = members
+            .Voters.Concat(members.VotersOutgoing)
+            .Concat(members.Learners)
+            .Any(id => id != context.Id && context.Peers.TryFind(id, out var peer) && !context.Silo.IsAlive(peer.Silo));
+        _absentAt = isOneAbsent ? context.Now : _absentAt;
         if (context.Node.Role != RaftRole.Leader)
         {
-            // A follower does not know what an absent member has, and may be the leader when that member returns.
-            var isOneAbsent = members
-                .Voters.Concat(members.VotersOutgoing)
-                .Concat(members.Learners)
-                .Any(id =>
-                    id != context.Id && context.Peers.TryFind(id, out var peer) && !context.Silo.IsAlive(peer.Silo)
-                );
-            return isOneAbsent ? compacted : long.MaxValue;
+            // A follower does not know what an absent member has, and may become the leader before that member has
+            // caught up: in a rolling restart, the leader's silo stops as soon as the member is back.
+            return context.Now - _absentAt < CatchUpTime ? compacted : long.MaxValue;
         }
 
-        // A match of 0 is unknown. One below the log's start needs a snapshot in any case.
+        // A member that is probed within the log may have more than its match shows: the leader is new, or a snapshot
+        // has just arrived. One that is probed below the log's start needs a snapshot in any case.
         return context
             .Node.Status()
-            .Peers.Where(peer => peer.Id != context.Id && (peer.Match == 0 || peer.Match >= compacted))
+            .Peers.Where(peer => peer.Id != context.Id && peer.State != ProgressState.Snapshot && peer.Next > compacted)
             .Select(peer => Math.Max(peer.Match, compacted))
             .Append(long.MaxValue)
             .Min();

@@ -6,6 +6,7 @@ namespace Orleans.Raft.Replication;
 internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
 {
     private bool _isSaveWanted;
+    private LaggingMembers _lagging;
 
     // The last cut was held back for a member that lacks entries.
     private volatile bool _isHeld;
@@ -32,13 +33,16 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
     /// <param name="applied">The applied index.</param>
     /// <param name="entries">Number of superfluous entries from which on a cut is due.</param>
     public bool IsDue(long applied, long entries) =>
-        (CountSuperfluous(applied) >= entries && (!_isHeld || IsOverBudget(Log.FirstIndex - 1)))
-        // Saving a state as a whole costs its size, so the log may grow that large. Entries that are not applied can't
-        // be cut, whatever their size.
-        || (
-            Log is ISizedLog log
-            && log.Bytes > Math.Max(context.Silo.MaxLogBytes, state.SavedBytes)
-            && WithoutTail(applied) >= Log.FirstIndex
+        (!_isHeld || IsOverBudget(Log.FirstIndex - 1))
+        && (
+            CountSuperfluous(applied) >= entries
+            // Saving a state as a whole costs its size, so the log may grow that large. Entries that are not applied can't
+            // be cut, whatever their size.
+            || (
+                Log is ISizedLog log
+                && log.Bytes > Math.Max(context.Silo.MaxLogBytes, state.SavedBytes)
+                && WithoutTail(applied) >= Log.FirstIndex
+            )
         );
 
     /// <summary>
@@ -102,7 +106,11 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
     public EntryId? FindCut(long applied, long limit, bool keepsTail, ConfState members)
     {
         var saved = Math.Min(context.Silo.StateStore.GetDurableApplied(state.Generation).Position.Index, applied);
-        var target = Math.Min(keepsTail ? WithoutNeeded(saved, members) : saved, limit);
+        var wanted = keepsTail ? WithoutNeeded(saved, members) : saved;
+        var target = Math.Min(wanted, limit);
+
+        // Otherwise each round would flush the state store for a cut that a snapshot holds back.
+        _isHeld |= limit < wanted;
         return target >= Log.FirstIndex && Log.TryGetTerm(target, out var term) ? new EntryId(term, target) : null;
     }
 
@@ -168,7 +176,7 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
 
     private long WithoutNeeded(long saved, ConfState members)
     {
-        var needed = LaggingMembers.FindCutLimit(context, members);
+        var needed = _lagging.FindCutLimit(context, members);
         var usual = WithoutTail(saved);
         var old = Math.Min(saved, Volatile.Read(ref _oldIndex));
         var isLacking = needed < Math.Max(usual, old);
@@ -182,6 +190,7 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
         Log.LastIndex - index > context.Silo.MaxHeldEntries
         || (
             Log is ISizedLog log
+            && !context.Silo.HasSpareLogBytes
             && log.Bytes > context.Silo.MaxLogBytes
             && log.FindTail(context.Silo.MaxLogBytes) > index + 1
         );

@@ -51,6 +51,20 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
+    public void A_follower_keeps_the_entries_for_a_while_after_the_member_is_back()
+    {
+        _cluster.Lose(_absent);
+        Add(_leader, Budget / 2);
+        SweepAndCut(_follower);
+        CatchUp();
+        SweepAndCut(_follower);
+        Assert.InRange(_cluster.Silos[_follower].Replica!.CompactableEntries, Budget / 4, Budget);
+
+        _cluster.Advance(TimeSpan.FromMinutes(2));
+        Assert.InRange(_cluster.Compact(_follower), -2, 0);
+    }
+
+    [Fact]
     public void A_log_that_outgrows_its_budget_is_cut_and_not_held_again_for_the_same_absence()
     {
         _cluster.Lose(_absent);
