@@ -448,6 +448,7 @@ internal sealed partial class RaftSilo
             _admission.OnTick(Load.IsAnyInDebt);
             Disk.Watch(status);
             Compactor.OnTick(status);
+            Shared.Snapshots.OnTick(status, _settings.Clock.Now);
             Router.WatchSilos(Channels);
             Channels.PostTick();
             Exit.FailCallsWithoutMajority();
@@ -468,6 +469,11 @@ internal sealed partial class RaftSilo
             MaxAnswerBytes = _settings.MaxRequestBytes,
             MaxFrameBytes = _settings.MaxFrameBytes,
             TailEntries = _settings.TailEntries,
+            Snapshots = new SnapshotTraffic(_settings.MaxSnapshots, _settings.SnapshotBytesPerSecond)
+            {
+                MaxPartBytes = SnapshotTransfer.LargestPart(_settings.MaxFrameBytes),
+                ReadsAhead = true,
+            },
             ReadTimeoutTicks = _settings.ElectionTicks,
             LostReadTicks = (long)(
                 _settings.Families.Values.Select(family => family.RequestTimeout).Append(_settings.RequestTimeout).Max()

@@ -141,6 +141,12 @@ internal sealed record RaftSiloSettings
     /// <summary>Bytes that each log may take, however many logs share <see cref="CompactionBytes"/>.</summary>
     public long LeastCompactionBytes { get; init; } = 16 << 20;
 
+    /// <summary>Snapshots that are sent at once, and as many that are received.</summary>
+    public int MaxSnapshots { get; init; } = 2;
+
+    /// <summary>Rate of all snapshots together while the silo serves writes.</summary>
+    public long SnapshotBytesPerSecond { get; init; } = 32 << 20;
+
     /// <summary>Measures time.</summary>
     public required TimeProvider Time { get; init; }
 

@@ -185,7 +185,8 @@ public sealed class RaftOptions
     /// <summary>
     /// The log of a replica is cut when this many entries in it are applied and saved, or when it takes its share of
     /// <see cref="CompactionBytes"/>. While this option and <see cref="CompactionTailEntries"/> have their defaults,
-    /// entries that an absent or slow replica lacks are kept up to that share, so that it needs no snapshot.
+    /// entries that an absent or slow replica lacks are kept, so that it needs no snapshot: up to that share, or until
+    /// all logs together take half of <see cref="CompactionBytes"/>.
     /// </summary>
     /// <value>10,000; 10 to 10,000,000.</value>
     public long CompactionEntries { get; set; } = DefaultCompactionEntries;
@@ -206,6 +207,21 @@ public sealed class RaftOptions
     /// </summary>
     /// <value>1,000; 0 to 10,000,000.</value>
     public long CompactionTailEntries { get; set; } = DefaultCompactionTailEntries;
+
+    /// <summary>
+    /// Snapshots that this silo sends at once, and as many that it receives. Others wait, and those of groups that lack
+    /// a working replica go first. One more may run if it is more urgent than one that is running. Snapshots of up to
+    /// 256 KiB don't wait.
+    /// </summary>
+    /// <value>2; 1 to 64.</value>
+    public int MaxConcurrentSnapshots { get; set; } = 2;
+
+    /// <summary>
+    /// Bytes of snapshots that this silo sends and receives per second, together, while it serves writes; a quarter of
+    /// it while its log is slow. An idle silo has no limit, and neither has a group without a majority.
+    /// </summary>
+    /// <value>32 MiB; 1 MiB to 16 GiB.</value>
+    public long SnapshotBytesPerSecond { get; set; } = 32 << 20;
 
     /// <summary>
     /// Accepts the loss of writes in groups of one or two replicas after this silo's directory was restored from a

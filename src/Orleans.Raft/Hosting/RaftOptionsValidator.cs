@@ -31,6 +31,8 @@ internal sealed class RaftOptionsValidator(
         Range(value.CompactionEntries, 10L, 10_000_000);
         Range(value.CompactionBytes, 64L << 20, 16L << 40);
         Range(value.CompactionTailEntries, 0L, 10_000_000);
+        Range(value.MaxConcurrentSnapshots, 1, 64);
+        Range(value.SnapshotBytesPerSecond, 1L << 20, 16L << 30);
         Range(value.ReplacementDelay, TimeSpan.Zero, TimeSpan.FromDays(1));
         Range(value.LeaderBalancingInterval, TimeSpan.FromMilliseconds(100), TimeSpan.FromHours(1));
         ValidateNames(value);

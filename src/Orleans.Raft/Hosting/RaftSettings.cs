@@ -81,6 +81,8 @@ internal static class RaftSettings
                 : long.MaxValue,
             HeldEntries = HeldEntries(options),
             LeastCompactionBytes = leastBytes,
+            MaxSnapshots = options.MaxConcurrentSnapshots,
+            SnapshotBytesPerSecond = options.SnapshotBytesPerSecond,
             Time = services.GetRequiredService<TimeProvider>(),
             Metrics = new RaftMetrics(services.GetRequiredService<IMeterFactory>().Create(RaftMetrics.Name)),
             Logger = services.GetSummarizedLog<RaftHost>(),

@@ -139,6 +139,11 @@ internal sealed class MiniCluster
     /// <summary>The stores as the silos have them: they can hang.</summary>
     public GatedLogStore[] Disks { get; } = new GatedLogStore[4];
 
+    public SnapshotTraffic[] Traffic { get; } =
+    [.. Enumerable.Range(0, 4).Select(_ => new SnapshotTraffic(limit: 2, bytesPerSecond: 1 << 20))];
+
+    public TimeSpan Now => _clock.Now;
+
     public MemoryStateStore[] States { get; } = new MemoryStateStore[4];
 
     /// <summary>The same as the silos have them: they can fall behind.</summary>
@@ -201,7 +206,7 @@ internal sealed class MiniCluster
     public long MaxHeldEntries
     {
         get;
-        init
+        set
         {
             field = value;
             _shared.ForEach(shared => shared.MaxHeldEntries = value);
@@ -448,6 +453,7 @@ internal sealed class MiniCluster
             Store = Disks[silo],
             StateStore = LateStates[silo],
             TailEntries = 2,
+            Snapshots = Traffic[silo],
             MaxLogBytes = 64 << 10,
             MaxHeldEntries = MaxHeldEntries,
             MaxAnswerBytes = MaxAnswerBytes,

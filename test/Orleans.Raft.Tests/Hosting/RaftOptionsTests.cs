@@ -30,6 +30,8 @@ public sealed class RaftOptionsTests
             { "CompactionEntries", "1", "10 to 10000000" },
             { "CompactionBytes", "1000000", "67108864 to 17592186044416" },
             { "CompactionTailEntries", "-1", "0 to 10000000" },
+            { "MaxConcurrentSnapshots", "0", "1 to 64" },
+            { "SnapshotBytesPerSecond", "0", "1048576 to 17179869184" },
             { "ReplacementDelay", "2.00:00:00", "00:00:00 to 1.00:00:00" },
             { "LeaderBalancingInterval", "00:00:00.01", "00:00:00.1000000 to 01:00:00" },
             { "ReadMode", "7", "Safe, Lease" },
@@ -73,6 +75,8 @@ public sealed class RaftOptionsTests
             ["CompactionEntries"] = "19",
             ["CompactionBytes"] = "1000000000",
             ["CompactionTailEntries"] = "20",
+            ["MaxConcurrentSnapshots"] = "3",
+            ["SnapshotBytesPerSecond"] = "2000000",
             ["ReplacementDelay"] = "00:00:21",
             ["ResumeIrreplaceableReplicas"] = "true",
         };

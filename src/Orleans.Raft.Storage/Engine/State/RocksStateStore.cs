@@ -29,6 +29,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     internal TimeSpan StallTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     private readonly string _path;
+    private readonly long _fileBytes;
     private readonly RocksHandles _handles;
     private readonly RocksDb _database;
     private readonly UseGate _gate;
@@ -52,6 +53,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
         _room = new RoomWatch(PhysicalFileSystem.Instance, path, options.ReserveBytes);
         _overlay = new StateOverlay { MaxBytes = options.StatePendingBytes };
         _path = path;
+        _fileBytes = options.StateFileBytes;
         _handles = handles;
         _database = database;
         _gate = new UseGate(path);
@@ -110,6 +112,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
             database = RocksDb.Open(handles.Options, path);
             var store = new RocksStateStore(path, handles, database, options);
             store.Claim(storeId, tables);
+            DeleteUnfinishedLoads(path);
             store._writer.Start();
             store._reclaimer.Start();
             return store;

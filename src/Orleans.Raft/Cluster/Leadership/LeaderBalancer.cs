@@ -1,4 +1,5 @@
 using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
@@ -10,6 +11,9 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock clock, TimeSpan interval)
 {
+    /// <summary>The outcome of a claim that was not made, and is tried again after an interval.</summary>
+    public const string Postponed = "another replica is catching up";
+
     // Pause after leadership was given away or requested in vain: long enough for a disk to recover, short enough for
     // leadership to return within a minute at the default interval.
     private const int HoldIntervals = 6;
@@ -18,6 +22,15 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
     private readonly Dictionary<RaftGroupId, Claim> _claims = [];
     private object? _plan;
     private TimeSpan _since;
+
+    /// <summary>
+    /// True if a change of leader would restart a snapshot, or cause one: a replica that is catching up lacks entries
+    /// which the new leader has cut.
+    /// </summary>
+    /// <param name="peers">The replicas as the present leader sees them.</param>
+    /// <param name="compacted">The last index that the new leader has cut.</param>
+    public static bool WouldCostSnapshot(IEnumerable<PeerReport> peers, long compacted) =>
+        peers.Any(peer => peer.State == "snapshot" || (peer.IsActive && peer.Match < compacted));
 
     /// <summary>Runs one round: requests the leadership of one group after the other until none is left.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -33,6 +46,12 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
         while (FindNext() is { } group && clock.Now - _since >= interval && ReferenceEquals(plan, port.Plan))
         {
             var failure = await port.ClaimAsync(group, cancellationToken).ConfigureAwait(false);
+            if (failure == Postponed)
+            {
+                _claims[group] = _claims[group] with { NotBefore = clock.Now + interval };
+                continue;
+            }
+
             if (failure is not null)
             {
                 Hold(group, clock.Now);

@@ -96,6 +96,11 @@ internal sealed partial class PreferredGroups(
             return $"{leader} sees this replica at {seen?.Match ?? 0} of {leading.Committed}";
         }
 
+        if (LeaderBalancer.WouldCostSnapshot(leading.Peers, replica.CompactedIndex))
+        {
+            return LeaderBalancer.Postponed;
+        }
+
         var transfer = new LeaderTransfer { Group = group.ToString(), Replica = replica.Id.Value };
         var answer = await peers.ActAsync(leader, new PeerRequest { Transfer = transfer });
         var begun = settings.Time.GetTimestamp();

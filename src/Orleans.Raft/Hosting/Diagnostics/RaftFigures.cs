@@ -73,6 +73,8 @@ internal static class RaftFigures
             () => silo.Survey.Judge().WithoutMajority.Length
         );
 
+        ShowSnapshots(metrics, silo.Shared.Snapshots);
+
         // Leaves out silent silos that the cluster can do without: an alert on their channels would never end.
         IEnumerable<KeyValuePair<string, double>> OfChannels(Func<ChannelSender, double> figure) =>
             silo
@@ -80,5 +82,24 @@ internal static class RaftFigures
                     channel.Value.SilentSince is null || silo.Roster.IsNeeded(channel.Key)
                 )
                 .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
+    }
+
+    private static void ShowSnapshots(RaftMetrics metrics, SnapshotTraffic traffic)
+    {
+        metrics.Show("orleans-raft-snapshots-sending", "{snapshot}", "Snapshots that this silo sends.", () =>
+            traffic.Outgoing.Count.Running
+        );
+        metrics.Show(
+            "orleans-raft-snapshots-receiving",
+            "{snapshot}",
+            "Snapshots that have their turn to come to this silo.",
+            () => traffic.Incoming.Count.Running
+        );
+        metrics.Show(
+            "orleans-raft-snapshots-waiting",
+            "{snapshot}",
+            "Snapshots that wait for a turn on this silo.",
+            () => traffic.Outgoing.Count.Waiting + traffic.Incoming.Count.Waiting
+        );
     }
 }

@@ -54,6 +54,9 @@ internal sealed partial class Replica
     /// <inheritdoc cref="LogCompaction.Sweep"/>
     public bool Sweep(bool cutsOld) => _compaction.Sweep(Volatile.Read(ref _applied), cutsOld);
 
+    /// <summary>The last index that was cut from the log; read from any thread.</summary>
+    public long CompactedIndex => _context.Settings.Log.Reader.FirstIndex - 1;
+
     /// <summary>Entries in the log that a saved state makes superfluous, roughly; read from any thread.</summary>
     public long CompactableEntries => _compaction.CountSuperfluous(Volatile.Read(ref _applied));
 

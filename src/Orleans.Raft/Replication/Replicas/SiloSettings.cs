@@ -42,6 +42,9 @@ internal sealed record SiloSettings
     /// </summary>
     public bool HasSpareLogBytes { get; set; }
 
+    /// <summary>The limits that the silo's snapshots share.</summary>
+    public SnapshotTraffic Snapshots { get; init; } = new(limit: 2, long.MaxValue);
+
     /// <summary>Whether leadership may be handed to the replica on a silo now.</summary>
     public Func<string, bool> MayLead { get; init; } = static _ => true;
 

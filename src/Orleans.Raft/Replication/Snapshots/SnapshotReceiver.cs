@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Orleans.Raft.Core;
 using Orleans.Raft.Wire;
 
@@ -37,10 +36,22 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
             }
 
             Discard(_install);
-            _install = new SnapshotInstall(part.Id, context.Silo.Store.NewGeneration(), context.Node.Term);
+            _install = new SnapshotInstall(part.Id, context.Silo.Store.NewGeneration(), context.Node.Term)
+            {
+                // A sender that does not ask for a turn has older binaries, and would give up if it had to wait.
+                Ticket = part.IsLast ? null : context.Silo.Snapshots.Incoming.Enter(UrgencyOf(part), context.Now),
+            };
         }
 
-        if (_install.IsBusy)
+        _install.Ticket?.Renew(context.Now, UrgencyOf(part));
+        if (_install.Ticket is { IsGranted: false })
+        {
+            var (install, from) = (_install, item.From);
+            install.Deferred =
+                part.Number == 0 ? (() => Store(install, silo, from, part), context.Now) : install.Deferred;
+        }
+
+        if (_install.IsBusy || _install.Deferred is not null)
         {
             // Storing a part takes long on a slow disk. Without an answer the sender would give the transfer up, and
             // the stored parts would be lost.
@@ -50,12 +61,9 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         {
             Answer(silo, item.From, part, isRefused: false);
         }
-        else if (part.Number == _install.Next && context.Silo.Store.GetStatus().Shortage is null)
+        else if (part.Number == _install.Next)
         {
-            // A follower whose disk is full takes no entries, and so comes to need a snapshot. That must not use up the
-            // disk's reserve: the sender repeats the part until there is room.
-            _install.IsBusy = true;
-            _ = StoreAsync(_install, silo, item.From, part);
+            Store(_install, silo, item.From, part);
         }
     }
 
@@ -86,7 +94,7 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
 
     /// <summary>
     /// Drops a transfer of an earlier term. It may be as large as the whole state, and a busy group never reaches the
-    /// clean-up before sleep.
+    /// clean-up before sleep. Goes on with a transfer that has waited for its turn or for the silo's rate.
     /// </summary>
     public void OnTick()
     {
@@ -94,6 +102,8 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         {
             ForgetUnfinished();
         }
+
+        GoOn();
     }
 
     /// <summary>Drops the transfer of a replica that has ended: a faulted replica may stay for weeks.</summary>
@@ -103,15 +113,37 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         _install = null;
     }
 
+    private static SnapshotUrgency UrgencyOf(in SnapshotPart part) =>
+        (SnapshotUrgency)Math.Min(part.Urgency, (int)SnapshotUrgency.Outage);
+
+    private void GoOn()
+    {
+        if (_install is { Deferred: var (step, at), Ticket.IsGranted: true } && at <= context.Now)
+        {
+            _install.Deferred = null;
+            step();
+        }
+    }
+
+    private void Store(SnapshotInstall install, string silo, ReplicaId from, SnapshotPart part)
+    {
+        // A follower whose disk is full takes no entries, and so comes to need a snapshot. That must not use up the
+        // disk's reserve: the sender repeats the part until there is room.
+        if (context.Silo.Store.GetStatus().Shortage is null)
+        {
+            install.IsBusy = true;
+            install.Storing = StoreAsync(install, silo, from, part);
+        }
+    }
+
     private async Task StoreAsync(SnapshotInstall install, string silo, ReplicaId from, SnapshotPart part)
     {
         try
         {
-            var batch = new StateBatch(context.Silo.StateStore, install.Generation);
-            foreach (var (key, value) in install.Take(part))
+            var rows = install.Take(part);
+            foreach (var (key, value) in rows)
             {
                 install.Hash(key.Span, value.Span);
-                batch.Put(key.Span, OwnArray(value));
             }
 
             Message? message = null;
@@ -120,19 +152,16 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
             {
                 message = RaftCodec.ReadPeerMessage(part.Message);
                 isWhole = message.Snapshot is not null && install.Finish().AsSpan().SequenceEqual(part.Hash.Span);
-                batch.Applied = message.Snapshot is { } snapshot
-                    ? new AppliedState(snapshot.Id, snapshot.ConfState)
-                    : null;
             }
 
-            // Of a row that has not come to its end nothing is written.
-            if (isWhole && !batch.IsEmpty)
+            var applied = message?.Snapshot is { } snapshot
+                ? new AppliedState(snapshot.Id, snapshot.ConfState)
+                : (AppliedState?)null;
+            install.Rows ??= new ReceivedRows(context.Silo.StateStore, install.Generation);
+            if (isWhole && !await install.Rows.TryAddAsync(rows, applied).ConfigureAwait(false))
             {
-                await context.Silo.StateStore.WriteAsync(batch).ConfigureAwait(false);
-                if (part.IsLast)
-                {
-                    await context.Silo.StateStore.FlushAsync(CancellationToken.None).ConfigureAwait(false);
-                }
+                Post(() => Refuse(install, silo, from, part));
+                return;
             }
 
             Post(() => OnStored(install, silo, from, part, isWhole ? message : null, isWhole));
@@ -150,12 +179,6 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
             context.Loop.Post(new ReplicaWork(ReplicaWorkKind.WriteFailed, Payload: exception));
         }
     }
-
-    // The parser has made an array for each value already.
-    private static byte[] OwnArray(ReadOnlyMemory<byte> value) =>
-        MemoryMarshal.TryGetArray(value, out var whole) && whole.Count == whole.Array!.Length
-            ? whole.Array
-            : value.ToArray();
 
     private void Post(Action action) => context.Loop.Post(new ReplicaWork(ReplicaWorkKind.Action, Payload: action));
 
@@ -181,19 +204,23 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
                 silo,
                 $"a snapshot whose rows are not those that were sent (transfer {install.Id})"
             );
-            _install = null;
-            Discard(install);
-            Answer(silo, from, part, isRefused: true);
+            Refuse(install, silo, from, part);
             return;
         }
 
         install.Next++;
-        Answer(silo, from, part, isRefused: false);
         if (message is null)
         {
+            // The sender waits for the answer, so delaying it keeps the silo's rate.
+            var bytes = part.Piece.Length + part.Rows.Sum(static row => row.Key.Length + row.Value.Length);
+            var at = context.Silo.Snapshots.Reserve(bytes, install.Ticket!.Urgency, context.Now);
+            install.Deferred = (() => Answer(silo, from, part, isRefused: false), at);
+            GoOn();
             return;
         }
 
+        Answer(silo, from, part, isRefused: false);
+        install.Ticket?.Dispose();
         _install = null;
         install.Snapshot = message.Snapshot;
         _received = install;
@@ -207,13 +234,31 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         }
     }
 
+    private void Refuse(SnapshotInstall install, string silo, ReplicaId from, in SnapshotPart part)
+    {
+        if (_install == install)
+        {
+            _install = null;
+            Discard(install);
+            Answer(silo, from, part, isRefused: true);
+        }
+    }
+
     private void Discard(SnapshotInstall? install)
     {
         if (install is not null)
         {
-            install.Dispose();
-            delete(install.Generation);
+            install.Ticket?.Dispose();
+            _ = DiscardAsync(install);
         }
+    }
+
+    private async Task DiscardAsync(SnapshotInstall install)
+    {
+        // Rows that are still being stored would land after the deletion, and stay.
+        await install.Storing.ConfigureAwait(false);
+        install.Dispose();
+        delete(install.Generation);
     }
 
     private void Answer(string silo, ReplicaId to, in SnapshotPart part, bool isRefused)

@@ -16,12 +16,16 @@ internal sealed class SnapshotSender(ReplicaContext context)
 
     // Replicas that have got a snapshot and may lack what follows it, with how much that was at the last compaction.
     private readonly Dictionary<ReplicaId, (long Lacked, TimeSpan At)> _receivers = [];
+    private readonly SnapshotTurns _turns = new(context);
     private bool _isTooLargeLogged;
 
     /// <summary>True when none is under way.</summary>
-    public bool IsEmpty => _transfers.Count == 0;
+    public bool IsEmpty => _transfers.Count == 0 && _turns.IsEmpty;
 
-    /// <summary>Begins to send the state of a generation; a transfer to the same replica ends.</summary>
+    /// <summary>
+    /// Begins to send the state of a generation, or asks for a turn if it has more than one part. A transfer to the same
+    /// replica ends.
+    /// </summary>
     public void Start(Message message, long generation)
     {
         if (_transfers.Remove(message.To, out var former))
@@ -29,33 +33,62 @@ internal sealed class SnapshotSender(ReplicaContext context)
             former.Dispose();
         }
 
-        // The view may be of a later moment than the offer; the message describes the view.
-        var view = context.Silo.StateStore.OpenView(generation);
-        var actual = new Message
+        var turn = _turns.TryTake(message.To);
+        if (_turns.Contains(message.To))
         {
-            Type = MessageType.MsgSnap,
-            From = message.From,
-            To = message.To,
-            Term = message.Term,
-            Snapshot = new Snapshot(view.Applied.Position, view.Applied.ConfState, default),
-        };
-        var transfer = new SnapshotTransfer(
-            view,
-            actual,
-            new PartRetryPolicy(context.Settings.Node.ElectionTicks, context.Ticks),
-            cutsRows: context.Peers.TryFind(message.To, out var peer)
-                && context.Silo.FeatureLevelOf(peer.Silo) >= FeatureLevels.PiecesOfRows
-        );
+            return;
+        }
+
+        SnapshotTransfer transfer;
+        try
+        {
+            transfer = Open(message, generation, turn);
+        }
+        catch
+        {
+            turn?.Ticket.Dispose();
+            throw;
+        }
+
+        if (turn is null && !transfer.IsLast)
+        {
+            Log(transfer, "waits for its turn");
+            transfer.Dispose();
+            _turns.Add(message.To);
+            return;
+        }
+
         _transfers.Add(message.To, transfer);
         Log(transfer, "starts");
-        SendPart(transfer);
+        SendNewPart(transfer);
     }
 
     /// <summary>Sends parts again that were not answered in time, and gives transfers up.</summary>
     public void OnTick()
     {
+        if (IsEmpty)
+        {
+            return;
+        }
+
+        var status = context.Node.Status();
+        _turns.OnTick(status);
         foreach (var transfer in _transfers.Values.ToArray())
         {
+            transfer.Ticket?.Renew(context.Now);
+            if (!status.Peers.Any(peer => peer.Id == transfer.To))
+            {
+                // The replica was removed from the group.
+                End(transfer, succeeded: false);
+                continue;
+            }
+
+            if (transfer.NextAt is not null)
+            {
+                GoOn(transfer);
+                continue;
+            }
+
             if (!transfer.RetryPolicy.IsDue(context.Ticks))
             {
                 continue;
@@ -77,6 +110,7 @@ internal sealed class SnapshotSender(ReplicaContext context)
     public void OnAnswer(in ChannelItem item)
     {
         var answer = SnapshotCodec.ReadAnswer(item.Body);
+        _turns.OnAnswer(item.From, answer);
         if (!_transfers.TryGetValue(item.From, out var transfer) || transfer.Id != answer.Id)
         {
             return;
@@ -86,7 +120,7 @@ internal sealed class SnapshotSender(ReplicaContext context)
         {
             transfer.RetryPolicy.StillStoring(context.Ticks);
         }
-        else if (answer.Number == transfer.Number)
+        else if (answer.Number == transfer.Number && transfer.NextAt is null)
         {
             if (answer.IsRefused || transfer.IsLast)
             {
@@ -94,9 +128,10 @@ internal sealed class SnapshotSender(ReplicaContext context)
                 return;
             }
 
-            transfer.RetryPolicy.Stored(context.Ticks);
-            transfer.Next();
-            SendPart(transfer);
+            var traffic = context.Silo.Snapshots;
+            transfer.OnStored(context.Now, traffic.MaxPartBytes);
+            transfer.NextAt = traffic.Reserve(transfer.Part.Length, transfer.Ticket!.Urgency, context.Now);
+            GoOn(transfer);
         }
     }
 
@@ -108,7 +143,7 @@ internal sealed class SnapshotSender(ReplicaContext context)
     /// </remarks>
     public long FindCutLimit()
     {
-        var least = _transfers.Values.Select(static transfer => transfer.Position.Index).Append(long.MaxValue).Min();
+        var least = _transfers.Values.Select(static transfer => transfer.OfferedIndex).Append(long.MaxValue).Min();
         if (_receivers.Count == 0)
         {
             return least;
@@ -146,6 +181,64 @@ internal sealed class SnapshotSender(ReplicaContext context)
 
         _transfers.Clear();
         _receivers.Clear();
+        _turns.Clear();
+    }
+
+    private SnapshotTransfer Open(Message message, long generation, SnapshotTurn? turn)
+    {
+        // The view may be of a later moment than the offer; the message describes the view.
+        var view = context.Silo.StateStore.OpenView(generation);
+        var actual = new Message
+        {
+            Type = MessageType.MsgSnap,
+            From = message.From,
+            To = message.To,
+            Term = message.Term,
+            Snapshot = new Snapshot(view.Applied.Position, view.Applied.ConfState, default),
+        };
+        return new SnapshotTransfer(
+            view,
+            actual,
+            new PartRetryPolicy(context.Settings.Node.ElectionTicks, context.Ticks),
+            cutsRows: context.Peers.TryFind(message.To, out var peer)
+                && context.Silo.FeatureLevelOf(peer.Silo) >= FeatureLevels.PiecesOfRows,
+            turn
+        )
+        {
+            OfferedIndex = message.Snapshot!.Id.Index,
+        };
+    }
+
+    // Sends the part after an answered one, once it is read and the silo's rate allows it.
+    private void GoOn(SnapshotTransfer transfer)
+    {
+        if (
+            _transfers.GetValueOrDefault(transfer.To) == transfer
+            && transfer.NextAt <= context.Now
+            && transfer.IsNextReady
+        )
+        {
+            transfer.RetryPolicy.Stored(context.Ticks);
+            transfer.Next();
+            SendNewPart(transfer);
+        }
+    }
+
+    private void SendNewPart(SnapshotTransfer transfer)
+    {
+        (transfer.SentAt, transfer.NextAt) = (context.Now, null);
+        SendPart(transfer);
+        if (context.Silo.Snapshots.ReadsAhead && !transfer.IsLast)
+        {
+            _ = ReadAheadAsync(transfer);
+        }
+    }
+
+    private async Task ReadAheadAsync(SnapshotTransfer transfer)
+    {
+        // An error is thrown when the part is taken, and faults the replica.
+        await transfer.ReadAhead().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        context.Loop.Post(new ReplicaWork(ReplicaWorkKind.Action, Payload: () => GoOn(transfer)));
     }
 
     private void SendPart(SnapshotTransfer transfer)

@@ -11,26 +11,48 @@ namespace Orleans.Raft.Replication;
 /// </summary>
 internal sealed class SnapshotTransfer : IDisposable
 {
-    /// <summary>Bytes of rows in a part. A larger row is cut into pieces of as many.</summary>
+    /// <summary>Bytes of rows in the first part, and on a slow link. A row that exceeds a part goes in pieces.</summary>
     public const int PartBytes = 256 * 1024;
+
+    // Two of them fit a channel's window for parts.
+    private const int MostPartBytes = 2000 * 1024;
+
+    // Each part costs a round trip through the queues of two busy silos, so parts grow until one takes this much
+    // longer than an empty one. Larger ones would hold up the heartbeats that share their connection.
+    private static readonly TimeSpan PartTime = TimeSpan.FromMilliseconds(250);
 
     private readonly IStateView _view;
     private readonly IEnumerator<StateRow> _rows;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _message;
     private readonly bool _cutsRows;
+    private readonly TimeSpan _roundTrip;
     private bool _hasRow;
 
     // What is left to send of a row that goes in pieces, encoded.
     private ReadOnlyMemory<byte> _rest;
+
+    // The next part, while it is read ahead. Only that task uses the rows and the hash meanwhile.
+    private Task<(byte[] Part, bool IsLast)>? _ahead;
+    private int _partBytes = PartBytes;
 
     /// <summary>Cuts the first part.</summary>
     /// <param name="view">The rows; disposed with the transfer.</param>
     /// <param name="message">The protocol message that the snapshot belongs to.</param>
     /// <param name="retryPolicy">When parts are sent again.</param>
     /// <param name="cutsRows">False where the receiver reads no pieces: a large row is a part of its own then.</param>
-    public SnapshotTransfer(IStateView view, Message message, PartRetryPolicy retryPolicy, bool cutsRows)
+    /// <param name="turn">Null unless its part 0 was a request for a turn.</param>
+    public SnapshotTransfer(
+        IStateView view,
+        Message message,
+        PartRetryPolicy retryPolicy,
+        bool cutsRows,
+        SnapshotTurn? turn = null
+    )
     {
+        Id = turn?.Id ?? Guid.NewGuid();
+        Ticket = turn?.Ticket;
+        _roundTrip = turn?.RoundTrip ?? TimeSpan.Zero;
         _view = view;
         _cutsRows = cutsRows;
         RetryPolicy = retryPolicy;
@@ -39,7 +61,7 @@ internal sealed class SnapshotTransfer : IDisposable
         _message = new byte[RaftCodec.Size(message)];
         RaftCodec.Write(message, _message);
         _rows = view.Scan(ReadOnlyMemory<byte>.Empty, ReadOnlyMemory<byte>.Empty).GetEnumerator();
-        Number = -1;
+        Number = turn is null ? -1 : 0;
         try
         {
             _hasRow = _rows.MoveNext();
@@ -55,7 +77,7 @@ internal sealed class SnapshotTransfer : IDisposable
     }
 
     /// <summary>Names the transfer.</summary>
-    public Guid Id { get; } = Guid.NewGuid();
+    public Guid Id { get; }
 
     /// <summary>The receiving replica.</summary>
     public ReplicaId To { get; }
@@ -75,39 +97,96 @@ internal sealed class SnapshotTransfer : IDisposable
     /// <summary>When it is sent again.</summary>
     public PartRetryPolicy RetryPolicy { get; }
 
-    /// <summary>Goes to the next part.</summary>
+    /// <summary>Its turn on this silo; null for a snapshot of one part.</summary>
+    public SnapshotQueue.Ticket? Ticket { get; }
+
+    /// <summary>The index after which the node goes on once the snapshot has arrived.</summary>
+    public long OfferedIndex { get; init; }
+
+    /// <summary>When the part was sent first.</summary>
+    public TimeSpan SentAt { get; set; }
+
+    /// <summary>Set once the part is answered: when the next one may follow.</summary>
+    public TimeSpan? NextAt { get; set; }
+
+    /// <summary>False while the next part is being read ahead.</summary>
+    public bool IsNextReady => _ahead is not { IsCompleted: false };
+
+    /// <summary>Bytes up to which parts may grow on a channel.</summary>
+    public static int LargestPart(int maxFrameBytes) => Math.Clamp(maxFrameBytes / 2, PartBytes, MostPartBytes);
+
+    /// <summary>The size of later parts, after one of so many bytes was answered in that time.</summary>
+    public static int FitPart(int bytes, TimeSpan took, int most) =>
+        (int)Math.Clamp(bytes * (took > PartTime / 2 ? PartTime / took : 2), PartBytes, most);
+
+    /// <summary>The part is answered.</summary>
+    public void OnStored(TimeSpan now, int maxPartBytes) =>
+        _partBytes = FitPart(Part.Length, now - SentAt - (_roundTrip < PartTime ? _roundTrip : PartTime), maxPartBytes);
+
+    /// <summary>Cuts the next part on a thread of its own: cold rows must not hold up the leader.</summary>
+    public Task ReadAhead()
+    {
+        var (number, bytes) = (Number + 1, _partBytes);
+        return _ahead = Task.Factory.StartNew(
+            () => Cut(number, bytes),
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
+    }
+
+    /// <summary>Goes to the next part, which must be ready.</summary>
     public void Next()
     {
-        var rows = _rest.IsEmpty ? Gather() : [];
-        var piece = _rest[..Math.Min(PartBytes, _rest.Length)];
-        _rest = _rest[piece.Length..];
-        IsLast = !_hasRow && _rest.IsEmpty;
         Number++;
-        Part = SnapshotCodec.Encode(
-            new SnapshotPart(Id, Number, rows, IsLast ? _message : default, IsLast ? _hash.GetHashAndReset() : default)
-            {
-                Piece = piece,
-                Rest = _rest.Length,
-            }
-        );
+        (Part, IsLast) = _ahead is null ? Cut(Number, _partBytes) : _ahead.GetAwaiter().GetResult();
+        _ahead = null;
     }
 
     /// <inheritdoc/>
     public void Dispose()
     {
+        Ticket?.Dispose();
+        _ = CloseAsync();
+    }
+
+    private async Task CloseAsync()
+    {
+        // Closing an iterator during a read would kill the process.
+        await (_ahead ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _rows.Dispose();
         _view.Dispose();
         _hash.Dispose();
     }
 
-    private ImmutableArray<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> Gather()
+    private (byte[] Part, bool IsLast) Cut(long number, int partBytes)
+    {
+        var rows = _rest.IsEmpty ? Gather(partBytes) : [];
+        var piece = _rest[..Math.Min(partBytes, _rest.Length)];
+        _rest = _rest[piece.Length..];
+        var isLast = !_hasRow && _rest.IsEmpty;
+        var part = new SnapshotPart(
+            Id,
+            number,
+            rows,
+            isLast ? _message : default,
+            isLast ? _hash.GetHashAndReset() : default
+        )
+        {
+            Piece = piece,
+            Rest = _rest.Length,
+        };
+        return (SnapshotCodec.Encode(part), isLast);
+    }
+
+    private ImmutableArray<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> Gather(int partBytes)
     {
         var rows = ImmutableArray.CreateBuilder<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)>();
         for (var bytes = 0L; _hasRow; _hasRow = _rows.MoveNext())
         {
             var row = _rows.Current;
             var size = SnapshotCodec.RowSize(row.Key.Length, row.Value.Length);
-            if (bytes > 0 && bytes + size > PartBytes)
+            if (bytes > 0 && bytes + size > partBytes)
             {
                 // A row may be as large as a message between silos, and would fit none together with others.
                 break;
@@ -115,7 +194,7 @@ internal sealed class SnapshotTransfer : IDisposable
 
             bytes += size;
             SnapshotInstall.Hash(_hash, row.Key, row.Value);
-            if (_cutsRows && size > PartBytes)
+            if (_cutsRows && size > partBytes)
             {
                 _rest = SnapshotCodec.EncodeRow(row.Key, row.Value);
             }
@@ -155,6 +234,18 @@ internal sealed class SnapshotInstall(Guid id, long generation, long term) : IDi
 
     /// <summary>True while a part is being written.</summary>
     public bool IsBusy { get; set; }
+
+    /// <summary>Completes when no part is being written.</summary>
+    public Task Storing { get; set; } = Task.CompletedTask;
+
+    /// <summary>Takes the rows; null before the first part is stored.</summary>
+    public ReceivedRows? Rows { get; set; }
+
+    /// <summary>Its place in the silo's queue; null for a snapshot of one part.</summary>
+    public SnapshotQueue.Ticket? Ticket { get; init; }
+
+    /// <summary>What is done next, and from when on, once the transfer has its turn.</summary>
+    public (Action Step, TimeSpan At)? Deferred { get; set; }
 
     /// <summary>Set once it is whole, verified and flushed.</summary>
     public Snapshot? Snapshot { get; set; }
@@ -206,5 +297,10 @@ internal sealed class SnapshotInstall(Guid id, long generation, long term) : IDi
     public byte[] Finish() => _hash.GetHashAndReset();
 
     /// <inheritdoc/>
-    public void Dispose() => _hash.Dispose();
+    public void Dispose()
+    {
+        Ticket?.Dispose();
+        Rows?.Dispose();
+        _hash.Dispose();
+    }
 }

@@ -27,6 +27,9 @@ internal readonly record struct SnapshotPart(
     /// <summary>Bytes of that row that follow in the next parts.</summary>
     public int Rest { get; init; }
 
+    /// <summary>Above 0 in a first part that has no rows and asks for a turn: how much the group needs it.</summary>
+    public int Urgency { get; init; }
+
     /// <summary>True for the last part.</summary>
     public bool IsLast => !Message.IsEmpty;
 }
@@ -58,6 +61,7 @@ internal static class SnapshotCodec
             Hash = UnsafeByteOperations.UnsafeWrap(part.Hash),
             Piece = UnsafeByteOperations.UnsafeWrap(part.Piece),
             Rest = (uint)part.Rest,
+            Urgency = (uint)part.Urgency,
         }.ToByteArray();
 
     /// <summary>Encodes a row.</summary>
@@ -92,6 +96,7 @@ internal static class SnapshotCodec
             {
                 Piece = read.Piece.Memory,
                 Rest = read.Rest.ToCount(),
+                Urgency = read.Urgency.ToCount(),
             };
             return !part.Piece.IsEmpty && part.Rows.Length > 0
                     ? throw SchemaBytes.Unexpected("rows or a piece of one", "both")

@@ -459,8 +459,8 @@ public sealed class SnapshotTests
         // Only the leader has cut its log, and it dies after the first part.
         cluster.Compact(leader);
         var parts = 0;
-        cluster.Passes = (_, _, item) => item.Kind != ChannelItemKind.SnapshotPart || parts++ == 0;
-        cluster.TickUntil(() => parts > 1);
+        cluster.Passes = (_, _, item) => item.Kind != ChannelItemKind.SnapshotPart || parts++ < 2;
+        cluster.TickUntil(() => parts > 2);
         cluster.Lose(leader);
         cluster.TickUntil(() => cluster.Ask(absent, node => node.Applied) > 30);
         cluster.Find(leader);
@@ -492,8 +492,8 @@ public sealed class SnapshotTests
 
         cluster.Compact(leader);
         var parts = 0;
-        cluster.Passes = (_, _, item) => item.Kind != ChannelItemKind.SnapshotPart || parts++ == 0;
-        cluster.TickUntil(() => parts > 1);
+        cluster.Passes = (_, _, item) => item.Kind != ChannelItemKind.SnapshotPart || parts++ < 2;
+        cluster.TickUntil(() => parts > 2);
         Assert.Single(cluster.States[absent].Generations);
         switch (end)
         {

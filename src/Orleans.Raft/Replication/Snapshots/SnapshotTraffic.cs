@@ -1,0 +1,75 @@
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// What a silo's snapshots share: a queue for each direction, and a rate. The rate applies only while the silo serves
+/// writes, which shows in the syncs of its log, and falls while those are slow. Used from any thread.
+/// </summary>
+/// <param name="limit">Transfers at once in each direction.</param>
+/// <param name="bytesPerSecond">Bytes that a busy silo sends and receives together.</param>
+internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
+{
+    private const int BusySyncsPerSecond = 10;
+    private const int SlowLogPart = 4;
+
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan SlowSync = TimeSpan.FromMilliseconds(250);
+
+    // Transfers go on with their replica's ticks, so they may be ahead of the rate by more than a tick.
+    private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(200);
+
+    private readonly Lock _gate = new();
+    private (TimeSpan At, long Sequence)? _period;
+    private bool _isLogSlow;
+
+    // The present rate, 0 for no limit, and the time until which it is used up.
+    private double _rate;
+    private TimeSpan _usedUntil;
+
+    /// <summary>Snapshots that this silo sends.</summary>
+    public SnapshotQueue Outgoing { get; } = new(limit);
+
+    /// <summary>Snapshots that it receives.</summary>
+    public SnapshotQueue Incoming { get; } = new(limit);
+
+    /// <summary>Bytes of rows up to which parts grow on a fast link.</summary>
+    public int MaxPartBytes { get; init; } = SnapshotTransfer.PartBytes;
+
+    /// <summary>Whether rows are read on a thread of their own, instead of within the replica's burst.</summary>
+    public bool ReadsAhead { get; init; }
+
+    /// <summary>Counts bytes against the rate, and returns the time from which their transfer may go on.</summary>
+    public TimeSpan Reserve(long bytes, SnapshotUrgency urgency, TimeSpan now)
+    {
+        lock (_gate)
+        {
+            if (_rate == 0 || urgency is SnapshotUrgency.Outage)
+            {
+                return now;
+            }
+
+            _usedUntil = (_usedUntil > now ? _usedUntil : now) + TimeSpan.FromSeconds(bytes / _rate);
+            return _usedUntil - Burst;
+        }
+    }
+
+    /// <summary>Follows the silo's load.</summary>
+    public void OnTick(LogStoreStatus status, TimeSpan now)
+    {
+        Outgoing.OnTick(now);
+        Incoming.OnTick(now);
+        lock (_gate)
+        {
+            _isLogSlow |= status.OldestPendingAge > SlowSync;
+            var (at, sequence) = _period ??= (now, status.LastSequence);
+            if (now - at >= Period)
+            {
+                var isBusy = status.LastSequence - sequence >= BusySyncsPerSecond * (now - at).TotalSeconds;
+                _rate =
+                    _isLogSlow ? (double)bytesPerSecond / SlowLogPart
+                    : isBusy ? bytesPerSecond
+                    : 0;
+                (_period, _isLogSlow) = ((now, status.LastSequence), false);
+            }
+        }
+    }
+}
