@@ -122,6 +122,17 @@ public sealed class SpaceComesBackTests : IDisposable
     }
 
     [Fact]
+    public void Under_load_neither_an_estimate_nor_a_replica_that_has_just_left_starts_a_compaction()
+    {
+        var files = new StateFiles(1000 * MiB, OldRows: 1000, NewRows: 1000);
+        Assert.False(new GarbagePolicy(32 * MiB).IsDue(TimeSpan.Zero, files, 3 * MiB, 0, long.MaxValue, 0));
+        Assert.False(GarbagePolicy.AreRangesDue(TimeSpan.Zero, files, 3 * MiB, long.MaxValue));
+        Assert.True(GarbagePolicy.AreRangesDue(TimeSpan.Zero, files, 0, long.MaxValue));
+        Assert.True(GarbagePolicy.AreRangesDue(TimeSpan.Zero, files, 3 * MiB, room: 1000 * MiB));
+        Assert.True(GarbagePolicy.AreRangesDue(TimeSpan.FromMinutes(4), files, 3 * MiB, long.MaxValue));
+    }
+
+    [Fact]
     public void An_estimate_that_stays_wrong_leads_to_few_compactions_in_a_day()
     {
         var (policy, files) = (new GarbagePolicy(32 * MiB), new StateFiles(1000 * MiB, OldRows: 1000, NewRows: 1000));

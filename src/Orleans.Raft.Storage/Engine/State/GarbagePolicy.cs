@@ -11,7 +11,7 @@ internal readonly record struct StateFiles(long Bytes, long OldRows, long NewRow
 /// hardly make it grow, so the rows that they hide would stay on the disk until much else is written. A compaction is
 /// due when a quarter of the files is believed to be garbage and the store is calm. Replicas report the bytes that their
 /// commands free. For what they can't report, such as deletions before a restart, the number of newer rows gives an
-/// estimate; where that proves wrong, it is used less and less often.
+/// estimate. It is used only while the store is quiet, and less and less often where it proves wrong.
 /// </summary>
 /// <param name="leastBytes">Less garbage than this is left alone.</param>
 internal sealed class GarbagePolicy(long leastBytes)
@@ -21,16 +21,31 @@ internal sealed class GarbagePolicy(long leastBytes)
     // A store is calm while less than this is written and freed between two checks.
     private const long CalmBytes = 8 << 20;
 
+    // Below this it is quiet. Callers can keep a calm store's processors busy.
+    private const long QuietBytes = 1 << 20;
+
     // Compactions take at most about a tenth of the time.
     private const int RestFactor = 10;
 
     private static readonly TimeSpan FirstDoubt = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan LongestDoubt = TimeSpan.FromHours(6);
+    private static readonly TimeSpan LongestDelay = TimeSpan.FromMinutes(4);
 
     private long _freed;
     private TimeSpan _restUntil;
     private TimeSpan _doubt;
     private TimeSpan _doubtUntil;
+
+    /// <summary>
+    /// True if the ranges of deleted generations are to be compacted now. That rewrites all of level 0 each time, and
+    /// replicas leave while their silo sends snapshots, so it waits for quiet if the volume has ample room.
+    /// </summary>
+    /// <param name="waited">Time since the first of them was deleted.</param>
+    /// <param name="files">The store's files.</param>
+    /// <param name="written">Bytes written since the last check.</param>
+    /// <param name="room">Free bytes on the volume.</param>
+    public static bool AreRangesDue(TimeSpan waited, StateFiles files, long written, long room) =>
+        written < QuietBytes || room < 2 * files.Bytes || waited >= LongestDelay;
 
     /// <summary>Checks the store; true if it is to be compacted now.</summary>
     /// <param name="now">A monotonic time.</param>
@@ -42,7 +57,10 @@ internal sealed class GarbagePolicy(long leastBytes)
     public bool IsDue(TimeSpan now, StateFiles files, long written, long freed, long room, long stepBytes)
     {
         _freed += freed;
-        var hidden = now < _doubtUntil ? 0 : Math.Min(1, (double)files.NewRows / Math.Max(1, files.OldRows));
+        var hidden =
+            now < _doubtUntil || written >= QuietBytes
+                ? 0
+                : Math.Min(1, (double)files.NewRows / Math.Max(1, files.OldRows));
         var garbage = Math.Min(files.Bytes, Math.Max(_freed, (long)(files.Bytes * hidden)));
         return written + freed < CalmBytes
             && now >= _restUntil

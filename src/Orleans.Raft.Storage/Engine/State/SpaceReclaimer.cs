@@ -27,6 +27,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly object _signal = new();
     private long _step = MostFilesInStep * options.StateFileBytes;
+    private TimeSpan _deletedSince;
     private long _written;
     private long _freed;
     private bool _isStopped;
@@ -87,7 +88,16 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
             using (use)
             {
                 FitStep(Room);
-                while (!Volatile.Read(ref _isStopped) && _deleted.TryDequeue(out var generation))
+                _deletedSince = _deleted.IsEmpty ? _clock.Elapsed : _deletedSince;
+                var isDue =
+                    !_deleted.IsEmpty
+                    && GarbagePolicy.AreRangesDue(
+                        _clock.Elapsed - _deletedSince,
+                        ReadFiles(),
+                        Volatile.Read(ref _written),
+                        Room
+                    );
+                while (isDue && !Volatile.Read(ref _isStopped) && _deleted.TryDequeue(out var generation))
                 {
                     Reclaim(StateKeys.FirstRow(generation), StateKeys.FirstRow(generation + 1));
                 }
