@@ -80,7 +80,7 @@ internal sealed class SiloCluster(CommandLine options, Metrics metrics, PlainLog
 
         // Nobody who asks whether to send requests here should be told yes while a silo is stopped, or starts again
         // after the others had given it up.
-        return lines.Count == 0 ? (tag != "ready", "No silo runs here.") : (isWell, string.Join('\n', lines));
+        return lines.Count == 0 ? (tag == "live", "No silo runs here.") : (isWell, string.Join('\n', lines));
     }
 
     /// <summary>Refuses new requests from now on.</summary>

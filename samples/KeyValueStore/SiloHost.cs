@@ -26,7 +26,7 @@ internal static class SiloHost
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         builder.Services.AddSingleton<IFatalErrorHandler>(new FatalErrors(onFatal));
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = StopTimeout);
-        builder.Services.AddHealthChecks().AddRaft().AddRaftClustering();
+        builder.Services.AddHealthChecks().AddRaft().AddRaftClustering().AddRaftMaintenance();
         var data = Path.Combine(options.Data, node.Name);
         builder.UseOrleans(orleans =>
         {

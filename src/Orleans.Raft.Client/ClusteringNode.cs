@@ -83,6 +83,9 @@ internal sealed class ClusteringNode : IAsyncDisposable
     /// <summary>Whether the table has been read since the start of this process.</summary>
     public bool HasTable => _last is not null;
 
+    /// <summary>The table as this process's voter has applied it, or else as it was last read.</summary>
+    public TableView? Table => _voter?.Table ?? _last;
+
     public bool IsStopping => _stopping.IsCancellationRequested;
 
     /// <summary>Opens the voter, listens, and begins to dial. Does not wait for other voters.</summary>
@@ -199,10 +202,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
                     + (_settings.Voters.ContainsKey("0") ? ListHint : "")
             : _voter?.Trouble is { Length: > 0 } trouble ? $"{Name}: {trouble}. "
             : "";
-        var voters = (_voter?.Table ?? _last)?.Voters.Values.ToLookup(
-            static voter => voter.Name,
-            StringComparer.OrdinalIgnoreCase
-        );
+        var voters = Table?.Voters.Values.ToLookup(static voter => voter.Name, StringComparer.OrdinalIgnoreCase);
 
         // A link remains after its voter has been replaced; such links are left out.
         var links = Links.All.Where(link => voters?.Contains(link.Name) ?? true).ToList();

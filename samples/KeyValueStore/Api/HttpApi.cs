@@ -81,6 +81,8 @@ internal sealed partial class HttpApi(
                 return Only(context, HttpMethods.Get, () => HealthAsync(context, "live"));
             case "/health/ready":
                 return Only(context, HttpMethods.Get, () => HealthAsync(context, "ready"));
+            case "/health/can-stop" or "/health/removable":
+                return Only(context, HttpMethods.Get, () => HealthAsync(context, path["/health/".Length..]));
             case "/metrics":
                 return Only(context, HttpMethods.Get, () =>
                     TextAsync(context, 200, metrics.Write(), "text/plain; version=0.0.4; charset=utf-8")

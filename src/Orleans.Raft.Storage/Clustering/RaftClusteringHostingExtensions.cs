@@ -74,6 +74,7 @@ public static class RaftClusteringHostingExtensions
                     : null
             ));
             services.AddSingleton(NewNode);
+            services.AddSingleton<IClusteringVote, ClusteringVote>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ClusteringLifecycle>();
             services.AddSingleton<IRaftClusteringManagement, RaftClusteringManagement>();
             services.AddSingleton<IMembershipTable>(static services => new RaftMembershipTable(

@@ -23,8 +23,8 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
     public int Groups { get; set; } = DefaultGroups;
 
     /// <summary>
-    /// Replicas of each group, limited to the number of initial silos. Used only at creation, like
-    /// <see cref="Groups"/>. A write survives as long as a majority of the replicas does.
+    /// Replicas of each group, limited to the number of holders. The autopilot applies a change when all holders have
+    /// restarted with it. A write survives as long as a majority of the replicas does.
     /// </summary>
     /// <value>3 by default.</value>
     public int ReplicationFactor { get; set; } = DefaultReplicationFactor;

@@ -19,8 +19,8 @@ public sealed class RaftReminderOptions
     public int Groups { get; set; } = DefaultGroups;
 
     /// <summary>
-    /// Replicas of each group, 1 to 9; limited to the number of initial silos. Used only once, like
-    /// <see cref="Groups"/>. A reminder survives as long as a majority of its replicas does.
+    /// Replicas of each group, 1 to 9; limited to the number of holders. The autopilot applies a change when all holders
+    /// have restarted with it. A reminder survives as long as a majority of its replicas does.
     /// </summary>
     /// <value>3 by default.</value>
     public int ReplicationFactor { get; set; } = DefaultReplicationFactor;

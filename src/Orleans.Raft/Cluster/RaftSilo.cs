@@ -25,6 +25,7 @@ internal sealed partial class RaftSilo
     private readonly UnstartedScheduler _unstarted = new();
     private readonly ReplicaRequests _requests;
     private readonly Admission _admission;
+    private readonly SiloGauge _gauge;
     private readonly ReplicaKeeper _keeper;
     private readonly RestoredDirectory _restored;
     private readonly MarkKeeper _marks;
@@ -50,19 +51,8 @@ internal sealed partial class RaftSilo
     {
         (_settings, _store, _states, _members, _transport) = (settings, store, states, members, transport);
         (Progress, Groups) = (progress, groups);
-        Router = new ChannelRouter(
-            settings.Silo,
-            store.Identity,
-            groups,
-            (GroupDescriptor group, in ChannelItem item, PeerProcess source) =>
-                SenderGuard.WhyRefused(Catalog!.Current, group, item, source),
-            settings.ElectionTimeout / 2,
-            settings.Clock,
-            settings.Metrics,
-            settings.Logger
-        );
+        Router = NewRouter();
         Channels = new ChannelHub(settings.Clock, Router, Router);
-        _requests = new ReplicaRequests(settings, groups, Channels, progress);
         Peers = new PeerClient(settings, members, peers, AnswerItselfAsync);
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
@@ -83,6 +73,7 @@ internal sealed partial class RaftSilo
         Record = new SiloRecord(settings.Silo, store);
         Roster = new SiloRoster(settings, Record, Catalog, members, Peers);
         Survey = new CopySurvey(settings, Catalog, Roster, members, Peers);
+        Autopilot = new Autopilot(settings, Control, Survey, progress);
         Requests = new ClusterRequests(settings, finder, Control, Roster, members, Peers);
         Join = new ClusterJoin(settings, store, Record, members, Peers, progress);
         Introduction = new StoreIntroduction(
@@ -103,6 +94,8 @@ internal sealed partial class RaftSilo
 
         Exit = new SiloExit(settings, groups, Channels, members, Successors);
         Disk = new DiskWatch(settings, store, groups, Successors);
+        _gauge = new SiloGauge(settings, store, states, groups, Record, Disk, progress);
+        _requests = new ReplicaRequests(settings, groups, Channels, progress, _gauge);
         Compactor = new LogCompactor(settings, Shared, groups);
         _placement = new PlacementController(settings, Catalog, groups, Control, Peers, progress);
         _balancer = settings.LeaderBalancingInterval is { } interval ? NewBalancer(interval) : null;
@@ -132,6 +125,12 @@ internal sealed partial class RaftSilo
 
     /// <summary>Knows which groups of the cluster lack copies.</summary>
     public CopySurvey Survey { get; }
+
+    /// <summary>Plans where replicas go.</summary>
+    public Autopilot Autopilot { get; }
+
+    /// <summary>Finds out whether a silo can be stopped or removed.</summary>
+    public DepartureChecks Departures => new(_settings, Control, Roster, _members, Peers);
 
     /// <summary>Writes down what operators ask for.</summary>
     public ClusterRequests Requests { get; }
@@ -170,7 +169,11 @@ internal sealed partial class RaftSilo
     public LogCompactor Compactor { get; }
 
     /// <summary>Whether the silo is in full service: from then on it requests the leadership of its groups.</summary>
-    public bool IsInService { get; set; }
+    public bool IsInService
+    {
+        get => _gauge.IsInService;
+        set => _gauge.IsInService = value;
+    }
 
     /// <summary>Runs with each tick.</summary>
     public event Action? Ticked;
@@ -236,6 +239,7 @@ internal sealed partial class RaftSilo
             _settings.Compacts ? Compactor.RunAsync(_stopping.Token) : Task.CompletedTask,
             _placement.RunAsync(_stopping.Token),
             _settings.HasFixedSilos ? Task.CompletedTask : Survey.RunAsync(_stopping.Token),
+            _settings.HasFixedSilos ? Task.CompletedTask : Autopilot.RunAsync(_stopping.Token),
             _balancer is null ? Task.CompletedTask : BalanceAsync(_balancer)
         );
     }
@@ -323,6 +327,7 @@ internal sealed partial class RaftSilo
             _ => await _requests.AnswerAsync(request),
         };
         answer.Claim = (uint)Roster.OwnClaim;
+        answer.Zone = _settings.Placement().Zone;
         return answer;
     }
 
@@ -334,6 +339,19 @@ internal sealed partial class RaftSilo
         _store.Failed += Disk.OnFailed;
         _states.Failed += Disk.OnFailed;
     }
+
+    private ChannelRouter NewRouter() =>
+        new(
+            _settings.Silo,
+            _store.Identity,
+            Groups,
+            (GroupDescriptor group, in ChannelItem item, PeerProcess source) =>
+                SenderGuard.WhyRefused(Catalog.Current, group, item, source),
+            _settings.ElectionTimeout / 2,
+            _settings.Clock,
+            _settings.Metrics,
+            _settings.Logger
+        );
 
     private CatalogFollower NewFollower() =>
         new(

@@ -30,8 +30,11 @@ internal sealed record RaftSiloSettings
     /// </summary>
     public IReadOnlyCollection<string> Voters { get; init; } = [];
 
-    /// <summary>Whether the silo is a holder; null leaves that to the rules of <see cref="Holders"/>.</summary>
-    public bool? HoldsReplicas { get; init; }
+    /// <summary>The settings that decide where replicas go, as of now.</summary>
+    public Func<PlacementSettings> Placement { get; init; } = static () => PlacementSettings.Default;
+
+    /// <summary>This silo's part in the membership table; null unless the silos hold that table themselves.</summary>
+    public IClusteringVote? Vote { get; init; }
 
     /// <summary>True when the silo keeps its data in a directory that its configuration names.</summary>
     public bool HasConfiguredDirectory { get; init; }

@@ -15,7 +15,10 @@ public sealed class RaftGroupOptions
     /// <value>1; 1 to 65,536.</value>
     public int Groups { get; set; } = 1;
 
-    /// <summary>Replicas of each group; fewer where there are fewer silos.</summary>
+    /// <summary>
+    /// Replicas of each group; fewer where there are fewer holders. The autopilot applies a change when all holders have
+    /// restarted with it.
+    /// </summary>
     /// <value>3; 1 to 9, best an odd number.</value>
     public int ReplicationFactor { get; set; } = DefaultReplicationFactor;
 

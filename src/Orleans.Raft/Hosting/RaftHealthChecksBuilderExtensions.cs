@@ -31,6 +31,34 @@ public static class RaftHealthChecksBuilderExtensions
             .Add(Check("raft-ready", "ready", asksReadiness: true));
     }
 
+    /// <summary>
+    /// Adds two checks for deployment scripts. <c>raft-can-stop</c>, tagged <c>can-stop</c>, is healthy when every group
+    /// and the membership table keep a majority without this silo. <c>raft-removable</c>, tagged <c>removable</c>, is
+    /// healthy when this silo has no replica and no vote, and is no holder. Both fail on silos that work well, so keep
+    /// them out of liveness and readiness probes, and out of endpoints that run all checks.
+    /// </summary>
+    /// <example>
+    /// <code>
+    /// using Microsoft.Extensions.DependencyInjection;
+    ///
+    /// builder.Services.AddHealthChecks().AddRaft().AddRaftMaintenance();
+    /// </code>
+    /// </example>
+    /// <param name="builder">The health checks of a host with a silo that has Raft.</param>
+    public static IHealthChecksBuilder AddRaftMaintenance(this IHealthChecksBuilder builder)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        return builder.Add(Departure("can-stop", isForGood: false)).Add(Departure("removable", isForGood: true));
+    }
+
+    private static HealthCheckRegistration Departure(string tag, bool isForGood) =>
+        new(
+            $"raft-{tag}",
+            services => new DepartureHealthCheck(services.GetRequiredService<RaftHost>(), isForGood),
+            HealthStatus.Unhealthy,
+            [tag]
+        );
+
     private static HealthCheckRegistration Check(string name, string tag, bool asksReadiness) =>
         new(
             name,

@@ -85,13 +85,51 @@ public sealed class RaftOptions
     /// <summary>
     /// Whether this silo is a holder: a silo that may be given replicas. Set it to true on silos with a lasting volume,
     /// and to false on silos that come and go. A silo that is no holder still runs grains and uses all providers.
-    /// Turning it off moves no replica away; <c>IRaftManagementGrain.RemoveSiloAsync</c> does that.
+    /// While <see cref="Autopilot"/> is <c>On</c>, false also drains the silo: its replicas move to the holders.
+    /// Reloaded with the configuration.
     /// </summary>
     /// <value>Null: the silo is a holder if it founded the cluster, if <c>AddSiloAsync</c> was called for it, if the
     /// <c>Voters</c> of <c>UseRaftClustering</c> name it and <see cref="InitialSilos"/> is empty, or if its name is a
     /// founder's with another trailing number (<c>db-7</c> beside <c>db-0</c>) and <see cref="DataDirectory"/> is
     /// set.</value>
     public bool? HoldsReplicas { get; set; }
+
+    /// <summary>
+    /// Whether the cluster moves replicas by itself: to new holders, off dead, drained and nearly full silos, across
+    /// zones, and to a changed replication factor. If silos differ, the most cautious value applies. Reloaded with the
+    /// configuration.
+    /// </summary>
+    /// <value>Null, which is <see cref="RaftAutopilotMode.On"/>, or <see cref="RaftAutopilotMode.Advise"/> in a cluster
+    /// that was founded by a release without this option.</value>
+    public RaftAutopilotMode? Autopilot { get; set; }
+
+    /// <summary>
+    /// The failure domain of this silo, such as an availability zone or a rack. The replicas of a group are placed in
+    /// different zones. Names are case-sensitive. Reloaded with the configuration.
+    /// </summary>
+    /// <value>Null or empty, which makes the silo a zone of its own; up to 100 characters.</value>
+    public string? Zone { get; set; }
+
+    /// <summary>
+    /// How long a silo must be down before its replicas are made again on other holders. Choose it longer than any
+    /// restart takes. If silos differ, the longest applies. Reloaded with the configuration.
+    /// </summary>
+    /// <value>10 min; 1 s to 365 days.</value>
+    public TimeSpan DeadAfter { get; set; } = TimeSpan.FromMinutes(10);
+
+    /// <summary>
+    /// How long a holder must have run before the autopilot gives it replicas. Choose it longer than the pause between
+    /// two silos of a rolling restart. If silos differ, the longest applies. Reloaded with the configuration.
+    /// </summary>
+    /// <value>1 min; 0 to 1 day.</value>
+    public TimeSpan SettleTime { get; set; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>
+    /// How many replicas the autopilot moves to or from one silo at once. Moves for balance and zones get half of them,
+    /// and at least one. If silos differ, the lowest applies. Reloaded with the configuration.
+    /// </summary>
+    /// <value>2; 1 to 64.</value>
+    public int MovesPerSilo { get; set; } = 2;
 
     /// <summary>Keeps everything in memory. Danger: a silo that stops has lost its replicas.</summary>
     /// <value>False.</value>

@@ -35,6 +35,7 @@ internal sealed class RaftOptionsValidator(
         Range(value.SnapshotBytesPerSecond, 1L << 20, 16L << 30);
         Range(value.ReplacementDelay, TimeSpan.Zero, TimeSpan.FromDays(1));
         Range(value.LeaderBalancingInterval, TimeSpan.FromMilliseconds(100), TimeSpan.FromHours(1));
+        ValidatePlacement(value);
         ValidateNames(value);
         ValidateFamilies();
         ValidateDirectory(value);
@@ -45,6 +46,22 @@ internal sealed class RaftOptionsValidator(
                     + "Orleans.Raft.Storage and call "
                     + "siloBuilder.AddRaftEngine(), or set RaftOptions.InMemory to true and lose everything when the "
                     + "silo stops."
+            );
+        }
+    }
+
+    /// <summary>Checks the options that are also reloaded while the silo runs.</summary>
+    public static void ValidatePlacement(RaftOptions value)
+    {
+        Defined(value.Autopilot ?? default, $"RaftOptions.{nameof(RaftOptions.Autopilot)}");
+        Range(value.DeadAfter, TimeSpan.FromSeconds(1), TimeSpan.FromDays(365));
+        Range(value.SettleTime, TimeSpan.Zero, TimeSpan.FromDays(1));
+        Range(value.MovesPerSilo, 1, 64);
+        if (value.Zone is { } zone && (zone.Length > 100 || zone.Trim() != zone || zone.Any(char.IsControl)))
+        {
+            throw new OrleansConfigurationException(
+                $"RaftOptions.Zone is '{zone}'; allowed are up to 100 characters, without control characters and "
+                    + "without blanks around them."
             );
         }
     }
@@ -71,12 +88,13 @@ internal sealed class RaftOptionsValidator(
         }
     }
 
-    private static void Defined(RaftReadMode value, string name)
+    private static void Defined<T>(T value, string name)
+        where T : struct, Enum
     {
         if (!Enum.IsDefined(value))
         {
             throw new OrleansConfigurationException(
-                $"{name} is {value}; allowed are {string.Join(", ", Enum.GetNames<RaftReadMode>())}."
+                $"{name} is {value}; allowed are {string.Join(", ", Enum.GetNames<T>())}."
             );
         }
     }

@@ -79,6 +79,15 @@ internal sealed partial class RaftSectionValidator(
         }
     }
 
+    /// <summary>Throws if one of some times is a plain number in a section that the silo reads.</summary>
+    public void RefuseDays(params string[] names)
+    {
+        if (section is not null && IsBound)
+        {
+            Array.ForEach(names, name => RefuseDays(section, name));
+        }
+    }
+
     // .NET binds null to 0 or false, which turns off what is on by default.
     private void WarnOfNulls(IConfigurationSection configured, string[] names)
     {

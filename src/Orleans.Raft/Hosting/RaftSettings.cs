@@ -33,13 +33,15 @@ internal static class RaftSettings
             .ToDictionary(family => family.Name, StringComparer.Ordinal);
         var maxRequestBytes = messaging.MaxMessageBodySize - EnvelopeBytes;
         var (usualBytes, leastBytes) = options.InMemory ? (512L << 20, 4L << 20) : (4L << 30, 16L << 20);
+        var logger = services.GetSummarizedLog<RaftHost>();
         return new RaftSiloSettings
         {
             Silo = silo.Name,
             Address = silo.SiloAddress.ToParsableString(),
             ServiceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
             DataDirectory = options.DataDirectory ?? Path.Combine(DataRoot, silo.Name),
-            HoldsReplicas = options.HoldsReplicas,
+            Placement = new PlacementReloader(options, services, logger).Read,
+            Vote = services.GetService<IClusteringVote>(),
             HasConfiguredDirectory = options is { InMemory: false, DataDirectory: not null },
             InitialSilos = [.. options.InitialSilos],
             Voters = services.GetService<ClusteringVoters>()?.SeenBy(silo.Name) ?? [],
@@ -85,7 +87,7 @@ internal static class RaftSettings
             SnapshotBytesPerSecond = options.SnapshotBytesPerSecond,
             Time = services.GetRequiredService<TimeProvider>(),
             Metrics = new RaftMetrics(services.GetRequiredService<IMeterFactory>().Create(RaftMetrics.Name)),
-            Logger = services.GetSummarizedLog<RaftHost>(),
+            Logger = logger,
         };
     }
 

@@ -98,7 +98,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
         await silos.SaysAsync("s3", "the cluster was bootstrapped with [s1, s2, s3], which stays in force");
         await silos.SaysAsync(
             "s3",
-            "is configured with 32 groups of 3 replicas; it was created with 2 of 3. The new values are ignored"
+            "is configured with 32 groups of 3 replicas; it was created with 2 of 3. The number of groups never"
         );
         await silos.AssertAllThereAsync("s3");
         await silos.WriteAsync("s3", "second");

@@ -35,7 +35,7 @@ public sealed class HoldersTests
     {
         var settings = Fakes.Silo(silo) with
         {
-            HoldsReplicas = option,
+            Placement = () => new() { HoldsReplicas = option },
             HasConfiguredDirectory = hasDirectory,
             Voters = [voter],
         };

@@ -35,6 +35,11 @@ public sealed class RaftOptionsTests
             { "ReplacementDelay", "2.00:00:00", "00:00:00 to 1.00:00:00" },
             { "LeaderBalancingInterval", "00:00:00.01", "00:00:00.1000000 to 01:00:00" },
             { "ReadMode", "7", "Safe, Lease" },
+            { "Autopilot", "7", "Off, Advise, On" },
+            { "DeadAfter", "00:00:00", "00:00:01 to 365.00:00:00" },
+            { "SettleTime", "-00:00:01", "00:00:00 to 1.00:00:00" },
+            { "MovesPerSilo", "0", "1 to 64" },
+            { "Zone", "west ", "without blanks around them" },
         };
 
     [Theory]
@@ -55,6 +60,11 @@ public sealed class RaftOptionsTests
             ["InitialSilos:1"] = "b",
             ["DataDirectory"] = "/data",
             ["HoldsReplicas"] = "false",
+            ["Autopilot"] = "Advise",
+            ["Zone"] = "west",
+            ["DeadAfter"] = "00:00:22",
+            ["SettleTime"] = "00:00:23",
+            ["MovesPerSilo"] = "24",
             ["InMemory"] = "true",
             ["AllowClientManagement"] = "false",
             ["TickInterval"] = "00:00:00.1",

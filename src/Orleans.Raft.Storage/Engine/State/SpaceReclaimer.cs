@@ -156,8 +156,8 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
         }
     }
 
-    // A small range would cost the rewriting of a whole file, so it only counts as garbage.
-    private unsafe void Reclaim(byte[] first, byte[] end)
+    /// <summary>Bytes of the files between two prefixes, roughly. The caller must have entered the gate.</summary>
+    public unsafe long Measure(byte[] first, byte[] end)
     {
         var (length, bytes) = ((nuint)StateKeys.PrefixSize, 0L);
         fixed (
@@ -179,6 +179,13 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
             Native.Instance.rocksdb_free(error);
         }
 
+        return bytes;
+    }
+
+    // A small range would cost the rewriting of a whole file, so it only counts as garbage.
+    private void Reclaim(byte[] first, byte[] end)
+    {
+        var bytes = Measure(first, end);
         if (bytes < options.StateFileBytes / 4)
         {
             OnFreed(bytes);

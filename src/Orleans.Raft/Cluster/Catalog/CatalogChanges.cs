@@ -19,7 +19,7 @@ internal static class CatalogChanges
     /// <param name="index">Index of the change's entry.</param>
     public static string? TryApply(ref Catalog catalog, CatalogChange change, long index)
     {
-        if (catalog.FeatureLevel < FeatureLevels.Holders)
+        if (catalog.FeatureLevel < change.Steps.Select(static step => step.Level).Append(FeatureLevels.Holders).Max())
         {
             return "some silos run older binaries; upgrade them first";
         }
@@ -80,9 +80,64 @@ internal static class CatalogChanges
                 catalog = catalog with { ControlFactor = set.Factor };
                 return null;
             default:
+                return TryApplyPlanned(ref catalog, step);
+        }
+    }
+
+    // The steps of FeatureLevels.Autopilot.
+    private static string? TryApplyPlanned(ref Catalog catalog, CatalogStep step)
+    {
+        switch (step)
+        {
+            case CatalogStep.Locate locate:
+                return TryUpdate(ref catalog, locate.Silo, silo => silo with { Zone = locate.Zone });
+            case CatalogStep.SetDead set:
+                return TryUpdate(ref catalog, set.Silo, silo => silo with { IsDead = set.IsDead });
+            case CatalogStep.SetTarget { Target: var target }:
+                catalog = catalog with
+                {
+                    Targets = catalog.Targets.RemoveAll(former => former.Family == target.Family).Add(target),
+                };
+                return null;
+            case CatalogStep.Pin pin:
+                return TryUpdate(ref catalog, pin.Group, placement => placement with { IsPinned = pin.IsPinned });
+            case CatalogStep.Keep keep:
+                return TryKeep(ref catalog, keep);
+            case CatalogStep.Note note:
+                catalog = catalog with { Events = [.. catalog.Events.TakeLast(PlanEvent.Kept - 1), note.Event] };
+                return null;
+            default:
                 throw new UnreachableException();
         }
     }
+
+    private static string? TryUpdate(
+        ref Catalog catalog,
+        RaftGroupId group,
+        Func<GroupPlacement, GroupPlacement> update
+    )
+    {
+        if (catalog.PlacementOf(group) is not { } placement)
+        {
+            return $"there is no group {group}";
+        }
+
+        catalog = catalog with { Placements = catalog.Placements.SetItem(group, update(placement)) };
+        return null;
+    }
+
+    // A replica that is listed as removed, or whose store was replaced, has lost its votes and must never return.
+    private static string? TryKeep(ref Catalog catalog, CatalogStep.Keep step) =>
+        catalog.PlacementOf(step.Group) is { } found
+        && catalog.MayRun(step.Group).FirstOrDefault(replica => replica.Replica == step.Replica) is { } kept
+        && found.StayingOn(kept.Silo) is null
+            ? TryUpdate(ref catalog, step.Group, placement =>
+                placement with
+                {
+                    Replicas = placement.Replicas.Replace(kept, kept with { IsLeaving = false }),
+                }
+            )
+            : $"replica {step.Replica} of {step.Group} can't stay";
 
     private static string? TryUpdate(ref Catalog catalog, string silo, Func<SiloBinding, SiloBinding> update)
     {

@@ -119,6 +119,14 @@ internal static class CatalogGroups
         return family is null || group.Index >= family.Groups ? null : FirstPlacement(catalog, family, group);
     }
 
+    /// <summary>How many of a group's staying replicas are in a silo's zone, not counting the one on another silo.</summary>
+    public static int CountInZone(this Catalog catalog, GroupPlacement placement, string silo, string except) =>
+        catalog.BindingOf(silo) is { Zone: { Length: > 0 } zone }
+            ? placement
+                .Staying()
+                .Count(replica => replica.Silo != except && catalog.BindingOf(replica.Silo)?.Zone == zone)
+            : 0;
+
     /// <summary>Replicas of a group that run or may come back: those whose store is still their silo's.</summary>
     public static IEnumerable<PlacedReplica> MayRun(this Catalog catalog, RaftGroupId group) =>
         PlacementOf(catalog, group)!

@@ -393,7 +393,10 @@ internal sealed partial class ReplicaKeeper(
             && settings.Families.TryGetValue(created.Name, out var own)
             && (
                 own.Groups != created.Groups
-                || Math.Min(own.ReplicationFactor, created.Silos.Length) != created.ReplicationFactor
+                || (
+                    settings.Placement().ModeIn(record.Genesis) is not AutopilotMode.On
+                    && Math.Min(own.ReplicationFactor, created.Silos.Length) != created.ReplicationFactor
+                )
             )
         )
         {
@@ -412,7 +415,8 @@ internal sealed partial class ReplicaKeeper(
         EventId = (int)RaftEvent.ConfigurationDiffers,
         Level = LogLevel.Warning,
         Message = "Raft on {Silo}: family {Family} is configured with {Groups} groups of {Factor} replicas; it was "
-            + "created with {CreatedGroups} of {CreatedFactor}. The new values are ignored."
+            + "created with {CreatedGroups} of {CreatedFactor}. The number of groups never changes, and "
+            + "the number of replicas follows the configuration only while RaftOptions.Autopilot is On."
     )]
     private partial void LogDiffers(
         string silo,

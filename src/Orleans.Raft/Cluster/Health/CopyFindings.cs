@@ -105,15 +105,18 @@ internal sealed record CopyFindings(
         if (!NonHolders.IsEmpty)
         {
             yield return $"replicas are on {string.Join(", ", NonHolders)}, which are not holders: call AddSiloAsync "
-                + "for each that has a lasting volume, and RemoveSiloAsync for the others before they stop";
+                + "for each that has a lasting volume, and RemoveSiloAsync for the others before they stop. While "
+                + "Autopilot is On, a silo whose HoldsReplicas is false is drained without a call";
         }
     }
 
-    private static string List(ImmutableArray<RaftGroupId> groups) =>
+    /// <summary>The first of some groups, and the number of the others.</summary>
+    public static string List<T>(ImmutableArray<T> groups) =>
         string.Join(", ", groups.Take(MostNamed))
         + (groups.Length > MostNamed ? $" and {groups.Length - MostNamed} more" : "");
 
-    private static bool Works(ReplicaReport? report) =>
+    /// <summary>Whether a report is that of a working copy.</summary>
+    public static bool Works(ReplicaReport? report) =>
         report is { Fault.Length: 0, HeldUp.Length: 0 } && report.Voters.Contains(report.Replica);
 
     private static string Explain(string group, PeerAnswer answer, ReplicaReport? report) =>

@@ -4,12 +4,12 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Keeps track of which replicas of the whole cluster work, for this silo's health check and gauges.
+/// Keeps track of which replicas of the whole cluster work, for this silo's health check and gauges, and for the planner.
 /// <para>
 /// A silo's own replicas say little about the cluster: a follower does not know that another follower is dead, and a
-/// worker has no replica at all. So each silo asks every silo with replicas for a brief report, every few seconds and
-/// when its health is checked, and compares the answers with the catalog. No leader or majority is involved, so the
-/// survey also works during the outages that it is to show.
+/// worker has no replica at all. So each silo asks every holder and every silo with replicas for a brief report, every
+/// few seconds and when its health is checked, and compares the answers with the catalog. No leader or majority is
+/// involved, so the survey also works during the outages that it is to show.
 /// </para>
 /// </summary>
 /// <param name="settings">This silo.</param>
@@ -35,6 +35,8 @@ internal sealed class CopySurvey(
 
     private readonly ConcurrentDictionary<string, PeerAnswer> _answers = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
+    private readonly SiloTimers _timers = new();
+    private volatile Observations _seen = Observations.None;
     private Task _round = Task.CompletedTask;
     private TimeSpan? _roundBegan;
     private volatile bool _hasAnswers;
@@ -60,6 +62,16 @@ internal sealed class CopySurvey(
             .WaitAsync(CheckWait, settings.Time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return Compare();
+    }
+
+    /// <summary>
+    /// A round's observations, and the newest catalog with the claims and zones that the round has found; null while this
+    /// silo has no catalog.
+    /// </summary>
+    public async Task<(Catalog Catalog, Observations Seen)?> ObserveAsync(CancellationToken cancellationToken)
+    {
+        await JoinRoundAsync().WaitAsync(cancellationToken);
+        return catalog.Current is { } known ? (roster.WithClaims(known, _answers), _seen) : null;
     }
 
     private CopyFindings Compare() =>
@@ -88,7 +100,9 @@ internal sealed class CopySurvey(
 
     private async Task AskAllAsync(Catalog known)
     {
-        var asked = roster.Occupied(known).Where(silo => silo == settings.Silo || !members.IsGone(silo)).ToArray();
+        var (began, occupied) = (settings.Clock.Now, roster.Occupied(known));
+        var watched = occupied.Union(Holders.Of(known)).ToArray();
+        var asked = watched.Where(silo => silo == settings.Silo || !members.IsGone(silo)).ToArray();
         foreach (var former in _answers.Keys.Except(asked))
         {
             _answers.TryRemove(former, out _);
@@ -100,6 +114,12 @@ internal sealed class CopySurvey(
                     ?? new PeerAnswer { Failure = "it runs without Raft" }
             )
         );
+        var found = watched.ToDictionary(
+            static silo => silo,
+            silo => new SiloObservation(_answers.GetValueOrDefault(silo)?.Report, IsGone: !asked.Contains(silo)),
+            StringComparer.Ordinal
+        );
+        _seen = _timers.Add(known, occupied, new Observations(found), began);
         _hasAnswers = true;
     }
 }

@@ -301,7 +301,7 @@ internal sealed class Bootstrapper
     private static Genesis GenesisOf(BootstrapAnswer answer) => MetaCodec.ReadGenesis(answer.Genesis.Memory);
 
     private static Genesis NewGenesis(IEnumerable<(string Silo, Guid Store)> founders) =>
-        new(Guid.NewGuid(), [.. founders.Select(Bind)]);
+        new(Guid.NewGuid(), [.. founders.Select(Bind)]) { FeatureLevel = FeatureLevels.Known };
 
     private static SiloBinding Bind((string Silo, Guid Store) founder, int place) =>
         new(new ReplicaId(place + 1), founder.Silo, founder.Store, 0, default);

@@ -12,11 +12,13 @@ namespace Orleans.Raft.Cluster;
 /// <param name="groups">Its groups.</param>
 /// <param name="channels">Knows which silos stop.</param>
 /// <param name="progress">Holds what this silo waits for.</param>
+/// <param name="gauge">Knows this silo's condition, and its replicas' sizes.</param>
 internal sealed class ReplicaRequests(
     RaftSiloSettings settings,
     GroupRegistry groups,
     ChannelHub channels,
-    SiloProgress progress
+    SiloProgress progress,
+    SiloGauge gauge
 )
 {
     /// <summary>Answers a request; a failure is returned as an answer, too.</summary>
@@ -51,16 +53,20 @@ internal sealed class ReplicaRequests(
             group.Length == 0 ? groups.Replicas
             : RaftGroupId.TryParse(group, out var id) && groups.ReplicaOf(id) is { } one ? [one]
             : [];
+        var reports = await Task.WhenAll(
+            asked.Select(async replica =>
+            {
+                var report = isBrief ? replica.ReportBriefly() : await ReportAsync(replica);
+                report.Bytes = gauge.BytesOf(replica);
+                return report;
+            })
+        );
         return new SiloReport
         {
             Silo = settings.Silo,
             Waits = progress.Waiting ?? "",
-            Replicas =
-            {
-                isBrief
-                    ? asked.Select(static replica => replica.ReportBriefly())
-                    : await Task.WhenAll(asked.Select(ReportAsync)),
-            },
+            Replicas = { reports },
+            Facts = gauge.Read(),
         };
     }
 

@@ -11,8 +11,8 @@ namespace Orleans.Raft.Cluster;
 /// If they stayed, the catalog would grow without bound, each silo would keep a channel to each of them, and one that
 /// left with older binaries would hold the feature level down for good. So each silo drops its channels to silos that
 /// have left, and the control group's leader deletes them from the catalog. A silo that was only away introduces
-/// itself again. Besides, each silo declares whether it is a holder, and the leader keeps the control group as
-/// fault-tolerant as the families.
+/// itself again. Besides, each silo declares its zone and whether it is a holder, and the leader keeps the control
+/// group as fault-tolerant as the families.
 /// </para>
 /// </summary>
 /// <param name="settings">This silo.</param>
@@ -43,15 +43,9 @@ internal sealed partial class CatalogUpkeep(
         }
 
         var absent = roster.FindAbsent(known).Where(static silo => silo.IsLasting).Select(static silo => silo.Silo);
-        if (
-            known.FeatureLevel >= FeatureLevels.Holders
-            && known.BindingOf(settings.Silo) is { } own
-            && own.Process == settings.Process
-            && own.Claim != roster.OwnClaim
-        )
+        if (Declare(known).Where(step => step.Level <= known.FeatureLevel).ToArray() is [_, ..] declarations)
         {
-            var declaration = new CatalogStep.Declare(settings.Silo, settings.Process, roster.OwnClaim);
-            await control.TryProposeAsync(new CatalogChange(null, [declaration]), stopping);
+            await control.TryProposeAsync(new CatalogChange(null, [.. declarations]), stopping);
             return;
         }
 
@@ -68,6 +62,24 @@ internal sealed partial class CatalogUpkeep(
             {
                 LogControlGroupGrows(settings.Logger, settings.Silo, string.Join(", ", move.Change.Add));
             }
+        }
+    }
+
+    private IEnumerable<CatalogStep> Declare(Catalog known)
+    {
+        if (known.BindingOf(settings.Silo) is not { } own || own.Process != settings.Process)
+        {
+            yield break;
+        }
+
+        if (roster.OwnClaim is var claim && claim != own.Claim)
+        {
+            yield return new CatalogStep.Declare(settings.Silo, settings.Process, claim);
+        }
+
+        if (settings.Placement().Zone is var zone && zone != own.Zone)
+        {
+            yield return new CatalogStep.Locate(settings.Silo, zone);
         }
     }
 

@@ -67,7 +67,7 @@ internal sealed partial class ClusterRequests(
         return request.Changes.Length;
     }
 
-    /// <summary>Moves replicas of one group.</summary>
+    /// <summary>Moves replicas of one group, and keeps the planner from undoing that.</summary>
     public async Task PlaceAsync(PlacementChange change, CancellationToken cancellationToken)
     {
         var (catalog, _) = await StoreAsync(
@@ -79,6 +79,21 @@ internal sealed partial class ClusterRequests(
             cancellationToken
         );
         WarnOfOthers(catalog, [change]);
+    }
+
+    /// <summary>Lets the planner move a group again whose replicas were placed by hand.</summary>
+    public async Task UnpinAsync(RaftGroupId group, CancellationToken cancellationToken)
+    {
+        await finder.FindAsync(group, cancellationToken);
+        if ((await control.ReadAsync(cancellationToken)).PlacementOf(group) is { IsPinned: true })
+        {
+            var steps = (CatalogStep[])
+                [
+                    new CatalogStep.Pin(group, IsPinned: false),
+                    Note(new(StepKind.Request, $"an operator has unpinned {group}")),
+                ];
+            await control.ProposeAsync(new CatalogChange(null, [.. steps]), cancellationToken);
+        }
     }
 
     /// <summary>
@@ -146,9 +161,10 @@ internal sealed partial class ClusterRequests(
                 return (catalog, request);
             }
 
-            if (
-                await control.ProposeAsync(new CatalogChange(catalog.Version, [.. StepsOf(request)]), cancellationToken)
-            )
+            var steps = StepsOf(request)
+                .Concat(RecordsOf(catalog, request))
+                .Where(step => step.Level <= catalog.FeatureLevel);
+            if (await control.ProposeAsync(new CatalogChange(catalog.Version, [.. steps]), cancellationToken))
             {
                 return (catalog, request);
             }
@@ -177,6 +193,34 @@ internal sealed partial class ClusterRequests(
             yield return new CatalogStep.Retire(request.Retire);
         }
     }
+
+    // What the planner and its list of events learn of a request.
+    private CatalogStep[] RecordsOf(Catalog catalog, MetaCommand request) =>
+        request switch
+        {
+            { Admit: { Length: > 0 } silo } =>
+            [
+                Note(new(StepKind.Request, $"an operator has added {silo}") { Silo = silo }),
+            ],
+            { Retire: { Length: > 0 } silo } =>
+            [
+                Note(new(StepKind.Request, $"an operator has removed {silo}") { Silo = silo }),
+            ],
+            { Changes: [var change] } =>
+            [
+                new CatalogStep.Pin(change.Group, IsPinned: true),
+                Note(
+                    new(StepKind.Request, "an operator has requested it")
+                    {
+                        Change = change,
+                        FirstReplica = catalog.PlacementOf(change.Group)?.NextReplica ?? 0,
+                    }
+                ),
+            ],
+            _ => [],
+        };
+
+    private CatalogStep.Note Note(PlanEvent described) => new(described with { Time = settings.Time.GetUtcNow() });
 
     private void WarnOfOthers(Catalog catalog, ImmutableArray<PlacementChange> changes)
     {

@@ -38,7 +38,7 @@ internal static class FamilyPlanner
             return (null, $"{string.Join(", ", skipped)} may only be restarting, and would get replicas of them");
         }
 
-        var silos = holders.Except(skipped).ToArray();
+        var silos = AlternateZones(catalog, holders.Except(skipped));
         var factor = Math.Min(settings.ReplicationFactor, silos.Length);
         var family = new CatalogFamily(settings.Name, settings.Groups, factor, 0, [.. silos])
         {
@@ -58,6 +58,16 @@ internal static class FamilyPlanner
     /// factor: only so many that the present silos remain a majority.
     /// </summary>
     internal static int CountAbsentHolders(int here, int factor) => Math.Max(0, Math.Min(factor - here, here - 1));
+
+    // A group's first replicas are on neighbours in the family's list of silos, so neighbours should differ in zone.
+    private static string[] AlternateZones(Catalog catalog, IEnumerable<string> silos) =>
+        [
+            .. silos
+                .GroupBy(silo => catalog.BindingOf(silo)!.Zone is { Length: > 0 } zone ? (zone, "") : ("", silo))
+                .SelectMany(static zone => zone.Index())
+                .OrderBy(static silo => silo.Index)
+                .Select(static silo => silo.Item),
+        ];
 
     // The only command that all silos know spreads a family over all silos in service (docs/safety.md#holders).
     private static string? WhyNotBeforeUpgrade(Catalog catalog, CatalogFamily family)

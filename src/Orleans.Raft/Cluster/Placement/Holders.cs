@@ -20,6 +20,9 @@ internal static class Holders
         && silo.Claim != HolderClaim.Declines
         && (silo.Claim == HolderClaim.Holds || silo.IsFounder || silo.IsAdded);
 
+    /// <summary>Whether a silo is to give all its replicas away.</summary>
+    public static bool IsDrained(SiloBinding silo) => silo.IsRetired || silo.Claim == HolderClaim.Declines;
+
     /// <summary>The holders, in the order in which they joined.</summary>
     public static IEnumerable<string> Of(Catalog catalog) =>
         catalog.Silos.Where(Includes).Select(static silo => silo.Silo);
@@ -32,7 +35,7 @@ internal static class Holders
 
     /// <summary>What a silo's configuration claims.</summary>
     public static HolderClaim ClaimOf(RaftSiloSettings settings, Genesis genesis) =>
-        settings.HoldsReplicas is { } holds ? (holds ? HolderClaim.Holds : HolderClaim.Declines)
+        settings.Placement().HoldsReplicas is { } holds ? (holds ? HolderClaim.Holds : HolderClaim.Declines)
         : IsNamedVoter(settings, settings.Silo) ? HolderClaim.Holds
         : settings.HasConfiguredDirectory && IsNamedLikeFounder(genesis.Silos, settings.Silo) ? HolderClaim.Holds
         : HolderClaim.None;

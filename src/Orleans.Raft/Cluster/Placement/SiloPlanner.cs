@@ -46,7 +46,7 @@ internal static class SiloPlanner
 
             if (family.Key != CatalogGroups.MetaId.Name)
             {
-                TakeShare(changes, free, load, silo);
+                TakeShare(catalog, changes, free, load, silo);
             }
         }
 
@@ -55,8 +55,8 @@ internal static class SiloPlanner
 
     /// <summary>
     /// Plans the removal of a silo. Each of its replicas moves to the least loaded holder that has no replica of that
-    /// group. If there is none, a holder's replica moves to another running silo, provided that a majority of the group
-    /// stays on holders.
+    /// group, in the zone that has the fewest. If there is none, a holder's replica moves to another running silo,
+    /// provided that a majority of the group stays on holders.
     /// </summary>
     /// <param name="catalog">What is decided.</param>
     /// <param name="silo">The silo that goes.</param>
@@ -84,7 +84,8 @@ internal static class SiloPlanner
         foreach (var placement in placements.Where(placement => placement.StayingOn(silo) is not null))
         {
             var free = holders.Where(other => !placement.IsOn(other)).ToArray();
-            var successor = free.Where(successors.Contains).MinBy(other => load.GetValueOrDefault(other));
+            var successor = free.Where(successors.Contains)
+                .MinBy(other => (catalog.CountInZone(placement, other, silo), load.GetValueOrDefault(other)));
             if (successor is null)
             {
                 RequireNoHolderLater(placement, silo, isAlive(silo) ? free : [], successors, errors);
@@ -215,6 +216,7 @@ internal static class SiloPlanner
     }
 
     private static void TakeShare(
+        Catalog catalog,
         ImmutableArray<PlacementChange>.Builder changes,
         List<GroupPlacement> free,
         Dictionary<string, int> load,
@@ -225,6 +227,10 @@ internal static class SiloPlanner
         while (load[silo] < share)
         {
             var best = free.SelectMany(placement => placement.Staying().Select(replica => (placement, replica.Silo)))
+                .Where(pair =>
+                    catalog.CountInZone(pair.placement, silo, pair.Silo)
+                    <= catalog.CountInZone(pair.placement, pair.Silo, pair.Silo)
+                )
                 .OrderByDescending(pair => load[pair.Silo])
                 .ThenBy(pair => pair.placement.Group.Index)
                 .FirstOrDefault();
@@ -263,8 +269,8 @@ internal static class SiloPlanner
         }
 
         var family = catalog.Families.First(family => family.Name == group.Name);
-        return family.ReplicationFactor < family.Silos.Length
-            ? family.ReplicationFactor
+        return catalog.TargetOf(family.Name) is { } target ? target.Factor
+            : family.ReplicationFactor < family.Silos.Length ? family.ReplicationFactor
             : Math.Max(family.ReplicationFactor, configured(family.Name));
     }
 

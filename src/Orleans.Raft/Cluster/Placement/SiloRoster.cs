@@ -121,28 +121,21 @@ internal sealed class SiloRoster(
         };
     }
 
-    /// <summary>The catalog with the claims in answers that are at hand, and those of the voters.</summary>
+    /// <summary>The catalog with the claims and zones in answers that are at hand, and the claims of the voters.</summary>
     public Catalog WithClaims(Catalog known, IReadOnlyDictionary<string, PeerAnswer> answers) =>
         known with
         {
-            Silos =
-            [
-                .. known.Silos.Select(silo =>
-                    MetaCodec.ToClaim(answers.GetValueOrDefault(silo.Silo)?.Claim ?? 0)
-                        is not HolderClaim.Unknown
-                            and var claim
-                        ? silo with
-                        {
-                            Claim = claim,
-                        }
-                    : silo.Claim == HolderClaim.Unknown && Holders.IsNamedVoter(settings, silo.Silo)
-                        ? silo with
-                        {
-                            Claim = HolderClaim.Holds,
-                        }
-                    : silo
-                ),
-            ],
+            Silos = [.. known.Silos.Select(silo => WithClaim(silo, answers.GetValueOrDefault(silo.Silo)))],
+        };
+
+    private SiloBinding WithClaim(SiloBinding silo, PeerAnswer? answer) =>
+        silo with
+        {
+            Claim =
+                MetaCodec.ToClaim(answer?.Claim ?? 0) is not HolderClaim.Unknown and var claim ? claim
+                : silo.Claim == HolderClaim.Unknown && Holders.IsNamedVoter(settings, silo.Silo) ? HolderClaim.Holds
+                : silo.Claim,
+            Zone = answer is { HasZone: true } ? answer.Zone : silo.Zone,
         };
 
     private sealed record Occupancy(Catalog Catalog, HashSet<string> Silos);

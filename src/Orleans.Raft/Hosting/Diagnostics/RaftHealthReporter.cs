@@ -40,7 +40,11 @@ internal sealed class RaftHealthReporter(
                         ? 1
                         : 0;
             }
-            else if (replica.WhyNotReady(GroupRuntime.ReadyLag) is { } why && !replica.IsUntouched)
+            else if (
+                replica.WhyNotReady(GroupRuntime.ReadyLag) is { } why
+                && !replica.IsUntouched
+                && !IsInTransit(replica)
+            )
             {
                 // Untouched replicas don't count. A family that an upgrade adds has no leader until a majority is
                 // upgraded, and a rolling upgrade goes on only when this silo is ready.
@@ -63,8 +67,24 @@ internal sealed class RaftHealthReporter(
         };
     }
 
-    // A cluster that began on one silo keeps one copy of everything, however many silos join, until the operator adds
-    // them. Nothing is reported while no silo could take a further copy.
+    // A replica that the planner is copying here, or has moved away, takes nothing from its group's majority. If it
+    // counted, a repair would take all silos out of their load balancer at once.
+    private bool IsInTransit(Replica replica) =>
+        !replica.IsVoter
+        && raft.Catalog.Current is { } catalog
+        && (
+            catalog.Events.Any(step =>
+                step.Kind is not StepKind.Request && step.HasAdded(replica.Group, replica.Id.Value)
+            )
+            || catalog.PlacementOf(replica.Group) is { } placement
+                && (
+                    placement.Removed.Contains(replica.Id)
+                    || placement.Replicas.Any(placed => placed.Replica == replica.Id && placed.IsLeaving)
+                )
+        );
+
+    // A cluster that began on one silo keeps one copy of everything until the planner or an operator adds
+    // more. Nothing is reported while no silo could take a further copy.
     private string? DescribeFewCopies()
     {
         if (raft.Catalog.Current is not { } catalog)
@@ -83,7 +103,11 @@ internal sealed class RaftHealthReporter(
         }
 
         var holders = Holders.Of(catalog).Where(silos.IsActive).ToArray();
-        return Advise(lacking, holders, "although there are silos enough")
+        return Advise(
+            lacking,
+            holders,
+            "although there are silos enough. Unless the autopilot adds them after SettleTime"
+        )
             ?? Advise(
                 lacking,
                 [.. Holders.Candidates(catalog).Where(silos.IsActive)],

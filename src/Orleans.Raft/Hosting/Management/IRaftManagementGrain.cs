@@ -147,6 +147,43 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     [Alias("RecoverGroup")]
     Task RecoverGroupAsync(string name, int index, string confirmation) => throw new NotSupportedException();
 
+    /// <summary>
+    /// The autopilot's plan: the moves under way, the next steps, and the obstacles, each with its reason. Changes
+    /// nothing, and works also while <c>$meta/0</c> has no majority.
+    /// </summary>
+    /// <exception cref="RaftUnavailableException">The called silo does not know the cluster's groups yet.</exception>
+    [Alias("GetPlan")]
+    Task<RaftPlan> GetPlanAsync() => throw new NotSupportedException();
+
+    /// <summary>
+    /// The last 200 steps of the autopilot and requests of operators, the oldest first. They are stored in the catalog,
+    /// so they outlast restarts and changes of leader.
+    /// </summary>
+    /// <exception cref="RaftUnavailableException">The called silo does not know the cluster's groups yet.</exception>
+    [Alias("GetEvents")]
+    Task<ImmutableArray<RaftPlanStep>> GetEventsAsync() => throw new NotSupportedException();
+
+    /// <summary>
+    /// Whether a silo can be stopped now: every group and the membership table keep a majority without it. The answer
+    /// reserves nothing, so check and stop one silo at a time.
+    /// </summary>
+    [Alias("CheckCanStop")]
+    Task<RaftSiloCheck> CheckCanStopAsync(string silo) => throw new NotSupportedException();
+
+    /// <summary>
+    /// Whether a silo can be removed for good, with its data: it has no replica and no vote, and will be given no replica.
+    /// </summary>
+    [Alias("CheckRemovable")]
+    Task<RaftSiloCheck> CheckRemovableAsync(string silo) => throw new NotSupportedException();
+
+    /// <summary>
+    /// Hands a group back to the autopilot. After a replica of a group was added, removed or replaced by hand, the group
+    /// is pinned: the autopilot only repairs and drains it. Does nothing if the group is not pinned.
+    /// </summary>
+    /// <exception cref="RaftException">There is no such group.</exception>
+    [Alias("UnpinGroup")]
+    Task UnpinGroupAsync(string name, int index) => throw new NotSupportedException();
+
     /// <summary>Silos and groups as a table for a terminal.</summary>
     [Alias("Describe")]
     Task<string> DescribeAsync();

@@ -26,6 +26,20 @@ public sealed record RaftGroupStatus(
 )
 {
     /// <summary>
+    /// Bytes that its largest replica takes on disk, state and log together. This is an estimate. It leaves out payloads
+    /// in a backing storage, and with <c>RaftOptions.InMemory</c> it is the size of the log alone.
+    /// </summary>
+    [Id(0)]
+    public long Bytes { get; init; }
+
+    /// <summary>
+    /// True when a replica was placed by hand, so that the autopilot only repairs and drains the group. See
+    /// <see cref="IRaftManagementGrain.UnpinGroupAsync"/>.
+    /// </summary>
+    [Id(1)]
+    public bool IsPinned { get; init; }
+
+    /// <summary>
     /// True when the group has a leader and every replica votes, answers and has caught up. With three replicas or more
     /// any one of them can be lost then, and the group goes on.
     /// </summary>

@@ -24,12 +24,15 @@ internal sealed class RaftManagement(
     /// <summary>Plans and requests the recovery of groups that have lost their majority.</summary>
     public GroupRecoveries Recoveries { get; } = new(settings, raft.Control, raft.Roster, silos, raft.Peers);
 
+    /// <summary>Shows the planner's work.</summary>
+    public PlanReports Plans { get; } = new(settings, raft);
+
     /// <summary>A group as of now.</summary>
     public async Task<RaftGroupStatus> GetStatusAsync(GroupRuntime runtime, CancellationToken cancellationToken)
     {
         var group = runtime.Descriptor;
         var reports = raft.Peers.ReportAsync(group.Members.Select(member => member.Silo), group.Id);
-        return StatusMerge.Of(group, (await reports.WaitAsync(cancellationToken)).SelectMany(silo => silo.Replicas));
+        return Merge(group, (await reports.WaitAsync(cancellationToken)).SelectMany(silo => silo.Replicas));
     }
 
     /// <summary>All groups as of now.</summary>
@@ -55,7 +58,7 @@ internal sealed class RaftManagement(
         var byGroup = reports
             .SelectMany(silo => silo.Replicas)
             .ToLookup(replica => replica.Group, StringComparer.Ordinal);
-        return [.. groups.Select(group => StatusMerge.Of(group, byGroup[group.Id.ToString()]))];
+        return [.. groups.Select(group => Merge(group, byGroup[group.Id.ToString()]))];
     }
 
     /// <summary>All silos as of now: those that start or run, and those that the catalog knows.</summary>
@@ -77,6 +80,9 @@ internal sealed class RaftManagement(
             {
                 reports.TryGetValue(name, out var report);
                 members.TryGetValue(name, out var member);
+                var binding = catalog?.BindingOf(name);
+                var placed = catalog is null ? 0 : CountPlaced(catalog, name);
+                var disk = report?.Facts is { DiskBytes: > 0 } facts ? facts : null;
                 return new RaftSiloStatus(
                     name,
                     member?.SiloAddress.ToParsableString(),
@@ -84,11 +90,16 @@ internal sealed class RaftManagement(
                     report is not null,
                     report?.Replicas.Count(replica => replica.Fault.Length == 0 && replica.Role == (int)RaftRole.Leader)
                         ?? 0,
-                    catalog is null ? null : Math.Max(CountPlaced(catalog, name), report?.Replicas.Count ?? 0),
+                    catalog is null ? null : Math.Max(placed, report?.Replicas.Count ?? 0),
                     report?.Waits ?? ""
                 )
                 {
-                    IsHolder = catalog?.BindingOf(name) is { } binding && Holders.Includes(binding),
+                    IsHolder = binding is not null && Holders.Includes(binding),
+                    Zone = binding is { Zone.Length: > 0 } ? binding.Zone : null,
+                    IsDraining = placed > 0 && Holders.IsDrained(binding!),
+                    IsDead = binding is { IsDead: true },
+                    DiskBytes = disk?.DiskBytes,
+                    FreeBytes = disk?.FreeBytes,
                 };
             }),
         ];
@@ -195,6 +206,12 @@ internal sealed class RaftManagement(
             runtime.Descriptor.Members.OrderBy(member => member.Replica).Select(member => ChecksumAsync(member, mark))
         );
     }
+
+    private RaftGroupStatus Merge(GroupDescriptor group, IEnumerable<ReplicaReport> reports) =>
+        StatusMerge.Of(group, reports) with
+        {
+            IsPinned = raft.Catalog.Current?.Placements.GetValueOrDefault(group.Id) is { IsPinned: true },
+        };
 
     // Counts by the catalog: a silo that does not answer, or whose replica does not run, must not look empty. Operators
     // stop an empty silo for good, and might lose the only copy with it.

@@ -80,6 +80,24 @@ internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
         );
 
     /// <inheritdoc/>
+    public Task<RaftPlan> GetPlanAsync() => host.Management.Plans.GetPlanAsync(CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task<ImmutableArray<RaftPlanStep>> GetEventsAsync() => Task.FromResult(host.Management.Plans.GetEvents());
+
+    /// <inheritdoc/>
+    public Task<RaftSiloCheck> CheckCanStopAsync(string silo) =>
+        host.Management.Plans.CheckAsync(silo, isForGood: false, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task<RaftSiloCheck> CheckRemovableAsync(string silo) =>
+        host.Management.Plans.CheckAsync(silo, isForGood: true, CancellationToken.None);
+
+    /// <inheritdoc/>
+    public Task UnpinGroupAsync(string name, int index) =>
+        host.Opened.Requests.UnpinAsync(host.Groups.GetGroup(name, index).Id, CancellationToken.None);
+
+    /// <inheritdoc/>
     public async Task<string> DescribeAsync() =>
         StatusTable.Of(await host.Management.GetSilosAsync(), await host.Management.GetStatusAsync());
 

@@ -31,6 +31,28 @@ public sealed record RaftSiloStatus(
     [Id(0)]
     public bool IsHolder { get; init; }
 
+    /// <summary>Its <c>RaftOptions.Zone</c>; null if it has none.</summary>
+    [Id(1)]
+    public string? Zone { get; init; }
+
+    /// <summary>
+    /// True when it still has replicas and is to have none: its <c>HoldsReplicas</c> is false, or it was removed.
+    /// </summary>
+    [Id(2)]
+    public bool IsDraining { get; init; }
+
+    /// <summary>True when it has been down for <c>RaftOptions.DeadAfter</c> and has not returned.</summary>
+    [Id(3)]
+    public bool IsDead { get; init; }
+
+    /// <summary>Used and free bytes of its data volume together; null if it does not answer or has no volume.</summary>
+    [Id(4)]
+    public long? DiskBytes { get; init; }
+
+    /// <summary>Free bytes of its data volume; null if it does not answer or has no volume.</summary>
+    [Id(5)]
+    public long? FreeBytes { get; init; }
+
     /// <summary>One line: <c>s1 Active 127.0.0.1:11111@3 leads=6 replicas=17</c>.</summary>
     public string Describe() =>
         string.Create(

@@ -36,7 +36,10 @@ internal static class StatusMerge
                     .Members.OrderBy(member => member.Replica)
                     .Select(member => Of(member, reports.GetValueOrDefault(member.Replica.Value), leader, committed)),
             ]
-        );
+        )
+        {
+            Bytes = reports.Values.Select(report => report.Bytes).DefaultIfEmpty().Max(),
+        };
     }
 
     private static RaftReplicaStatus Of(

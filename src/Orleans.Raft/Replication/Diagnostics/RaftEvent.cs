@@ -204,6 +204,18 @@ internal enum RaftEvent
     /// <summary>An operator has had a group recovered from one replica, or that replica has carried it out.</summary>
     GroupRecovered = 181076,
 
+    /// <summary>The planner has stored a step.</summary>
+    AutopilotStep = 181230,
+
+    /// <summary>Something has stood in the planner's way for a while.</summary>
+    AutopilotWaits = 181231,
+
+    /// <summary>Options have changed while the silo runs.</summary>
+    OptionsReloaded = 181232,
+
+    /// <summary>Options that have changed while the silo runs are invalid.</summary>
+    ReloadRejected = 181233,
+
     /// <summary>A configuration key names no option.</summary>
     UnknownSetting = 181080,
 

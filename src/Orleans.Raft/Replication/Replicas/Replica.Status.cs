@@ -11,6 +11,15 @@ internal sealed partial class Replica
     public long Lag =>
         Math.Max(0, Math.Max(Volatile.Read(ref _leaderCommit), Node.Committed) - Volatile.Read(ref _applied));
 
+    /// <summary>The generation of its rows in the state store, roughly; read from any thread.</summary>
+    public long Generation => _state.Generation;
+
+    /// <summary>Bytes of its log; 0 if the log does not know them. Read from any thread.</summary>
+    public long LogBytes => (_context.Settings.Log.Reader as ISizedLog)?.Bytes ?? 0;
+
+    /// <summary>True while it has a vote, as far as it has applied; read from any thread.</summary>
+    public bool IsVoter => _confState.Voters.Contains(Id);
+
     /// <summary>Where its rows are, for a state of which another store has a part; else null.</summary>
     public ReplicaPlace? Place => _state.Place;
 
@@ -123,6 +132,7 @@ internal sealed partial class Replica
         {
             Group = Group.ToString(),
             Replica = Id.Value,
+            Role = (int)(IsLeader ? RaftRole.Leader : RaftRole.Follower),
             Voters = { state.Voters.Union(state.VotersOutgoing).Select(static voter => voter.Value) },
             Applied = Volatile.Read(ref _applied),
             Fault =

@@ -19,6 +19,12 @@ internal abstract record CatalogStep
 {
     private CatalogStep() { }
 
+    /// <summary>The feature level from which on the step may be applied.</summary>
+    public int Level =>
+        this is Declare or Create or Move or Admit or Retire or Forget or Recover or SetControlFactor
+            ? FeatureLevels.Holders
+            : FeatureLevels.Autopilot;
+
     /// <summary>Notes what a silo's configuration says about holding replicas, if the process is still its own.</summary>
     internal sealed record Declare(string Silo, Guid Process, HolderClaim Claim) : CatalogStep;
 
@@ -42,6 +48,24 @@ internal abstract record CatalogStep
 
     /// <summary>Sets <see cref="Catalog.ControlFactor"/>.</summary>
     internal sealed record SetControlFactor(int Factor) : CatalogStep;
+
+    /// <summary>Notes a silo's zone.</summary>
+    internal sealed record Locate(string Silo, string Zone) : CatalogStep;
+
+    /// <summary>Notes that a silo is dead, or has returned.</summary>
+    internal sealed record SetDead(string Silo, bool IsDead) : CatalogStep;
+
+    /// <summary>Gives a family another replication factor.</summary>
+    internal sealed record SetTarget(FamilyTarget Target) : CatalogStep;
+
+    /// <summary>Sets <see cref="GroupPlacement.IsPinned"/>.</summary>
+    internal sealed record Pin(RaftGroupId Group, bool IsPinned) : CatalogStep;
+
+    /// <summary>Lets a leaving replica stay (docs/safety.md#autopilot).</summary>
+    internal sealed record Keep(RaftGroupId Group, ReplicaId Replica) : CatalogStep;
+
+    /// <summary>Appends to <see cref="Catalog.Events"/>, and drops the oldest if there are too many.</summary>
+    internal sealed record Note(PlanEvent Event) : CatalogStep;
 }
 
 /// <summary>What a silo's own configuration says about holding replicas.</summary>

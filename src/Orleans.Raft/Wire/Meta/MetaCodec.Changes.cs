@@ -81,6 +81,24 @@ internal static partial class MetaCodec
                     LastIndex = (ulong)recover.LastIndex,
                 },
             },
+            CatalogStep.Locate locate => new()
+            {
+                Locate = new() { Silo = locate.Silo, Zone = locate.Zone },
+            },
+            CatalogStep.SetDead set => new()
+            {
+                Dead = new() { Silo = set.Silo, IsDead = set.IsDead },
+            },
+            CatalogStep.SetTarget set => new() { Target = ToSchema(set.Target) },
+            CatalogStep.Pin pin => new()
+            {
+                Pin = new() { Group = pin.Group.ToString(), IsPinned = pin.IsPinned },
+            },
+            CatalogStep.Keep keep => new()
+            {
+                Keep = new() { Group = keep.Group.ToString(), Replica = ToSchema(keep.Replica) },
+            },
+            CatalogStep.Note note => new() { Note = ToSchema(note.Event) },
             _ => throw new UnreachableException(),
         };
 
@@ -105,6 +123,15 @@ internal static partial class MetaCodec
                 ToReplica(read.Recover.Survivor),
                 read.Recover.LastIndex.ToNumber()
             ),
+            Schema.CatalogStep.StepOneofCase.Locate => new CatalogStep.Locate(read.Locate.Silo, read.Locate.Zone),
+            Schema.CatalogStep.StepOneofCase.Dead => new CatalogStep.SetDead(read.Dead.Silo, read.Dead.IsDead),
+            Schema.CatalogStep.StepOneofCase.Target => new CatalogStep.SetTarget(ToValue(read.Target)),
+            Schema.CatalogStep.StepOneofCase.Pin => new CatalogStep.Pin(ToGroup(read.Pin.Group), read.Pin.IsPinned),
+            Schema.CatalogStep.StepOneofCase.Keep => new CatalogStep.Keep(
+                ToGroup(read.Keep.Group),
+                ToReplica(read.Keep.Replica)
+            ),
+            Schema.CatalogStep.StepOneofCase.Note => new CatalogStep.Note(ToValue(read.Note)),
             Schema.CatalogStep.StepOneofCase.None => throw SchemaBytes.Unexpected("a step", "none"),
         };
 }

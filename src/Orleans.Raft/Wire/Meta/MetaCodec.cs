@@ -28,6 +28,8 @@ internal static partial class MetaCodec
             FeatureLevel = (uint)value.FeatureLevel,
             Skipped = { value.Skipped.Select(ToSchema) },
             ControlFactor = (uint)value.ControlFactor,
+            Targets = { value.Targets.Select(ToSchema) },
+            Events = { value.Events.Select(ToSchema) },
         }.ToByteArray();
 
     /// <summary>Encodes a command.</summary>
@@ -119,11 +121,15 @@ internal static partial class MetaCodec
             Incarnation = value.Incarnation.ToBytes(),
             Silos = { value.Silos.Select(ToSchema) },
             Origin = (value.Origin == value.Incarnation ? default : value.Origin).ToBytes(),
+            FeatureLevel = (uint)value.FeatureLevel,
         };
 
     private static Genesis ToValue(Schema.Genesis read)
     {
-        var genesis = new Genesis(read.Incarnation.ToIdentity(), [.. read.Silos.Select(ToValue)]);
+        var genesis = new Genesis(read.Incarnation.ToIdentity(), [.. read.Silos.Select(ToValue)])
+        {
+            FeatureLevel = read.FeatureLevel.ToCount(),
+        };
         return read.Origin.IsEmpty ? genesis : genesis with { Origin = read.Origin.ToIdentity() };
     }
 
@@ -143,6 +149,8 @@ internal static partial class MetaCodec
             FeatureLevel = read.FeatureLevel.ToCount(),
             Skipped = [.. read.Skipped.Select(ToValue)],
             ControlFactor = read.ControlFactor.ToCount(),
+            Targets = [.. read.Targets.Select(ToValue)],
+            Events = [.. read.Events.Select(ToValue)],
         };
 
     private static MetaCommand ToValue(Schema.MetaCommand read) =>
@@ -175,6 +183,8 @@ internal static partial class MetaCodec
             IsGone = value.IsGone,
             Claim = (uint)value.Claim,
             IsAdded = value.IsAdded,
+            Zone = value.Zone,
+            IsDead = value.IsDead,
         };
 
     private static SiloBinding ToValue(Schema.SiloBinding read) =>
@@ -191,6 +201,8 @@ internal static partial class MetaCodec
             IsGone = read.IsGone,
             Claim = ToClaim(read.Claim),
             IsAdded = read.IsAdded,
+            Zone = read.Zone,
+            IsDead = read.IsDead,
         };
 
     private static Schema.CatalogFamily ToSchema(CatalogFamily value) =>
@@ -236,6 +248,7 @@ internal static partial class MetaCodec
             Replicas = { value.Replicas.Select(ToSchema) },
             Removed = { value.Removed.Select(ToSchema) },
             RecoveredAt = (ulong)value.RecoveredAt,
+            IsPinned = value.IsPinned,
         };
 
     private static GroupPlacement ToValue(Schema.GroupPlacement read) =>
@@ -247,6 +260,7 @@ internal static partial class MetaCodec
         )
         {
             RecoveredAt = read.RecoveredAt.ToNumber(),
+            IsPinned = read.IsPinned,
         };
 
     private static Schema.PlacementChange ToSchema(PlacementChange value) =>

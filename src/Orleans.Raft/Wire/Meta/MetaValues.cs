@@ -29,6 +29,12 @@ internal sealed record SiloBinding(ReplicaId Replica, string Silo, Guid Store, l
     /// <summary>An operator has added the silo, and not removed it since.</summary>
     public bool IsAdded { get; init; }
 
+    /// <summary>The zone that the silo last declared; empty for none.</summary>
+    public string Zone { get; init; } = "";
+
+    /// <summary>The silo has been down for so long that its replicas count as lost, and has not returned.</summary>
+    public bool IsDead { get; init; }
+
     /// <summary>The silo took part in the cluster's bootstrap.</summary>
     public bool IsFounder => !Replica.IsNone;
 }
@@ -46,6 +52,12 @@ internal sealed record Genesis(Guid Incarnation, ImmutableArray<SiloBinding> Sil
     /// is replayed after a recovery must reach the same verdicts.
     /// </summary>
     public Guid Origin { get; init; } = Incarnation;
+
+    /// <summary>
+    /// The feature level of the binaries that founded the cluster; 0 if it was below
+    /// <see cref="FeatureLevels.Autopilot"/>.
+    /// </summary>
+    public int FeatureLevel { get; init; }
 }
 
 /// <summary>A family of groups as it was created.</summary>
@@ -93,6 +105,9 @@ internal sealed record GroupPlacement(
     /// </summary>
     public long RecoveredAt { get; init; }
 
+    /// <summary>An operator has placed a replica by hand, so the planner only repairs and drains the group.</summary>
+    public bool IsPinned { get; init; }
+
     /// <summary>The replicas that are not leaving.</summary>
     public IEnumerable<PlacedReplica> Staying() => Replicas.Where(static replica => !replica.IsLeaving);
 
@@ -129,6 +144,15 @@ internal sealed record Catalog(
 
     /// <summary>The number of replicas to which the control group was last raised automatically; 0 if never.</summary>
     public int ControlFactor { get; init; }
+
+    /// <summary>The replication factors of the families whose configuration has changed.</summary>
+    public ImmutableArray<FamilyTarget> Targets { get; init; } = [];
+
+    /// <summary>The last steps of the planner and of operators, the oldest first.</summary>
+    public ImmutableArray<PlanEvent> Events { get; init; } = [];
+
+    /// <summary>A family's replication factor; null while it is the one with which it was created.</summary>
+    public FamilyTarget? TargetOf(string family) => Targets.FirstOrDefault(target => target.Family == family);
 }
 
 /// <summary>

@@ -1,0 +1,10 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>This silo's part in the membership table, if the silos hold that table themselves.</summary>
+internal interface IClusteringVote
+{
+    /// <summary>The voters as this silo knows them, and whether its own voter works.</summary>
+    VoteReport Report();
+}

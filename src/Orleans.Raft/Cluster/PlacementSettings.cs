@@ -1,0 +1,32 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>The settings that decide where replicas go. They may change while the silo runs.</summary>
+internal sealed record PlacementSettings
+{
+    /// <summary>The defaults.</summary>
+    public static PlacementSettings Default { get; } = new();
+
+    /// <summary>What the planner may do; null leaves that to the cluster's genesis.</summary>
+    public AutopilotMode? Mode { get; init; }
+
+    /// <summary>Whether the silo is a holder; null leaves that to the rules of <see cref="Holders"/>.</summary>
+    public bool? HoldsReplicas { get; init; }
+
+    /// <summary>The silo's zone; empty for none.</summary>
+    public string Zone { get; init; } = "";
+
+    /// <summary>How long a silo is down before its replicas are made again.</summary>
+    public TimeSpan DeadAfter { get; init; } = TimeSpan.FromMinutes(10);
+
+    /// <summary>How long a silo runs before it is given replicas.</summary>
+    public TimeSpan SettleTime { get; init; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>Moves in which one silo takes part at once.</summary>
+    public int MovesPerSilo { get; init; } = 2;
+
+    /// <summary>The mode in a cluster. An upgrade must move nothing, so older clusters only get advice.</summary>
+    public AutopilotMode ModeIn(Genesis? genesis) =>
+        Mode ?? (genesis?.FeatureLevel >= FeatureLevels.Autopilot ? AutopilotMode.On : AutopilotMode.Advise);
+}

@@ -1,0 +1,132 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Decides where replicas go (docs/autopilot.md). Everything here is a pure function of the catalog and of what the silos
+/// have reported.
+/// <para>
+/// The catalog is the desired state: it says where each replica should be, and the groups' leaders carry that out. The
+/// planner changes the desired state, a few steps at a time. It keeps nothing from one round to the next, so any leader
+/// of the control group can continue where the last one stopped. A plan is written by rules, the most urgent first. Each
+/// rule adds steps to a <see cref="PlanDraft"/>, or an obstacle that says why it can't. The rules that only improve the
+/// placement each lower a measure that the later ones never raise, so a cluster at rest gets an empty plan.
+/// </para>
+/// </summary>
+internal static partial class ClusterPlanner
+{
+    private static readonly Action<PlanDraft>[] Rules =
+    [
+        FactorRules.FollowConfiguration,
+        RedirectRule.Apply,
+        ReplacementRules.Repair,
+        FactorRules.Grow,
+        ReplacementRules.Drain,
+        ReplacementRules.RelieveDisks,
+        ZoneRule.Apply,
+        FactorRules.Shrink,
+        BalanceRule.Apply,
+    ];
+
+    /// <summary>The next steps for a cluster, and what stands in the way of others.</summary>
+    public static ClusterPlan Plan(Catalog catalog, Observations seen)
+    {
+        var picture = new ClusterPicture(catalog, seen);
+        var draft = new PlanDraft(picture);
+        if (WhyNoSteps(picture) is { } reason)
+        {
+            draft.Hinder(reason);
+        }
+        else
+        {
+            DeathRule.Apply(draft);
+            NoteModes(draft);
+            if (draft.Settings.Mode is not AutopilotMode.Off)
+            {
+                Array.ForEach(Rules, rule => rule(draft));
+            }
+
+            NoteStuck(draft);
+        }
+
+        return draft.Finish([
+            .. picture.Groups.Where(static group => group.IsMoving).Select(group => DescribeMove(catalog, group)),
+        ]);
+    }
+
+    private static string? WhyNoSteps(ClusterPicture picture)
+    {
+        if (picture.Catalog.FeatureLevel < FeatureLevels.Autopilot)
+        {
+            var older = picture.Catalog.Silos.Where(static silo =>
+                !silo.IsRetired && silo.FeatureLevel < FeatureLevels.Autopilot
+            );
+            return $"nothing is planned until {string.Join(", ", older.Select(static silo => silo.Silo))} have started "
+                + "with this release. Finish the upgrade, and call RemoveSiloAsync for silos that are gone permanently";
+        }
+
+        return picture.HasMajority
+            ? null
+            : "nothing is planned, because no majority of the silos that have replicas answers. Start them, or repair "
+                + "the network";
+    }
+
+    private static void NoteModes(PlanDraft draft)
+    {
+        var cautious = draft.Silos.Where(silo => silo.Facts?.Mode == (int)draft.Settings.Mode!).ToArray();
+        if (draft.Silos.Any(silo => silo.Facts?.Mode > (int)draft.Settings.Mode!))
+        {
+            draft.Hinder(
+                $"the silos differ in RaftOptions.Autopilot, so the most cautious value applies: {draft.Settings.Mode}, on "
+                    + string.Join(", ", cautious.Select(static silo => silo.Name))
+            );
+        }
+    }
+
+    private static void NoteStuck(PlanDraft draft)
+    {
+        foreach (var group in draft.Groups.Where(static group => !group.HasStep))
+        {
+            if (!group.CanDecide)
+            {
+                draft.Hinder(
+                    "no replica can move without a leader and a majority. Start the group's silos. If they are lost, "
+                        + "see GetRecoveryPlansAsync",
+                    group.Id
+                );
+            }
+            else if (
+                group.Replicas.FirstOrDefault(one => one.IsComing && ClusterPicture.IsStuck(group, one)) is { } stuck
+            )
+            {
+                draft.Hinder(
+                    $"the copy to {stuck.Silo.Name} is stuck, because that silo can't run the replica now",
+                    group.Id
+                );
+            }
+        }
+    }
+
+    private static PlanEvent DescribeMove(Catalog catalog, PlannedGroup group)
+    {
+        var change = new PlacementChange(
+            group.Id,
+            SilosOf(static one => one.IsComing),
+            SilosOf(static one => one.Placed.IsLeaving)
+        );
+        var cause = catalog.Events.LastOrDefault(noted =>
+            noted.Change?.Group == group.Id
+            && (
+                change.Add.IsEmpty
+                    ? noted.Change.Leave.Intersect(change.Leave).Any()
+                    : group.Replicas.Any(one => one.IsComing && noted.HasAdded(group.Id, one.Placed.Replica.Value))
+            )
+        );
+        cause ??= new(StepKind.Other, "an operator has added or removed a silo, or a data directory was replaced");
+        return cause with { Change = change };
+
+        ImmutableArray<string> SilosOf(Func<PlannedReplica, bool> which) =>
+            [.. group.Replicas.Where(which).Select(static one => one.Silo.Name)];
+    }
+}
