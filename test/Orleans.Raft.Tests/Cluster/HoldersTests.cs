@@ -187,7 +187,7 @@ public sealed class HoldersTests
         void Place(string add, string leave)
         {
             var change = new PlacementChange(Orders, [add], [leave]);
-            SiloPlanner.RequireHolders(_scene.Catalog, change, RaftErrors.Instance);
+            ClusterPlanner.RequireHolders(_scene.Catalog, change, RaftErrors.Instance);
             _scene.Move([change]);
         }
     }
@@ -203,7 +203,7 @@ public sealed class HoldersTests
         }
 
         Assert.Equal($"a b {Founders}", _scene.SilosOf("$meta"));
-        Assert.Equal(5, SiloPlanner.LargestFactor(_scene.Catalog));
+        Assert.Equal(5, ClusterPlanner.LargestFactor(_scene.Catalog));
     }
 
     [Fact]
@@ -213,15 +213,15 @@ public sealed class HoldersTests
         _scene.Start("db-3", HolderClaim.Holds);
         _scene.Start("db-4", HolderClaim.Holds);
         _scene.Create("carts", 2, 3, $"{Founders} db-3 db-4");
-        Assert.Empty(UpkeepPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
+        Assert.Empty(ClusterPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
 
         _scene.Create("orders", 2, 5, $"{Founders} db-3 db-4");
-        Assert.Empty(UpkeepPlanner.GrowControlGroup(_scene.Catalog, static silo => silo != "db-4"));
-        _scene.Do(UpkeepPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
+        Assert.Empty(ClusterPlanner.GrowControlGroup(_scene.Catalog, static silo => silo != "db-4"));
+        _scene.Do(ClusterPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
         Assert.Equal($"{Founders} db-3 db-4", _scene.SilosOf("$meta"));
 
         _scene.Move([new PlacementChange(CatalogGroups.MetaId, [], ["db-4"])]);
-        Assert.Empty(UpkeepPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
+        Assert.Empty(ClusterPlanner.GrowControlGroup(_scene.Catalog, static _ => true));
     }
 
     [Fact]
@@ -240,7 +240,7 @@ public sealed class HoldersTests
             );
             _scene.Do(
                 _scene
-                    .Catalog.Silos.Where(silo => UpkeepPlanner.IsForgotten(_scene.Catalog, silo))
+                    .Catalog.Silos.Where(silo => ClusterPlanner.IsForgotten(_scene.Catalog, silo))
                     .Select(static silo => new CatalogStep.Forget(silo.Silo))
             );
         }
@@ -256,31 +256,36 @@ public sealed class HoldersTests
         _scene.Start("web-a", level: 5);
         Array.ForEach(Founders.Split(' '), silo => _scene.Start(silo));
         Assert.Equal(5, _scene.Catalog.FeatureLevel);
-        Assert.False(UpkeepPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
-        Assert.True(UpkeepPlanner.IsSetAside(_scene.Catalog, _scene["web-a"]));
+        Assert.False(ClusterPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
+        Assert.True(ClusterPlanner.IsSetAside(_scene.Catalog, _scene["web-a"]));
 
         _scene.Apply(new MetaCommand { Retire = "web-a", IsGone = true });
         Assert.Equal(FeatureLevels.Known, _scene.Catalog.FeatureLevel);
-        Assert.True(UpkeepPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
+        Assert.True(ClusterPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
     }
 
     // The family's silos, or why it waits.
     private string PlanFamily((SiloBinding, bool)[]? absent = null, Func<string, bool>? knows = null)
     {
         var settings = new FamilySettings("orders", 8, 3, TimeSpan.Zero, static _ => new SumMachine());
-        var (family, reason) = FamilyPlanner.Plan(_scene.Catalog, settings, absent ?? [], knows ?? (static _ => true));
+        var (family, reason) = ClusterPlanner.PlanFamily(
+            _scene.Catalog,
+            settings,
+            absent ?? [],
+            knows ?? (static _ => true)
+        );
         return reason ?? string.Join(' ', family!.Silos);
     }
 
     private void Admit(string silo, int factor = 3) =>
         _scene.Move(
-            SiloPlanner.Admit(_scene.Catalog, silo, _ => factor, RaftErrors.Instance),
+            ClusterPlanner.Admit(_scene.Catalog, silo, _ => factor, RaftErrors.Instance),
             new CatalogStep.Admit(silo)
         );
 
     private void Retire(string silo, string away = "") =>
         _scene.Move(
-            SiloPlanner.Retire(_scene.Catalog, silo, other => other != away, RaftErrors.Instance),
+            ClusterPlanner.Retire(_scene.Catalog, silo, other => other != away, RaftErrors.Instance),
             new CatalogStep.Retire(silo)
         );
 }

@@ -75,7 +75,7 @@ public sealed class LeaderPlanTests
     {
         var meta = Born(4, 16, 3);
         var before = LeaderPlan.Of(meta.Catalog);
-        var changes = SiloPlanner.Retire(meta.Catalog, "s4", _ => true, RaftErrors.Instance);
+        var changes = ClusterPlanner.Retire(meta.Catalog, "s4", _ => true, RaftErrors.Instance);
         Apply(meta, new MetaCommand { Changes = changes, Retire = "s4" });
         var after = LeaderPlan.Of(meta.Catalog);
 

@@ -153,11 +153,11 @@ public sealed class SiloPlannerTests
         placement.Replicas.Where(replica => !replica.IsLeaving).Select(replica => replica.Silo).Order();
 
     private ImmutableArray<PlacementChange> Admit(string silo) =>
-        SiloPlanner.Admit(_meta.Catalog, silo, static _ => 3, RaftErrors.Instance);
+        ClusterPlanner.Admit(_meta.Catalog, silo, static _ => 3, RaftErrors.Instance);
 
     private int Retire(string silo, params string[] alive)
     {
-        var changes = SiloPlanner.Retire(_meta.Catalog, silo, alive.Contains, RaftErrors.Instance);
+        var changes = ClusterPlanner.Retire(_meta.Catalog, silo, alive.Contains, RaftErrors.Instance);
         Assert.Null(MetaMachine.RefusalOf(Apply(new MetaCommand { Changes = changes, Retire = silo })));
         return changes.Length;
     }

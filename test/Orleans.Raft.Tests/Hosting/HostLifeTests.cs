@@ -522,7 +522,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         int here,
         int factor,
         int spared
-    ) => Assert.Equal(spared, FamilyPlanner.CountAbsentHolders(here, factor));
+    ) => Assert.Equal(spared, ClusterPlanner.CountAbsentHolders(here, factor));
 
     [Fact]
     public async Task A_silo_that_has_only_just_gone_is_not_forgotten_though_the_one_that_misses_it_has_run_for_long()

@@ -55,7 +55,7 @@ internal sealed partial class CatalogUpkeep(
             await RemoveAbsentAsync(known, absent, stopping);
         }
 
-        if (control.IsLeader && UpkeepPlanner.GrowControlGroup(known, members.IsActive) is { IsEmpty: false } steps)
+        if (control.IsLeader && ClusterPlanner.GrowControlGroup(known, members.IsActive) is { IsEmpty: false } steps)
         {
             var outcome = await control.TryProposeAsync(new CatalogChange(known.Version, steps), stopping);
             if (outcome is (true, null) && steps[0] is CatalogStep.Move move)
@@ -86,7 +86,7 @@ internal sealed partial class CatalogUpkeep(
     private async Task RemoveAbsentAsync(Catalog known, IEnumerable<SiloBinding> absent, CancellationToken stopping)
     {
         var due = absent
-            .Where(silo => UpkeepPlanner.IsForgotten(known, silo) || UpkeepPlanner.IsSetAside(known, silo))
+            .Where(silo => ClusterPlanner.IsForgotten(known, silo) || ClusterPlanner.IsSetAside(known, silo))
             .Take(MaxSilosPerRound)
             .ToList();
 
@@ -94,7 +94,7 @@ internal sealed partial class CatalogUpkeep(
         var answering = await roster.AskAsync(due);
         due.RemoveAll(silo => answering.ContainsKey(silo.Silo));
 
-        var forgotten = due.Where(silo => UpkeepPlanner.IsForgotten(known, silo))
+        var forgotten = due.Where(silo => ClusterPlanner.IsForgotten(known, silo))
             .Select(static silo => silo.Silo)
             .ToArray();
         if (forgotten.Length > 0)
@@ -109,7 +109,7 @@ internal sealed partial class CatalogUpkeep(
             }
         }
 
-        foreach (var silo in due.Where(silo => UpkeepPlanner.IsSetAside(known, silo)))
+        foreach (var silo in due.Where(silo => ClusterPlanner.IsSetAside(known, silo)))
         {
             if (
                 await control.TryProposeAsync(new MetaCommand { Retire = silo.Silo, IsGone = true }, stopping)

@@ -31,7 +31,7 @@ internal sealed partial class ClusterRequests(
     public async Task<int> AdmitAsync(string silo, CancellationToken cancellationToken)
     {
         var (catalog, request) = await StoreAsync(
-            catalog => new() { Changes = SiloPlanner.Admit(catalog, silo, FactorOf, settings.Errors), Admit = silo },
+            catalog => new() { Changes = ClusterPlanner.Admit(catalog, silo, FactorOf, settings.Errors), Admit = silo },
             cancellationToken
         );
         if (catalog.FeatureLevel < FeatureLevels.Holders && Holders.Candidates(catalog).Contains(silo))
@@ -73,7 +73,7 @@ internal sealed partial class ClusterRequests(
         var (catalog, _) = await StoreAsync(
             catalog =>
             {
-                SiloPlanner.RequireHolders(catalog, change, settings.Errors);
+                ClusterPlanner.RequireHolders(catalog, change, settings.Errors);
                 return new() { Changes = [change] };
             },
             cancellationToken
@@ -271,7 +271,7 @@ internal sealed partial class ClusterRequests(
         var end = settings.Clock.Now + settings.RequestTimeout;
         while (
             await control.ReadAsync(cancellationToken) is var catalog
-            && SiloPlanner.FindRetiredSuccessor(catalog, successors) is { } retired
+            && ClusterPlanner.FindRetiredSuccessor(catalog, successors) is { } retired
         )
         {
             // Refused while the other removal makes the same change, or while an earlier move is under way.
@@ -310,7 +310,7 @@ internal sealed partial class ClusterRequests(
     }
 
     private ImmutableArray<PlacementChange> Retire(Catalog catalog, string silo) =>
-        SiloPlanner.Retire(catalog, silo, members.IsActive, settings.Errors);
+        ClusterPlanner.Retire(catalog, silo, members.IsActive, settings.Errors);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.FewerReplicas,

@@ -46,7 +46,7 @@ internal sealed partial class FamilyCreator(
     private async Task<string?> TryCreateAsync(Catalog catalog, FamilySettings family, CancellationToken stopping)
     {
         var answers = await roster.AskAsync(catalog.Silos.Where(static silo => !silo.IsRetired));
-        var (planned, reason) = FamilyPlanner.Plan(
+        var (planned, reason) = ClusterPlanner.PlanFamily(
             roster.WithClaims(catalog, answers),
             family,
             roster.FindAbsent(catalog),

@@ -94,7 +94,7 @@ internal sealed class RaftHealthReporter(
 
         if (_lacking is not { } lacking || !ReferenceEquals(lacking.Catalog, catalog))
         {
-            _lacking = lacking = new Lacking(catalog, SiloPlanner.FindLacking(catalog, raft.Requests.FactorOf));
+            _lacking = lacking = new Lacking(catalog, ClusterPlanner.FindLacking(catalog, raft.Requests.FactorOf));
         }
 
         if (lacking.Groups.Count == 0)

@@ -90,7 +90,7 @@ internal sealed class ModelCluster
     {
         Configure(family, factor);
         var settings = new FamilySettings(family, groups, factor, default, static _ => new object());
-        Scene.Do(new CatalogStep.Create(FamilyPlanner.Plan(Catalog, settings, [], static _ => true).Family!));
+        Scene.Do(new CatalogStep.Create(ClusterPlanner.PlanFamily(Catalog, settings, [], static _ => true).Family!));
         for (var i = 0; i < groups; i++)
         {
             Track(new RaftGroupId(family, i));

@@ -368,7 +368,7 @@ public sealed class PlannerScheduleTests
             cluster.Tick();
             cluster.Scene.Do(
                 cluster
-                    .Catalog.Silos.Where(silo => UpkeepPlanner.IsForgotten(cluster.Catalog, silo))
+                    .Catalog.Silos.Where(silo => ClusterPlanner.IsForgotten(cluster.Catalog, silo))
                     .Select(static silo => new CatalogStep.Forget(silo.Silo))
             );
         }

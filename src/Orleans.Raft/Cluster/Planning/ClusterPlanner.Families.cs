@@ -2,15 +2,15 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
-/// <summary>Decides on which silos a new family is created, or why it has to wait.</summary>
-internal static class FamilyPlanner
+/// <content>Decides on which silos a new family is created, or why it has to wait.</content>
+internal static partial class ClusterPlanner
 {
     /// <summary>Plans a family. Exactly one of the results is not null.</summary>
     /// <param name="catalog">The catalog, with the claims of all running silos.</param>
     /// <param name="settings">The family.</param>
     /// <param name="absent">Silos without replicas that are gone, and whether that has lasted.</param>
     /// <param name="knows">Whether a silo runs and has registered the family.</param>
-    public static (CatalogFamily? Family, string? WaitsFor) Plan(
+    public static (CatalogFamily? Family, string? WaitsFor) PlanFamily(
         Catalog catalog,
         FamilySettings settings,
         IReadOnlyList<(SiloBinding Silo, bool IsLasting)> absent,

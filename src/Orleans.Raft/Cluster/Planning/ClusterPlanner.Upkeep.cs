@@ -3,8 +3,8 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
-/// <summary>The decisions of <see cref="CatalogUpkeep"/>.</summary>
-internal static class UpkeepPlanner
+/// <content>The decisions of <see cref="CatalogUpkeep"/>.</content>
+internal static partial class ClusterPlanner
 {
     /// <summary>
     /// Whether a silo that has left, and has no replica, is deleted from the catalog. That loses nothing if the silo
@@ -31,7 +31,7 @@ internal static class UpkeepPlanner
     public static ImmutableArray<CatalogStep> GrowControlGroup(Catalog catalog, Func<string, bool> isActive)
     {
         var holders = Holders.Of(catalog).ToArray();
-        var factor = Math.Min(SiloPlanner.LargestFactor(catalog), holders.Length);
+        var factor = Math.Min(LargestFactor(catalog), holders.Length);
 
         // Two replicas survive no more failures than one, and need both silos to run.
         var reached = Math.Max(catalog.ControlFactor, catalog.Silos.Count(static silo => silo.IsFounder));

@@ -4,8 +4,8 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
-/// <summary>Which replicas move when a silo comes into service or goes out of it.</summary>
-internal static class SiloPlanner
+/// <content>Which replicas move when a silo comes into service or goes out of it.</content>
+internal static partial class ClusterPlanner
 {
     /// <summary>
     /// Plans the replicas for a silo that comes into service: one of each group that has too few, and the silo's share
