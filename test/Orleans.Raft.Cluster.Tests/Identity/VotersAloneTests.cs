@@ -51,7 +51,21 @@ public sealed class VotersAloneTests : IDisposable
             Assert.Equal(["s1", "s2", "s3"], status.Replicas.Select(replica => replica.Silo).Order());
         }
 
-        foreach (var host in hosts)
+        var checks = hosts[0].Services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
+        await Until.AsyncTrue(() => checks.CheckCanStopAsync("s2"), static check => check.IsSafe);
+        Assert.Contains(
+            "it is a voter",
+            (await checks.CheckRemovableAsync("s2")).Description,
+            StringComparison.Ordinal
+        );
+        await hosts[2].StopAsync();
+        await ((IAsyncDisposable)hosts[2]).DisposeAsync();
+        await Until.AsyncTrue(
+            () => checks.CheckCanStopAsync("s2"),
+            static check => check.Description.Contains("only 1 of the 3 voters", StringComparison.Ordinal)
+        );
+
+        foreach (var host in hosts[..2])
         {
             await host.StopAsync();
             await ((IAsyncDisposable)host).DisposeAsync();

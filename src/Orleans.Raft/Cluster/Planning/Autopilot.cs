@@ -71,7 +71,7 @@ internal sealed partial class Autopilot(
                 }
             }
         }
-        else if (plan is { Mode: AutopilotMode.On, UnderWay.IsEmpty: false })
+        else if (plan is { Mode: AutopilotMode.On, IsAdvancing: true })
         {
             _pause = WorkingPause;
         }

@@ -35,6 +35,10 @@ internal sealed record ClusterPlan(
     ImmutableArray<PlanObstacle> Obstacles
 )
 {
+    /// <summary>A move is under way that has no obstacle, so it may end at any moment.</summary>
+    public bool IsAdvancing =>
+        UnderWay.Select(static move => move.Change!.Group).Except(Obstacles.SelectMany(static one => one.Groups)).Any();
+
     /// <summary>The steps that the mode allows to be stored.</summary>
     public IEnumerable<PlannedStep> Due => Steps.Where(step => Mode is AutopilotMode.On || step.IsRecordOnly);
 

@@ -157,6 +157,13 @@ internal static partial class ClusterPlanner
             .DefaultIfEmpty()
             .Max();
 
+    /// <summary>
+    /// Replicas that the control group should have because it began with them. None in a cluster with zones, where a
+    /// further replica may give one zone the majority.
+    /// </summary>
+    public static int CountFounderReplicas(Catalog catalog) =>
+        catalog.Silos.Any(static silo => silo.Zone.Length > 0) ? 0 : catalog.Silos.Count(static silo => silo.IsFounder);
+
     /// <summary>Groups with fewer replicas than they should have, each with the silos of its replicas.</summary>
     public static IReadOnlyDictionary<RaftGroupId, string[]> FindLacking(
         Catalog catalog,
@@ -263,7 +270,7 @@ internal static partial class ClusterPlanner
             return catalog
                 .Families.Select(family => FactorOf(catalog, new RaftGroupId(family.Name, 0), configured))
                 .Append(LargestFactor(catalog))
-                .Append(catalog.Silos.Count(static silo => silo.IsFounder))
+                .Append(CountFounderReplicas(catalog))
                 .Append(CatalogGroups.DefaultReplicationFactor)
                 .Max();
         }

@@ -54,9 +54,9 @@ internal sealed class PlanDraft(ClusterPicture picture)
             ? Targets.Select(static target => target.Factor).Append(CatalogGroups.DefaultReplicationFactor).Max()
             : _targets[group.Family].Factor;
 
-    /// <summary>The replicas that a group gets if there are holders enough: the control group one for each founder.</summary>
+    /// <summary>The replicas that a group gets if there are holders enough.</summary>
     public int WantedBy(PlannedGroup group) =>
-        Math.Max(FactorOf(group), group.IsControl ? Catalog.Silos.Count(static silo => silo.IsFounder) : 0);
+        Math.Max(FactorOf(group), group.IsControl ? ClusterPlanner.CountFounderReplicas(Catalog) : 0);
 
     /// <summary>Whether a group has too many replicas because its factor was lowered, not because some were added.</summary>
     public bool HasSurplus(PlannedGroup group) =>

@@ -305,6 +305,21 @@ public sealed class PlannerScheduleTests
         cluster.AssertEven(Orders);
     }
 
+    [Theory]
+    [InlineData("aabc", 3)]
+    [InlineData("aaabc", 3)]
+    [InlineData("aabbc", 5)]
+    public void The_control_group_survives_any_zone_whichever_zones_its_founders_are_in(string zones, int replicas)
+    {
+        var cluster = new ModelCluster(seed: 8, zones.Length, zones, founders: zones.Length);
+        cluster.Create(Orders, 8, 3);
+        cluster.Settle();
+        cluster.AssertWhole("$meta", replicas);
+        cluster.AssertSpread(most: replicas / 2, "$meta");
+        Assert.Empty(cluster.Plan!.Obstacles);
+        Assert.Empty(ClusterPlanner.FindLacking(cluster.Catalog, static _ => 3));
+    }
+
     [Fact]
     public void Disks_at_85_percent_take_repairs_and_nothing_else()
     {

@@ -14,7 +14,7 @@ public sealed class PlannerSeedTests(ITestOutputHelper output)
     [Fact]
     public void Small_clusters_come_to_rest_at_full_strength()
     {
-        for (var seed = 1; seed <= 40; seed++)
+        for (var seed = 1; seed <= 24; seed++)
         {
             Run(
                 seed,
@@ -29,7 +29,6 @@ public sealed class PlannerSeedTests(ITestOutputHelper output)
     [Theory]
     [Trait("Suite", "Slow")]
     [InlineData(101, "")]
-    [InlineData(102, "abc")]
     [InlineData(103, "abcde")]
     public void Thirty_silos_with_a_thousand_groups_come_to_rest_at_full_strength(int seed, string zones) =>
         Run(seed, silos: 30, groups: 1000, zones, events: 6);

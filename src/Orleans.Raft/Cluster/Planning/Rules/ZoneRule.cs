@@ -43,10 +43,26 @@ internal static class ZoneRule
         }
         else if (choice != default && others.Length - count <= group.Staying.Length / 2)
         {
-            var why = group.Placement.IsPinned
-                ? "they were placed by hand. Move one, or call UnpinGroupAsync"
-                : "no other zone has a settled holder with room for one";
-            draft.Hinder($"a failure of zone {zone} would take the majority of the replicas: {why}", group.Id);
+            OnMajorityInZone(draft, group, crowded);
+        }
+    }
+
+    // The control group begins on all founders, whatever their zones. Of four in three zones, it is safer on three.
+    private static void OnMajorityInZone(PlanDraft draft, PlannedGroup group, PlannedSilo crowded)
+    {
+        var risk = $"a failure of zone {crowded.Binding.Zone} would take the majority of the replicas";
+        var zones = group.Staying.DistinctBy(static silo => silo.Binding.Zone).Count();
+        if (group is { IsControl: true, IsAtEase: true } && group.Staying.Length > draft.FactorOf(group) && zones > 2)
+        {
+            draft.Move(StepKind.Spread, group, [], [crowded], risk);
+        }
+        else if (group.Placement.IsPinned)
+        {
+            draft.Hinder($"{risk}: they were placed by hand. Move one, or call UnpinGroupAsync", group.Id);
+        }
+        else
+        {
+            draft.Hinder($"{risk}: no other zone has a settled holder with room for one", group.Id);
         }
     }
 }
