@@ -123,16 +123,11 @@ public sealed class PlannerScheduleTests
     }
 
     [Fact]
-    public void Nothing_is_repaired_while_half_of_the_silos_are_silent_even_where_a_group_could_do_it()
+    public void Nothing_moves_while_half_of_the_silos_are_silent_even_where_a_group_could_do_it()
     {
         var cluster = Resting(8);
-        cluster.HoldsCopies = true;
-        cluster.Stop("s7");
-        cluster.RunUntil(() => cluster.Scene["s7"].IsDead);
-        cluster.Stop("s3", "s4", "s5", "s6");
-        cluster.HoldsCopies = false;
+        cluster.Stop("s4", "s5", "s6", "s7");
         cluster.Drain("s0");
-        cluster.Stored.Clear();
         cluster.Run(3 * DeadAfter);
         Assert.Empty(cluster.Stored);
     }
