@@ -31,7 +31,7 @@ public sealed partial class PackageTests
     public async Task Packages_hold_readme_licence_notices_and_documentation_and_need_each_other_in_their_own_version()
     {
         using var workshop = new Workshop();
-        await workshop.RunAsync(BuiltAlready + "dotnet pack src/Orleans.Raft.Storage -o ~/made", Workshop.Repository);
+        await workshop.RunAsync(BuiltAlready + "dotnet pack src/Orleans.Raft.Admin -o ~/made", Workshop.Repository);
 
         var (raft, raftNeeds) = Read(workshop, "Orleans.Raft.0.1.0.nupkg");
         var (client, clientNeeds) = Read(workshop, "Orleans.Raft.Client.0.1.0.nupkg");
@@ -51,8 +51,12 @@ public sealed partial class PackageTests
             ["Microsoft.Orleans.Reminders", "Orleans.Raft", "Orleans.Raft.Client", "RocksDB", "System.IO.Hashing"],
             storageNeeds.Keys
         );
+        var (admin, adminNeeds) = Read(workshop, "Orleans.Raft.Admin.0.1.0.nupkg");
+        Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Admin.xml").ToHashSet(), admin);
+        Assert.Equal(["Orleans.Raft.Storage"], adminNeeds.Keys);
         string[] ours =
         [
+            adminNeeds["Orleans.Raft.Storage"],
             storageNeeds["Orleans.Raft"],
             storageNeeds["Orleans.Raft.Client"],
             clientNeeds["Orleans.Raft"],

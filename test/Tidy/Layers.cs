@@ -71,6 +71,12 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
             "Orleans.Raft.Storage.SingleActivation",
             ["Core", "Abstractions", "Replication", "Clustering", Hosts]
         ),
+        new(
+            "Admin",
+            "src/Orleans.Raft.Admin/",
+            "Orleans.Raft.Admin",
+            ["Abstractions", "Replication", "Cluster", "Hosting", "Provider", "Reminders", "Clustering", Hosts]
+        ),
         new("Tool", "src/Orleans.Raft.Tool/", "Orleans.Raft.Tool", ["Abstractions", "Engine", "Orleans"]),
     ];
 

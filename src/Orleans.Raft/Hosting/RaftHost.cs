@@ -52,11 +52,17 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     /// <summary>This silo's stable name.</summary>
     public string Silo => _settings.Silo;
 
+    /// <summary>Where this silo keeps its replicas.</summary>
+    public string DataDirectory => _settings.DataDirectory;
+
     /// <summary>Handles of groups.</summary>
     public RaftGroupFactory Groups { get; }
 
     /// <summary>Finds groups, and waits for those that are not there yet.</summary>
     public GroupFinder Finder { get; }
+
+    /// <summary>The part of another package that answers questions from other silos; null if there is none.</summary>
+    public ISiloExtension? Extension { get; set; }
 
     /// <summary>The silo's replicas, channels, and part in the cluster.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>

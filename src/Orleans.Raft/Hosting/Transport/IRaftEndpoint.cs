@@ -51,6 +51,10 @@ internal sealed class EndpointQuestion(string silo, string address)
     /// <summary>A <see cref="Wire.PeerRequest"/>; null from release 0397ad7.</summary>
     [Id(2)]
     public byte[]? Request { get; init; }
+
+    /// <summary>A question for the silo's <see cref="ISiloExtension"/>; older releases ignore it.</summary>
+    [Id(10)]
+    public string? ForExtension { get; init; }
 }
 
 /// <summary>An answer to an <see cref="EndpointQuestion"/>.</summary>
@@ -72,6 +76,10 @@ internal sealed class EndpointAnswer(string silo, byte[] genesis)
     /// <summary>A <see cref="Wire.PeerAnswer"/>; null from release 0397ad7.</summary>
     [Id(5)]
     public byte[]? Answer { get; init; }
+
+    /// <summary>The answer of the silo's <see cref="ISiloExtension"/>; null if it has none.</summary>
+    [Id(10)]
+    public string? FromExtension { get; init; }
 }
 
 /// <summary>Reaches the endpoints of other silos.</summary>

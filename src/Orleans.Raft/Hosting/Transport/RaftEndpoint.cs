@@ -42,6 +42,13 @@ internal sealed class RaftEndpoint(
     /// <inheritdoc/>
     public async Task<EndpointAnswer> AskAsync(EndpointQuestion question)
     {
+        if (question.ForExtension is { } text)
+        {
+            // On the thread pool, so that the extension never delays this silo's batches.
+            var reply = _host.Extension is { } extension ? await Task.Run(() => extension.Answer(text)) : null;
+            return new EndpointAnswer(_host.Silo, []) { FromExtension = reply };
+        }
+
         if (question.Request is { } request)
         {
             var answer = await _host.Opened.AnswerAsync(PeerRequest.Parser.ParseFrom(request));

@@ -1,0 +1,90 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>
+/// Starts a silo's <see cref="AdminSilo"/>, and the web server for <see cref="RaftAdminOptions.Url"/>. The server runs
+/// from before the silo starts until it has stopped, so that it can also show what a starting silo waits for.
+/// </summary>
+internal sealed partial class AdminServer(IServiceProvider services, ILogger<AdminServer> logger)
+    : IHostedLifecycleService,
+        IAsyncDisposable,
+        IDisposable
+{
+    private WebApplication? _web;
+
+    public async Task StartingAsync(CancellationToken cancellationToken)
+    {
+        var silo = AdminSilo.Of(services);
+        if (silo.Options.Url is not { } url)
+        {
+            return;
+        }
+
+        var address = BindingAddress.Parse(url);
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.Services.AddRoutingCore().AddSingleton<IHostLifetime, NoLifetime>();
+        builder.WebHost.UseKestrelCore().UseUrls($"{address.Scheme}://{address.Host}:{address.Port}");
+        if (address.Scheme == "https")
+        {
+            builder
+                .WebHost.UseKestrelHttpsConfiguration()
+                .ConfigureKestrel(kestrel =>
+                    kestrel.ConfigureHttpsDefaults(https => https.ServerCertificate = silo.Options.Certificate)
+                );
+        }
+
+        _web = builder.Build();
+        AdminEndpoints.Map(_web, address.PathBase, silo.Options, () => silo, logger, canAuthorize: false);
+        try
+        {
+            await _web.StartAsync(cancellationToken);
+        }
+        catch (Exception exception) when (exception is IOException or System.Net.Sockets.SocketException)
+        {
+            throw new OrleansConfigurationException(
+                $"RaftAdminOptions.Url is '{url}', where the silo cannot listen: {exception.Message} Give each silo on "
+                    + "this machine a port of its own.",
+                exception
+            );
+        }
+
+        LogListening(url);
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) =>
+        _web?.StopAsync(cancellationToken) ?? Task.CompletedTask;
+
+    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _web, null)?.DisposeAsync() ?? default;
+
+    public void Dispose() => ((IDisposable?)Interlocked.Exchange(ref _web, null))?.Dispose();
+
+    [LoggerMessage(
+        EventId = (int)AdminEvent.Listening,
+        Level = LogLevel.Information,
+        Message = "The Raft console and its HTTP API are at {Url}"
+    )]
+    private partial void LogListening(string url);
+
+    // Signals are for the silo's host, which stops this server.
+    private sealed class NoLifetime : IHostLifetime
+    {
+        public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    }
+}

@@ -1,0 +1,128 @@
+using System.Net;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>Reads and checks <see cref="RaftAdminOptions"/>.</summary>
+internal static class AdminSettings
+{
+    public const string Section = "Orleans:Raft:Admin";
+
+    private const int MinTokenLength = 16;
+
+    /// <summary>
+    /// The options of a host: its configuration section first, and then what its code sets. This needs no registered
+    /// service, so that <c>MapRaftAdmin</c> works on its own.
+    /// </summary>
+    /// <exception cref="OrleansConfigurationException">The options are invalid.</exception>
+    public static RaftAdminOptions Read(IServiceProvider services)
+    {
+        var options = new OptionsFactory<RaftAdminOptions>(
+            [
+                new ConfigureOptions<RaftAdminOptions>(empty => Bind(services.GetService<IConfiguration>(), empty)),
+                .. services.GetServices<IConfigureOptions<RaftAdminOptions>>(),
+            ],
+            services.GetServices<IPostConfigureOptions<RaftAdminOptions>>()
+        ).Create(Options.DefaultName);
+        return FindMistake(options) is { } mistake
+            ? throw new OrleansConfigurationException($"{nameof(RaftAdminOptions)}.{mistake}")
+            : options;
+    }
+
+    /// <summary>The tokens that are set, with the option's name and the rights of each.</summary>
+    public static IEnumerable<(string Name, string Value, AdminRights Rights)> Tokens(this RaftAdminOptions options) =>
+        Given(
+            (nameof(options.Token), options.Token, AdminRights.All),
+            (nameof(options.ViewToken), options.ViewToken, AdminRights.View),
+            (nameof(options.ChangeToken), options.ChangeToken, AdminRights.View | AdminRights.Change),
+            (nameof(options.StatesToken), options.StatesToken, AdminRights.View | AdminRights.States)
+        );
+
+    /// <summary>The policies that are set, with the option's name and the rights of each.</summary>
+    public static IEnumerable<(string Name, string Value, AdminRights Rights)> Policies(
+        this RaftAdminOptions options
+    ) =>
+        Given(
+            (nameof(options.ViewPolicy), options.ViewPolicy, AdminRights.View),
+            (nameof(options.ChangePolicy), options.ChangePolicy, AdminRights.View | AdminRights.Change),
+            (nameof(options.StatesPolicy), options.StatesPolicy, AdminRights.View | AdminRights.States)
+        );
+
+    /// <summary>Whether a host name or address can only mean this machine.</summary>
+    public static bool IsLoopback(string host) =>
+        host.Equals("localhost", StringComparison.OrdinalIgnoreCase)
+        || (IPAddress.TryParse(host, out var address) && IPAddress.IsLoopback(address));
+
+    /// <summary>What is wrong with the options, beginning with the option's name; null if they are valid.</summary>
+    public static string? FindMistake(RaftAdminOptions options)
+    {
+        var tokens = options.Tokens().ToArray();
+        if (tokens.FirstOrDefault(token => !IsToken(token.Value)).Name is { } weak)
+        {
+            return $"{weak} must have at least {MinTokenLength} visible ASCII characters. Generate one with "
+                + "'openssl rand -hex 32', or remove the setting.";
+        }
+
+        if (tokens.GroupBy(token => token.Value).FirstOrDefault(same => same.Count() > 1) is { } twins)
+        {
+            return $"{string.Join(" and ", twins.Select(token => token.Name))} are equal. Give each its own value.";
+        }
+
+        return options.JobTimeout < TimeSpan.FromSeconds(1) || options.JobTimeout > TimeSpan.FromDays(30)
+                ? $"{nameof(options.JobTimeout)} is {options.JobTimeout}; it must be between one second and 30 days."
+            : options.Url is { } url && FindMistake(url, options) is { } mistake ? $"Url is '{url}', {mistake}"
+            : null;
+    }
+
+    private static string? FindMistake(string url, RaftAdminOptions options)
+    {
+        const string Form = "which is not of the form http://HOST:PORT, where HOST is localhost, an IP address or *.";
+        BindingAddress address;
+        try
+        {
+            address = BindingAddress.Parse(url);
+        }
+        catch (FormatException)
+        {
+            return Form;
+        }
+
+        var isAddress = address.Host is "localhost" or "*" || IPAddress.TryParse(address.Host, out _);
+        return address.Scheme is not ("http" or "https") || !isAddress || address.Port is < 1 or > IPEndPoint.MaxPort
+                ? Form
+            : address.Scheme == "https" && options.Certificate is null ? "which needs RaftAdminOptions.Certificate."
+            : options.Tokens().Any() ? null
+            : !IsLoopback(address.Host)
+                ? "which other machines can reach. Set RaftAdminOptions.Token, or listen on localhost."
+            : options.Policies().Any()
+                ? "and this port cannot evaluate policies. Set RaftAdminOptions.Token, or use MapRaftAdmin instead."
+            : null;
+    }
+
+    // A misspelled key is an error: ignoring 'Tokn' would leave the API open to every program on the machine.
+    private static void Bind(IConfiguration? configuration, RaftAdminOptions options)
+    {
+        try
+        {
+            configuration?.GetSection(Section).Bind(options, binder => binder.ErrorOnUnknownConfiguration = true);
+        }
+        catch (InvalidOperationException exception)
+        {
+            throw new OrleansConfigurationException(
+                $"The section {Section} is invalid: {exception.Message}",
+                exception
+            );
+        }
+    }
+
+    private static bool IsToken(string text) =>
+        text.Length >= MinTokenLength && !text.AsSpan().ContainsAnyExceptInRange('!', '~');
+
+    private static IEnumerable<(string Name, string Value, AdminRights Rights)> Given(
+        params (string Name, string? Value, AdminRights Rights)[] all
+    ) => all.Where(item => item.Value is not null).Select(item => (item.Name, item.Value!, item.Rights));
+}

@@ -1,0 +1,158 @@
+using System.Text.Json;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>
+/// This package's part in one silo.
+/// <para>
+/// Any silo answers a request for the whole cluster. Most of what it needs comes from the management interface. The
+/// rest is known only to each silo itself: its version and disk, its recent history, and the jobs that it runs. For
+/// those, the answering silo asks the <see cref="AdminSilo"/> of all others, in JSON over Raft's own endpoint. A silo
+/// that does not answer in time, or does not have this package, is left out.
+/// </para>
+/// </summary>
+internal sealed partial class AdminSilo : ISiloExtension
+{
+    private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(2);
+    private static readonly Lock Creating = new();
+
+    private readonly ExtensionClient _others;
+    private readonly SiloFigureReader _figures;
+    private readonly Lazy<RaftPrometheusExporter> _metrics;
+
+    private AdminSilo(IServiceProvider services, RaftHost host)
+    {
+        (Services, Host, Options) = (services, host, AdminSettings.Read(services));
+        Time = services.GetRequiredService<TimeProvider>();
+        Logger = services.GetRequiredService<ILogger<AdminSilo>>();
+        var stopping = services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
+        _others = ActivatorUtilities.CreateInstance<ExtensionClient>(services);
+        _figures = new SiloFigureReader(services, host, Time);
+        var meters = services.GetRequiredService<System.Diagnostics.Metrics.IMeterFactory>();
+        History = new SiloHistory(meters, Time, Logger, _figures.ReadLevels, stopping);
+        Jobs = new JobBoard(host.Silo, Options.JobTimeout, Time, Logger, stopping);
+        Status = new ClusterReader(this);
+        _metrics = new(() =>
+        {
+            var exporter = new RaftPrometheusExporter();
+            exporter.Watch(host.Silo, meters);
+            stopping.Register(exporter.Dispose);
+            return exporter;
+        });
+    }
+
+    public IServiceProvider Services { get; }
+
+    public RaftHost Host { get; }
+
+    public RaftAdminOptions Options { get; }
+
+    public TimeProvider Time { get; }
+
+    public ILogger Logger { get; }
+
+    public SiloHistory History { get; }
+
+    public ClusterHistory ClusterHistory { get; } = new();
+
+    public JobBoard Jobs { get; }
+
+    public ClusterReader Status { get; }
+
+    /// <summary>Listens from its first use on, because listening to all instruments has a cost on every write.</summary>
+    public RaftPrometheusExporter Metrics => _metrics.Value;
+
+    /// <summary>
+    /// The management grain's code, called directly. It then works while the silo is still joining, and the
+    /// application's call filters do not reject it for lack of a user: this package has authorized the caller.
+    /// </summary>
+    public IRaftManagementGrain Management =>
+        field ??= ActivatorUtilities.CreateInstance<RaftManagementGrain>(Services);
+
+    /// <summary>Null if the cluster does not use <c>UseRaftClustering</c>.</summary>
+    public IRaftClusteringManagement? Voters => Services.GetService<IRaftClusteringManagement>();
+
+    /// <summary>The instance of a silo, which is created on the first call.</summary>
+    public static AdminSilo Of(IServiceProvider services)
+    {
+        var host = services.GetRequiredService<RaftHost>();
+        lock (Creating)
+        {
+            return (AdminSilo)(host.Extension ??= new AdminSilo(services, host));
+        }
+    }
+
+    /// <summary>Asks this silo and all others that run; returns the answers that are not null, by silo.</summary>
+    public async Task<Dictionary<string, T>> AskAllAsync<T>(SiloTopic topic, string argument = "")
+        where T : class
+    {
+        var question = $"{topic} {argument}";
+        var answers = await Task.WhenAll(
+            _others
+                .Others.Select(async silo => (Silo: silo, Text: await TryAskAsync(silo, question)))
+                .Append(Task.Run(() => (Silo: Host.Silo, Text: Answer(question))))
+        );
+        return answers
+            .Where(answer => answer.Text is not null)
+            .ToDictionary(
+                answer => answer.Silo,
+                answer => JsonSerializer.Deserialize<T>(answer.Text!, AdminJson.Options)!
+            );
+    }
+
+    /// <inheritdoc/>
+    public string? Answer(string question)
+    {
+        if (question.Split(' ', 2) is not [var name, var argument] || !Enum.TryParse<SiloTopic>(name, out var topic))
+        {
+            return null;
+        }
+
+        object? answer = topic switch
+        {
+            SiloTopic.Figures => _figures.Read(),
+            SiloTopic.History => History.Read(),
+            SiloTopic.Jobs => Jobs.List(),
+            SiloTopic.Job => Jobs.Find(argument)?.View,
+            SiloTopic.CancelJob => Jobs.Find(argument)?.Cancel(),
+        };
+        return answer is null ? null : JsonSerializer.Serialize(answer, AdminJson.Options);
+    }
+
+    private async Task<string?> TryAskAsync(string silo, string question)
+    {
+        try
+        {
+            var asking = _others.AskAsync(silo, question);
+            asking.Ignore();
+            return await asking.WaitAsync(AnswerTimeout, Time);
+        }
+        catch (Exception exception)
+        {
+            LogSilent(Logger, exception, silo);
+            return null;
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)AdminEvent.SiloSilent,
+        Level = LogLevel.Debug,
+        Message = "The silo {Silo} did not answer the console"
+    )]
+    private static partial void LogSilent(ILogger logger, Exception exception, string silo);
+}
+
+/// <summary>What one <see cref="AdminSilo"/> asks another. The names are sent between silos and must not change.</summary>
+internal enum SiloTopic
+{
+    Figures,
+    History,
+    Jobs,
+    Job,
+    CancelJob,
+}

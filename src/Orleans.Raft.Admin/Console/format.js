@@ -1,0 +1,25 @@
+// Numbers, sizes and times as text.
+
+export const number = value => value == null ? '–' : value.toLocaleString('en-US', { maximumFractionDigits: value >= 100 ? 0 : value >= 10 ? 1 : 2 });
+export const count = (value, noun) => `${number(value)} ${noun}${value === 1 ? '' : 's'}`;
+export const capital = word => word.charAt(0).toUpperCase() + word.slice(1);
+export const clock = (time, hasSeconds = true) => new Date(time).toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit', second: hasSeconds ? '2-digit' : undefined });
+export const date = time => time ? `${new Date(time).toLocaleDateString('sv-SE')} ${clock(time)}` : '–';
+
+export function bytes(value) {
+  if (value == null) {
+    return '–';
+  }
+  const unit = value < 1 ? 0 : Math.min(5, Math.floor(Math.log2(value) / 10));
+  const scaled = value / 1024 ** unit;
+  return `${Number(scaled.toFixed(unit && scaled < 100 ? 1 : 0))} ${['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'][unit]}`;
+}
+
+export function duration(from, to) {
+  const seconds = Math.max(0, (new Date(to) - new Date(from)) / 1000);
+  const [size, unit] = [[86400, 'd'], [3600, 'h'], [60, 'min']].find(([least]) => seconds >= 2 * least) ?? [1, 's'];
+  return `${Math.floor(seconds / size)} ${unit}`;
+}
+
+/** Escapes the characters of a grain key that would be invisible, or would reverse the text around them. */
+export const visible = text => text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, one => `\\u${one.codePointAt(0).toString(16).padStart(4, '0')}`);

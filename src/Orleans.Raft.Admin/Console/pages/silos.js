@@ -1,0 +1,107 @@
+import { h } from '../dom.js';
+import { get, post, siloRoute } from '../api.js';
+import { bytes, count, date, number } from '../format.js';
+import { action, badge, card, confirm, empty, facts, heading, href, siloLink, table } from '../parts.js';
+import { diskUse, recentJobs, roles, siloTable } from '../tables.js';
+
+async function load({ parameters: { name } }) {
+  // The list of silos must also appear while the membership table does not answer.
+  const details = name ? get(`${siloRoute(name)}/checks`) : get('voters').catch(error => ({ problem: error.message }));
+  const [jobs, more] = await Promise.all([get('jobs'), details]);
+  return { jobs, ...more };
+}
+
+const successorFields = choices => [
+  { name: 'successor', label: 'Silo that takes the vote', choices },
+  { name: 'address', label: 'Its address for clustering, unless the other voters list it', placeholder: 'host:port' },
+];
+
+const spareSilos = view => view.status.silos.filter(silo => silo.state === 'live' && !silo.isVoter).map(silo => silo.name);
+
+const add = (view, silo) => confirm(view, {
+  title: silo.isHolder ? `Give ${silo.name} its share?` : `Add ${silo.name}?`,
+  text: silo.isHolder
+    ? `${silo.name} receives replicas from the silos that have the most, if it has fewer than its share.`
+    : `${silo.name} becomes a holder and receives its share of the replicas. Its data directory must be on a persistent volume.`,
+  verb: silo.isHolder ? 'Rebalance' : 'Add',
+  run: () => post(`${siloRoute(silo.name)}/add`),
+});
+
+const drain = (view, silo) => confirm(view, {
+  title: `Drain ${silo.name}?`,
+  text: silo.drainEffect,
+  phrase: silo.name,
+  verb: 'Drain',
+  isDangerous: true,
+  run: () => post(`${siloRoute(silo.name)}/drain`),
+});
+
+const remove = (view, silo) => confirm(view, {
+  title: `Remove ${silo.name}?`,
+  text: [
+    silo.drainEffect,
+    silo.isVoter ? 'It is a voter, so another running silo must take its vote. That silo must list itself in its Voters.' : [],
+    'When the job has succeeded, you can shut the silo down for good.',
+  ].flat(),
+  fields: silo.isVoter ? successorFields(spareSilos(view)) : [],
+  phrase: silo.name,
+  verb: 'Remove',
+  isDangerous: true,
+  run: values => post(`${siloRoute(silo.name)}/remove`, values),
+});
+
+const replaceVoter = (view, voter) => confirm(view, {
+  title: `Replace the voter ${voter.name}?`,
+  text: `The chosen silo gets a new copy of the membership table, and the old copy on ${voter.name} stops voting. Choose ${voter.name} itself only if it has lost its directory.`,
+  fields: successorFields([...spareSilos(view), voter.name]),
+  verb: 'Replace',
+  isDangerous: true,
+  run: values => post(`voters/${encodeURIComponent(voter.name)}/replace`, values),
+});
+
+const renderList = ({ jobs, voters, problem }, view) => [
+  heading('Silos', 'Holders store replicas, workers only run grains, and voters store the membership table.'),
+  recentJobs(view, jobs),
+  card(null, siloTable(view.status)),
+  card('Voters', voters?.length ? table(voters, voter => voter.replica, [
+    { title: 'Voter', cell: voter => h('b', siloLink(voter.name)) },
+    { title: 'Address', cell: voter => voter.address },
+    { title: 'Data directory id', cell: voter => h('code', voter.store), isMinor: true },
+    view.access.canChange && { title: 'Actions', cell: voter => action(view, 'Replace…', () => replaceVoter(view, voter)) },
+  ]) : empty(problem ?? 'There are no voters, because this cluster does not use UseRaftClustering.')),
+];
+
+function renderOne({ jobs, canStop, canRemove }, view, silo) {
+  const check = ({ isSafe, description }) => [h(`span.badge.${isSafe ? 'good' : 'warn'}`, isSafe ? 'Yes' : 'No'), h('p.soft', description)];
+  return [
+    heading(silo.name, silo.address,
+      silo.state === 'live' && action(view, silo.isHolder ? 'Rebalance…' : 'Add as a holder…', () => add(view, silo)),
+      (silo.isHolder || silo.replicas > 0) && action(view, 'Drain…', () => drain(view, silo), 'risky'),
+      action(view, 'Remove…', () => remove(view, silo), 'risky')),
+    recentJobs(view, jobs),
+    card(null, facts(
+      ['State', badge(silo.state)],
+      ['Roles', roles(silo)],
+      ['Zone', silo.zone ?? '–'],
+      ['Replicas', h('a', { href: href('groups', { silo: silo.name }) }, count(silo.replicas, 'replica'))],
+      ['Leads', number(silo.leads)],
+      ['Data', bytes(silo.disk?.dataBytes)],
+      ['Volume used', silo.disk ? diskUse(silo.disk) : '–'],
+      ['Started', date(silo.started)],
+      ['Version', silo.version ?? '–'],
+      silo.waits && ['Waits for', silo.waits])),
+    card('Safety', h('div.wide', facts(['Can it be stopped now?', check(canStop)], ['Can it be shut down for good?', check(canRemove)]))),
+  ];
+}
+
+export default {
+  order: 10,
+  path: 'silos',
+  title: 'Silos',
+  icon: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
+  load,
+  render(data, view) {
+    const silo = view.status.silos.find(one => one.name === view.parameters.name);
+    return silo ? renderOne(data, view, silo) : view.parameters.name ? empty('The cluster knows no such silo.') : renderList(data, view);
+  },
+};

@@ -1,0 +1,99 @@
+// The building blocks of all pages.
+
+import { h, patch } from './dom.js';
+import { query } from './api.js';
+import { capital, number } from './format.js';
+
+const tones = {
+  good: ['healthy', 'live', 'succeeded', 'leader', 'on'],
+  busy: ['moving', 'running', 'joining', 'learner', 'outside', 'draining'],
+  warn: ['degraded', 'under-replicated', 'electing', 'suspect', 'stopping', 'candidate', 'advise'],
+  bad: ['unavailable', 'dead', 'failed', 'faulted', 'down'],
+};
+
+/** The class that colours a verdict, or the state of a silo, group, replica or job. */
+export const tone = word => Object.keys(tones).find(name => tones[name].includes(word)) ?? 'plain';
+export const badge = word => h(`span.badge.${tone(word)}`, capital(word));
+export const icon = path => h('svg.icon', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, h('path', { d: path }));
+export const href = (page, parameters = {}) => `#/${page}?${query(parameters)}`.replace(/\?$/, '');
+export const siloLink = name => h('a', { href: href('silos', { name }) }, name);
+export const groupLink = id => h('a', { href: href('groups', { id }) }, id);
+export const empty = text => h('p.empty', text);
+export const meter = (share, kind = 'busy') => h(`span.meter.${kind}`, h('span', { style: `width: ${(100 * share).toFixed(1)}%` }));
+export const facts = (...pairs) => h('dl.facts', pairs.filter(Boolean).map(([name, value]) => h('div', h('dt', name), h('dd', value))));
+
+export const heading = (title, subtitle, ...actions) =>
+  h('div.heading', h('div', h('h1', title), subtitle && h('p.soft', subtitle)), h('div.actions', actions));
+
+export const card = (title, content, ...actions) =>
+  h('section.card', title && h('div.card-head', h('h2', title), h('div.actions', actions)), content);
+
+/** A button that changes the cluster. It is left out for a viewer who may not do that. */
+export const action = (view, label, onclick, kind = 'plain') => view.access.canChange && h(`button.${kind}`, { type: 'button', onclick }, label);
+
+export const select = (label, value, options, onchange) =>
+  h('label', label, h('select', { onchange: event => onchange(event.target.value) },
+    options.map(([key, text]) => h('option', { value: key, selected: key === (value ?? '') }, text))));
+
+export const search = (label, value, placeholder, onchange) =>
+  h('label.grow', label, h('input', { type: 'search', value: value ?? '', placeholder, autocomplete: 'off', spellcheck: 'false', oninput: event => onchange(event.target.value) }));
+
+/**
+ * A table. A column has a title, cell(row), and optionally: isNumber; isMinor, which hides it on a narrow screen; and
+ * sort, a function that its title calls, with isSorted.
+ */
+export function table(rows, key, columns) {
+  const shown = columns.filter(Boolean);
+  const classes = column => (column.isNumber ? '.number' : '') + (column.isMinor ? '.minor' : '');
+  return h('div.scroll', h('table',
+    h('thead', h('tr', shown.map(column => h(`th${classes(column)}`, { scope: 'col', 'aria-sort': column.isSorted && 'other' },
+      column.sort ? h('button.sort', { type: 'button', onclick: column.sort }, column.title) : column.title)))),
+    h('tbody', rows.map(row => h('tr', { 'data-key': key(row) }, shown.map(column => h(`td${classes(column)}`, column.cell(row))))))));
+}
+
+/** The buttons below a listing that the API returns in pages. */
+export const cursorPager = (view, shown, next) => (next || view.parameters.after) && h('div.pager',
+  h('span.soft', `${number(shown)} shown`),
+  h('button', { type: 'button', disabled: !view.parameters.after, onclick: () => view.set({ after: null }) }, 'First'),
+  h('button', { type: 'button', disabled: !next, onclick: () => view.go({ after: next }) }, 'Next'));
+
+let toastTimer;
+
+export function toast(text) {
+  const box = document.getElementById('toast');
+  box.textContent = text;
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => { box.textContent = ''; }, 6000);
+}
+
+/**
+ * Says what an action will do, and does it only after confirmation. A field has a name, a label and optionally choices
+ * or a placeholder. With a phrase, the button stays disabled until that phrase is typed. run(values) makes the request.
+ */
+export function confirm(view, { title, text, fields = [], phrase, verb, isDangerous, run, then }) {
+  const dialog = document.getElementById('dialog');
+  const problem = h('p.notice.bad', { role: 'alert', hidden: true });
+  const submit = h(isDangerous ? 'button.danger' : 'button.primary', { disabled: Boolean(phrase) }, verb);
+  const onsubmit = async event => {
+    event.preventDefault();
+    submit.disabled = true;
+    try {
+      const answer = await run(Object.fromEntries([...new FormData(event.target)].filter(([, value]) => value)));
+      dialog.close();
+      toast(answer.startedBy ? `Started: ${answer.title}` : answer.message ?? 'Done.');
+      (then ?? view.refresh)();
+    } catch (error) {
+      [problem.textContent, problem.hidden, submit.disabled] = [error.message, false, false];
+    }
+  };
+  dialog.replaceChildren();
+  patch(dialog, h('form', { onsubmit },
+    h('h2', { id: 'dialog-title' }, title),
+    [text].flat().map(paragraph => h('p', paragraph)),
+    fields.map(({ name, label, choices, placeholder }) => h('label', label,
+      choices ? h('select', { name, required: true }, choices.map(choice => h('option', choice))) : h('input', { name, placeholder }))),
+    phrase && h('label', `Type “${phrase}” to confirm`, h('input', { autocomplete: 'off', oninput: event => { submit.disabled = event.target.value !== phrase; } })),
+    problem,
+    h('div.actions', h('button', { type: 'button', autofocus: !phrase && !fields.length, onclick: () => dialog.close() }, 'Cancel'), submit)));
+  dialog.showModal();
+}

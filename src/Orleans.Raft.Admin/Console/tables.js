@@ -1,0 +1,67 @@
+// The tables that several pages show.
+
+import { h } from './dom.js';
+import { post } from './api.js';
+import { bytes, date, duration, number } from './format.js';
+import { action, badge, card, confirm, groupLink, meter, siloLink, table, tone } from './parts.js';
+
+export const roles = silo => [silo.isDraining ? 'Draining' : silo.isHolder ? 'Holder' : 'Worker', silo.isVoter && 'Voter'].filter(Boolean).map(role => h('span.tag', role));
+
+export function diskUse(disk, unit = '%') {
+  const share = 1 - disk.freeBytes / disk.totalBytes;
+  return h('span.use', { title: `${bytes(disk.freeBytes)} of ${bytes(disk.totalBytes)} are free` },
+    meter(share, share > 0.9 ? 'bad' : share > 0.8 ? 'warn' : 'accent'), `${Math.round(100 * share)}${unit}`);
+}
+
+export const siloTable = status => table(status.silos, silo => silo.name, [
+  { title: 'Silo', cell: silo => [h('b', siloLink(silo.name)), h('span.soft.minor.after', silo.address)] },
+  { title: 'State', cell: silo => badge(silo.state) },
+  { title: 'Roles', cell: roles, isMinor: true },
+  status.silos.some(silo => silo.zone) && { title: 'Zone', cell: silo => silo.zone ?? '–', isMinor: true },
+  { title: 'Replicas', cell: silo => number(silo.replicas), isNumber: true },
+  { title: 'Leads', cell: silo => number(silo.leads), isNumber: true },
+  { title: 'Data', cell: silo => bytes(silo.disk?.dataBytes), isNumber: true, isMinor: true },
+  { title: 'Volume used', cell: silo => silo.disk ? diskUse(silo.disk) : '–', isMinor: true },
+  { title: 'Uptime', cell: silo => silo.started ? duration(silo.started, status.time) : '–', isNumber: true, isMinor: true },
+  { title: 'Version', cell: silo => silo.version ?? '–', isMinor: true },
+]);
+
+export const replicaRole = replica => replica.role === 'unknown' ? 'down' : replica.role;
+
+export const groupColumns = [
+  { name: 'id', title: 'Group', cell: group => h('b', groupLink(group.id)) },
+  { name: 'health', title: 'Health', cell: group => badge(group.health) },
+  { name: 'leader', title: 'Leader', cell: group => group.leader ? siloLink(group.leader) : '–' },
+  {
+    title: 'Replicas',
+    isMinor: true,
+    cell: group => group.replicas.map(replica => {
+      const note = replica.isLeaving ? 'leaving' : replica.isWorking ? '' : replica.role === 'follower' ? 'behind' : replicaRole(replica);
+      return h(`span.tag.${note ? tone(note) : 'plain'}`, replica.silo, note && ` ${note}`);
+    }),
+  },
+  { name: 'bytes', title: 'Size', cell: group => bytes(group.bytes), isNumber: true, isMinor: true },
+  { name: 'lag', title: 'Lag', cell: group => number(group.lag), isNumber: true, isMinor: true },
+];
+
+export const jobTable = (view, jobs) => table(jobs, job => job.id, [
+  { title: 'Job', cell: job => h('div.wrap', h('b', job.title), h('p.soft', job.message)) },
+  { title: 'State', cell: job => badge(job.state) },
+  { title: 'Progress', cell: job => job.total > 0 && h('span.use', meter(job.done / job.total), `${job.done}/${job.total}`), isMinor: true },
+  { title: 'Started', cell: job => [date(job.started), h('p.soft', job.startedBy)], isMinor: true },
+  view.access.canChange && jobs.some(job => job.state === 'running') && {
+    title: 'Actions',
+    cell: job => job.state === 'running' && action(view, 'Cancel', () => confirm(view, {
+      title: 'Cancel the job?',
+      text: `“${job.title}” stops. Moves that it has already requested continue.`,
+      verb: 'Cancel the job',
+      run: async () => { await post(`jobs/${job.id}/cancel`); return {}; },
+    })),
+  },
+]);
+
+/** The jobs that run or have just ended, so that an action's progress appears where it was started. */
+export function recentJobs(view, { jobs }) {
+  const recent = jobs.filter(job => !job.ended || Date.parse(view.status.time) - Date.parse(job.ended) < 30000);
+  return h('div', recent.length > 0 && card('Jobs', jobTable(view, recent)));
+}

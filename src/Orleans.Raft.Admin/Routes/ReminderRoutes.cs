@@ -1,0 +1,55 @@
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>Lists reminders. They are stored by the hash of their grain, so a search reads all of them.</summary>
+internal sealed class ReminderRoutes : IAdminRoutes
+{
+    public IEnumerable<AdminRoute> Routes => [new("GET", "reminders", AdminRights.States, ListAsync)];
+
+    private static async Task<object?> ListAsync(AdminCall call)
+    {
+        if (call.Silo.Services.GetService<IRaftReminderCatalog>() is not { } catalog)
+        {
+            return new
+            {
+                IsEnabled = false,
+                Reminders = Array.Empty<object>(),
+                Next = (string?)null,
+            };
+        }
+
+        var (type, prefix) = (call.Optional("type"), call.Optional("prefix") ?? "");
+        var limit = (int)call.Number("limit", 1, StateRoutes.MaxLimit, StateRoutes.DefaultLimit);
+        var skipped = (int)call.Number("after", 0, int.MaxValue - StateRoutes.MaxLimit, fallback: 0);
+        var found = await catalog
+            .ExportAsync(call.Aborted)
+            .Where(entry => type is null || entry.GrainId.Type.ToString() == type)
+            .Where(entry => $"{entry.GrainId.Key}".StartsWith(prefix, StringComparison.Ordinal))
+            .Skip(skipped)
+            .Take(limit + 1)
+            .ToListAsync(call.Aborted);
+        var now = call.Silo.Time.GetUtcNow().UtcDateTime;
+        return new
+        {
+            IsEnabled = true,
+            Reminders = found
+                .Take(limit)
+                .Select(entry => new
+                {
+                    Type = $"{entry.GrainId.Type}",
+                    Key = $"{entry.GrainId.Key}",
+                    Name = entry.ReminderName,
+                    entry.StartAt,
+                    entry.Period,
+                    NextDue = NextDue(entry, now),
+                }),
+            Next = found.Count > limit ? $"{skipped + limit}" : null,
+        };
+    }
+
+    private static DateTime? NextDue(ReminderEntry entry, DateTime now) =>
+        entry.StartAt >= now ? entry.StartAt
+        : entry.Period <= TimeSpan.Zero || entry.Period > DateTime.MaxValue - now ? null
+        : now.AddTicks(entry.Period.Ticks - ((now - entry.StartAt).Ticks % entry.Period.Ticks));
+}

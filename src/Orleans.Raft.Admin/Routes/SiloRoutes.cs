@@ -1,0 +1,127 @@
+namespace Orleans.Raft.Admin;
+
+/// <summary>Lists, adds, drains and removes silos.</summary>
+internal sealed class SiloRoutes : IAdminRoutes
+{
+    // This silo's copy of the catalog follows a change within about a second.
+    private static readonly TimeSpan CatalogDelay = TimeSpan.FromSeconds(10);
+
+    public IEnumerable<AdminRoute> Routes =>
+        [
+            AdminRoute.Get("silos", async call => new { (await call.Silo.Status.ReadStatusAsync(call.Aborted)).Silos }),
+            AdminRoute.Get("silos/{silo}", async call => await ReadAsync(call)),
+            AdminRoute.Get("silos/{silo}/checks", CheckAsync),
+            AdminRoute.Post("silos/{silo}/add", AddAsync),
+            AdminRoute.Post("silos/{silo}/drain", DrainAsync),
+            AdminRoute.Post("silos/{silo}/remove", RemoveAsync),
+        ];
+
+    private static Task<SiloView> ReadAsync(AdminCall call) =>
+        call.Silo.Status.ReadSiloAsync(call.Required("silo"), call.Aborted);
+
+    private static async Task<object?> CheckAsync(AdminCall call)
+    {
+        var (management, silo) = (call.Silo.Management, call.Required("silo"));
+        var checks = await Task.WhenAll(management.CheckCanStopAsync(silo), management.CheckRemovableAsync(silo));
+        return new { CanStop = checks[0], CanRemove = checks[1] };
+    }
+
+    private static async Task<object?> AddAsync(AdminCall call)
+    {
+        var (admin, silo) = (call.Silo, await ReadAsync(call));
+        admin.Jobs.RequireRoom();
+        var expected = (silo.Replicas ?? 0) + await admin.Management.AddSiloAsync(silo.Name);
+        var began = admin.Time.GetTimestamp();
+        return call.StartJob("silo-add", $"Add the silo {silo.Name}", async job =>
+        {
+            GroupView[] held = [];
+            await job.WaitAsync(async () =>
+            {
+                held =
+                [
+                    .. (await admin.Status.ReadGroupsAsync(job.Token)).Where(group => group.On(silo.Name) is not null),
+                ];
+                var unseen = admin.Time.GetElapsedTime(began) < CatalogDelay ? Math.Max(0, expected - held.Length) : 0;
+                var left =
+                    unseen
+                    + held.Count(group =>
+                        !group.On(silo.Name)!.IsWorking || group.Replicas.Any(replica => replica.IsLeaving)
+                    );
+                return (left, $"Copying {Words.Count(left, "replica")} to {silo.Name}.");
+            });
+            job.Conclude($"{silo.Name} is a holder, and has {Words.Count(held.Length, "replica")}.");
+        });
+    }
+
+    private static async Task<object?> DrainAsync(AdminCall call)
+    {
+        var (admin, silo) = (call.Silo, await ReadAsync(call));
+        admin.Jobs.RequireRoom();
+        await admin.Management.RemoveSiloAsync(silo.Name);
+        return call.StartJob("silo-drain", $"Drain the silo {silo.Name}", async job =>
+        {
+            await WaitUntilEmptyAsync(admin, silo.Name, job);
+            job.Conclude($"{silo.Name} holds no replicas.{(silo.IsVoter ? " It is still a voter." : "")}");
+        });
+    }
+
+    private static async Task<object?> RemoveAsync(AdminCall call)
+    {
+        var (admin, silo) = (call.Silo, await ReadAsync(call));
+        var (successor, address) = (call.Optional("successor"), call.Optional("address"));
+
+        // Read anew, because the silo's view falls back on older answers.
+        var isVoter = (await VoterRoutes.ReadAsync(admin)).Any(voter => VoterRoutes.IsNamed(voter, silo.Name));
+        if (isVoter && (successor is null || successor == silo.Name))
+        {
+            throw new AdminException(
+                409,
+                $"{silo.Name} is a voter of the membership table, so another silo must take its vote. Start a silo that "
+                    + "lists itself in its Voters, and name it as the successor (--successor NAME --address HOST:PORT). "
+                    + "To move only the replicas, drain the silo."
+            );
+        }
+
+        if (isVoter)
+        {
+            await call.Silo.Status.ReadSiloAsync(successor!, call.Aborted);
+            VoterRoutes.RequireAddress(address);
+        }
+
+        admin.Jobs.RequireRoom();
+        if (silo.IsHolder || silo.Replicas is not 0)
+        {
+            await admin.Management.RemoveSiloAsync(silo.Name);
+        }
+
+        return call.StartJob("silo-remove", $"Remove the silo {silo.Name}", async job =>
+        {
+            await WaitUntilEmptyAsync(admin, silo.Name, job);
+            if (isVoter)
+            {
+                await VoterRoutes.ReplaceAsync(admin, silo.Name, successor!, address, job);
+            }
+
+            // The job's message permits deleting the silo's data, so it rests on the cluster's own check.
+            await job.WaitAsync(async () =>
+            {
+                var check = await admin.Management.CheckRemovableAsync(silo.Name);
+                var isDone = check.IsSafe || (await admin.Management.GetSilosAsync()).All(one => one.Silo != silo.Name);
+                return (isDone ? 0 : 1, check.Description);
+            });
+            job.Conclude(
+                $"{silo.Name} has no replicas and no vote, and can be shut down for good."
+                    + (isVoter ? $" Replace it with {successor} in the Voters of all silos and clients." : "")
+            );
+        });
+    }
+
+    private static Task WaitUntilEmptyAsync(AdminSilo admin, string name, Job job) =>
+        job.WaitAsync(async () =>
+        {
+            // A silo that is no longer listed has been forgotten, which happens only to empty ones.
+            var silo = (await admin.Management.GetSilosAsync()).FirstOrDefault(one => one.Silo == name);
+            var left = silo is null ? 0 : silo.Replicas ?? 1;
+            return (left, $"Moving {Words.Count(left, "replica")} away from {name}.");
+        });
+}

@@ -1,0 +1,37 @@
+using Microsoft.AspNetCore.Http;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>The verdict, the caller's rights, the last hour and the metrics.</summary>
+internal sealed class StatusRoutes : IAdminRoutes
+{
+    public IEnumerable<AdminRoute> Routes =>
+        [
+            AdminRoute.Get("status", async call => await call.Silo.Status.ReadStatusAsync(call.Aborted)),
+            AdminRoute.Get("access", call => Task.FromResult<object?>(Describe(call.Caller))),
+            AdminRoute.Get("history", ReadHistoryAsync),
+            AdminRoute.Get("metrics", call =>
+                Task.FromResult<object?>(Results.Text(call.Silo.Metrics.Write(), RaftPrometheusExporter.ContentType))
+            ),
+        ];
+
+    private static object Describe(Caller caller) =>
+        new
+        {
+            Caller = caller.Name,
+            CanChange = caller.Rights.HasFlag(AdminRights.Change),
+            CanReadStates = caller.Rights.HasFlag(AdminRights.States),
+        };
+
+    private static async Task<object?> ReadHistoryAsync(AdminCall call)
+    {
+        var silos = await call.Silo.AskAllAsync<SiloSample[]>(SiloTopic.History);
+        return new
+        {
+            Time = call.Silo.Time.GetUtcNow(),
+            SiloHistory.IntervalSeconds,
+            Silos = silos.Keys.Order(StringComparer.Ordinal),
+            Points = call.Silo.ClusterHistory.Update(silos, call.Silo.Time.GetUtcNow()),
+        };
+    }
+}

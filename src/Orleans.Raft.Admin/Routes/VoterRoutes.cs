@@ -1,0 +1,63 @@
+using Orleans.Raft.Storage.Clustering;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>Lists and replaces the voters of the membership table.</summary>
+internal sealed class VoterRoutes : IAdminRoutes
+{
+    public IEnumerable<AdminRoute> Routes =>
+        [AdminRoute.Get("voters", ListAsync), AdminRoute.Post("voters/{voter}/replace", ReplaceAsync)];
+
+    /// <summary>The voters; empty if the cluster does not use Raft clustering.</summary>
+    /// <exception cref="AdminException">The membership table does not answer.</exception>
+    public static async Task<IReadOnlyList<RaftClusteringVoter>> ReadAsync(AdminSilo admin) =>
+        await admin.Status.TryReadVotersAsync()
+        ?? throw new AdminException(503, "The membership table does not answer. Start a majority of the voters.");
+
+    public static bool IsNamed(RaftClusteringVoter voter, string name) =>
+        voter.Name.Equals(name, StringComparison.OrdinalIgnoreCase);
+
+    public static void RequireAddress(string? address)
+    {
+        if (address is not null && !VoterAddress.TryParse(address, out _, out _))
+        {
+            throw new AdminException(400, $"'{address}' is not an address of the form HOST:PORT.");
+        }
+    }
+
+    public static Task ReplaceAsync(AdminSilo admin, string name, string successor, string? address, Job job)
+    {
+        job.Conclude($"Waiting for {successor} to run as a voter and to take the vote of {name}.");
+        return admin.Voters!.ReplaceVoterAsync(name, successor, address, job.Token);
+    }
+
+    private static async Task<object?> ListAsync(AdminCall call) =>
+        new { Voters = (await ReadAsync(call.Silo)).OrderBy(voter => voter.Name, StringComparer.Ordinal) };
+
+    private static async Task<object?> ReplaceAsync(AdminCall call)
+    {
+        var (name, successor, address) = (call.Required("voter"), call.Required("successor"), call.Optional("address"));
+        RequireAddress(address);
+        var (admin, voters) = (call.Silo, await ReadAsync(call.Silo));
+        if (!voters.Any(voter => IsNamed(voter, name)))
+        {
+            throw new AdminException(
+                404,
+                voters.Count == 0
+                    ? "There are no voters, because this cluster does not use UseRaftClustering."
+                    : $"'{name}' is not a voter. The voters are {string.Join(", ", voters.Select(one => one.Name))}."
+            );
+        }
+
+        admin.Jobs.RequireRoom();
+        return call.StartJob("voter-replace", $"Replace the voter {name} with {successor}", async job =>
+        {
+            await ReplaceAsync(admin, name, successor, address, job);
+            job.Conclude(
+                name == successor
+                    ? $"{name} votes again."
+                    : $"{successor} votes instead of {name}. Update the Voters of all silos and clients."
+            );
+        });
+    }
+}

@@ -1,0 +1,206 @@
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json.Serialization;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>The states of one grain type under one state name, in one provider.</summary>
+internal sealed record StateKind([property: JsonIgnore] StateStore Store, string Type, string Name)
+{
+    public string Provider => Store.Provider;
+
+    /// <summary>The record key of a grain's state, which is also the prefix of those of all longer grain keys.</summary>
+    public byte[] KeyOf(string grainKey) =>
+        [.. RecordKey.Create(new GrainId(GrainType.Create(Type), default), Name), .. Encoding.UTF8.GetBytes(grainKey)];
+}
+
+/// <summary>
+/// Searches the states of one storage provider.
+/// <para>
+/// Each group keeps its records sorted by grain type, state name and grain key, and can list them after any key. So a
+/// search by prefix seeks in every group and merges the results, and the grain types are found by jumping from one to
+/// the next. The cost depends on the number of groups, not on the number of states.
+/// </para>
+/// </summary>
+internal sealed class StateStore(IServiceProvider services, string provider)
+{
+    private const int PageBytes = 16 * 1024;
+    private const int ParallelGroups = 32;
+
+    private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder = Comparer<ReadOnlyMemory<byte>>.Create(
+        static (left, right) => left.Span.SequenceCompareTo(right.Span)
+    );
+
+    private readonly GroupRouter _router = new(
+        services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
+        provider,
+        services.GetRequiredService<IRaftGroupFactory>()
+    );
+
+    public string Provider => provider;
+
+    /// <summary>The provider with a name, or else all Raft providers of the silo, ordered by name.</summary>
+    /// <exception cref="AdminException">There is no such provider.</exception>
+    public static StateStore[] Select(IServiceProvider services, string? name)
+    {
+        var all = services
+            .GetServices<RaftGroupFamily>()
+            .Select(family => family.Name)
+            .Where(family => services.GetKeyedService<IRaftStorageCatalog>(family) is not null)
+            .Distinct()
+            .Order(StringComparer.Ordinal)
+            .ToArray();
+        return name is null || all.Contains(name)
+            ? [.. all.Where(one => name is null || one == name).Select(one => new StateStore(services, one))]
+            : throw new AdminException(
+                404,
+                $"There is no Raft storage provider '{name}'. This silo has: {string.Join(", ", all)}."
+            );
+    }
+
+    /// <summary>The kinds that have states, of one grain type or of all, in the order of their keys.</summary>
+    public async Task<IEnumerable<StateKind>> FindKindsAsync(string? type, CancellationToken cancellationToken)
+    {
+        // Without the two bytes that give the length of the state name.
+        var prefix = type is null ? [] : new StateKind(this, type, "").KeyOf("")[..^2];
+        var found = await InEachGroupAsync(
+            group => FindKindsAsync(group, prefix, cancellationToken),
+            cancellationToken
+        );
+        return found
+            .SelectMany(kinds => kinds)
+            .Distinct()
+            .OrderBy(kind => (ReadOnlyMemory<byte>)kind.KeyOf(""), KeyOrder);
+    }
+
+    /// <summary>The records whose keys have a prefix and are greater than <paramref name="after"/>, in order.</summary>
+    public async IAsyncEnumerable<(RaftGroupId Group, KeyedRecord Item)> ScanAsync(
+        byte[] prefix,
+        byte[] after,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        var start = KeyOrder.Compare(after, prefix) >= 0 ? after : Before(prefix);
+        var heads = new PriorityQueue<(RaftGroupId, IAsyncEnumerator<KeyedRecord>), ReadOnlyMemory<byte>>(KeyOrder);
+        var firsts = await InEachGroupAsync(
+            async group =>
+            {
+                var cursor = ListAsync(group, prefix, start, PageBytes, cancellationToken).GetAsyncEnumerator();
+                return (group.Id, Cursor: cursor, HasAny: await cursor.MoveNextAsync());
+            },
+            cancellationToken
+        );
+        heads.EnqueueRange(
+            firsts.Where(one => one.HasAny).Select(one => ((one.Id, one.Cursor), one.Cursor.Current.Key))
+        );
+        while (heads.TryDequeue(out var head, out _))
+        {
+            var (group, cursor) = head;
+            yield return (group, cursor.Current);
+            if (await cursor.MoveNextAsync())
+            {
+                heads.Enqueue(head, cursor.Current.Key);
+            }
+        }
+    }
+
+    public async Task<RaftStateRecord?> ReadAsync(byte[] key, CancellationToken cancellationToken) =>
+        RecordKey.TryParse(key, out var grain, out var name)
+            ? await services
+                .GetRequiredKeyedService<IRaftStorageCatalog>(provider)
+                .ReadAsync(grain, name, RaftReadOptions.Linearizable, cancellationToken)
+            : null;
+
+    public async Task<RaftGroupId> GroupOfAsync(RaftStateRecord record, CancellationToken cancellationToken) =>
+        (await _router.LocateAsync(record.GrainId, record.StateName, cancellationToken)).Group.Id;
+
+    /// <summary>Clears a state if it still has the record's ETag.</summary>
+    public Task ClearAsync(RaftStateRecord record) =>
+        services
+            .GetRequiredKeyedService<IGrainStorage>(provider)
+            .ClearStateAsync(record.StateName, record.GrainId, new GrainState<int> { ETag = record.ETag });
+
+    // A key that sorts shortly before a prefix. No text has the byte 255, and ListAsync drops what lies between.
+    private static byte[] Before(byte[] prefix) =>
+        prefix switch
+        {
+            [] => [],
+            [.. var rest, 0] => rest,
+            [.. var rest, var last] => [.. rest, (byte)(last - 1), byte.MaxValue],
+        };
+
+    private static async IAsyncEnumerable<KeyedRecord> ListAsync(
+        IRaftGroup group,
+        byte[] prefix,
+        ReadOnlyMemory<byte> after,
+        int pageBytes,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        while (!IsBeyond(after))
+        {
+            var query = GrainQuery.List(after, pageBytes).Encode();
+            var page = GrainPage.Decode(
+                group.Id,
+                await group.ReadAsync(query, RaftReadOptions.Linearizable, cancellationToken)
+            );
+            foreach (var item in page.Records.Where(item => item.Key.Span.StartsWith(prefix)))
+            {
+                yield return item;
+            }
+
+            if (page.IsLast)
+            {
+                yield break;
+            }
+
+            after = page.End;
+        }
+
+        bool IsBeyond(ReadOnlyMemory<byte> key) => !key.Span.StartsWith(prefix) && KeyOrder.Compare(key, prefix) > 0;
+    }
+
+    private async Task<List<StateKind>> FindKindsAsync(
+        IRaftGroup group,
+        byte[] prefix,
+        CancellationToken cancellationToken
+    )
+    {
+        var (kinds, after) = (new List<StateKind>(), Before(prefix));
+        while (
+            await ListAsync(group, prefix, after, pageBytes: 1, cancellationToken)
+                .FirstOrDefaultAsync(cancellationToken)
+                is { Key: { IsEmpty: false } key }
+            && RecordKey.TryParse(key.Span, out var grain, out var name)
+        )
+        {
+            var kind = new StateKind(this, $"{grain.Type}", name);
+            if (!FamilyNotes.IsNote(grain))
+            {
+                kinds.Add(kind);
+            }
+
+            byte[] end = [.. kind.KeyOf(""), byte.MaxValue];
+            after = KeyOrder.Compare(end, key) > 0 ? end : key.ToArray();
+        }
+
+        return kinds;
+    }
+
+    private async Task<T[]> InEachGroupAsync<T>(Func<IRaftGroup, Task<T>> ask, CancellationToken cancellationToken)
+    {
+        var answers = new List<T>();
+        foreach (var groups in (await _router.GroupsAsync(cancellationToken)).Chunk(ParallelGroups))
+        {
+            answers.AddRange(await Task.WhenAll(groups.Select(ask)));
+        }
+
+        return [.. answers];
+    }
+}

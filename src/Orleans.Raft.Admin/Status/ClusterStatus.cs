@@ -1,0 +1,93 @@
+namespace Orleans.Raft.Admin;
+
+/// <summary>The condition of a cluster, from good to bad.</summary>
+internal enum Verdict
+{
+    Healthy,
+
+    /// <summary>All data is available, and something needs attention.</summary>
+    Degraded,
+
+    /// <summary>Some data cannot be read or written, or no silo can join.</summary>
+    Unavailable,
+}
+
+/// <summary>Something that is wrong, and what to do about it.</summary>
+internal sealed record Finding(Verdict Severity, string Message, string Remedy);
+
+/// <summary>The number of groups, in all and by <see cref="GroupHealth"/>.</summary>
+internal sealed record GroupCounts(
+    int Total,
+    int Healthy,
+    int Moving,
+    int UnderReplicated,
+    int Electing,
+    int Unavailable
+)
+{
+    public static GroupCounts Of(IReadOnlyCollection<GroupView> groups)
+    {
+        var by = groups.ToLookup(group => group.Health);
+        return new GroupCounts(
+            groups.Count,
+            by[GroupHealth.Healthy].Count(),
+            by[GroupHealth.Moving].Count(),
+            by[GroupHealth.UnderReplicated].Count(),
+            by[GroupHealth.Electing].Count(),
+            by[GroupHealth.Unavailable].Count()
+        );
+    }
+}
+
+/// <summary>The groups of one storage provider, of the reminders or of one state machine.</summary>
+/// <param name="Name">The family's name.</param>
+/// <param name="Groups">Its groups.</param>
+/// <param name="Copies">The number of replicas of the group that has the fewest.</param>
+/// <param name="Bytes">The size of one copy of all groups.</param>
+internal sealed record FamilyView(string Name, GroupCounts Groups, int Copies, long Bytes)
+{
+    public static FamilyView Of(IGrouping<string, GroupView> family) =>
+        new(
+            family.Key,
+            GroupCounts.Of([.. family]),
+            family.Min(group => group.Replicas.Count(replica => !replica.IsLeaving)),
+            family.Sum(group => group.Bytes)
+        );
+}
+
+/// <summary>The whole cluster at a glance.</summary>
+/// <param name="ServiceId">The cluster's service.</param>
+/// <param name="AnsweredBy">The silo that has put it together.</param>
+/// <param name="Time">When it did.</param>
+/// <param name="Problems">Worst first.</param>
+/// <param name="Groups">All groups.</param>
+/// <param name="Families">The groups by family.</param>
+/// <param name="Silos">All silos that run, or that the cluster still counts on.</param>
+internal sealed record ClusterStatus(
+    string ServiceId,
+    string AnsweredBy,
+    DateTimeOffset Time,
+    Finding[] Problems,
+    GroupCounts Groups,
+    FamilyView[] Families,
+    SiloView[] Silos
+)
+{
+    public Verdict Verdict => Problems.Select(problem => problem.Severity).DefaultIfEmpty().Max();
+
+    public string Summary =>
+        Problems is [var worst, ..] ? worst.Message
+        : Groups.Moving > 0
+            ? $"Every group has all its copies. Replicas are moving in {Words.Count(Groups.Moving, "group")}."
+        : "Every group has a leader and all its copies.";
+
+    /// <summary>The sum over the silos that have reported their disks; null if none has.</summary>
+    public DiskView? Disk =>
+        Silos.Select(silo => silo.Disk).OfType<DiskView>().ToArray() is { Length: > 0 } disks
+            ? new(
+                disks.Sum(disk => disk.DataBytes),
+                disks.Sum(disk => disk.FreeBytes),
+                disks.Sum(disk => disk.TotalBytes)
+            )
+            : null;
+}

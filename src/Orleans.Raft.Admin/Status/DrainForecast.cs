@@ -1,0 +1,29 @@
+namespace Orleans.Raft.Admin;
+
+/// <summary>Says what draining a silo would do.</summary>
+internal static class DrainForecast
+{
+    public static string Describe(SiloView silo, IReadOnlyList<SiloView> silos, IReadOnlyList<GroupView> groups)
+    {
+        var held = groups.Where(group => group.On(silo.Name) is not null).ToArray();
+        var others = silos.Where(other => other != silo && other.State is SiloState.Live).ToArray();
+        var homeless = held.Where(group => !others.Any(other => other.IsHolder && group.On(other.Name) is null))
+            .ToArray();
+        var moved = held.Length - homeless.Length;
+        var hasSpare = homeless.Any(group => others.Any(other => group.On(other.Name) is null));
+        string?[] parts =
+        [
+            silo.IsHolder
+                ? $"{silo.Name} stops being a holder."
+                : $"{silo.Name} has {Words.Count(held.Length, "replica")}.",
+            moved == 0 ? null : $"{Words.Count(moved, "replica")} will move to other holders.",
+            homeless.Length == 0 ? null
+            : hasSpare
+                ? $"Warning: no running holder can take {Words.Count(homeless.Length, "replica")}. Each will move to "
+                    + "a silo that is not a holder, or be deleted if there is none."
+            : $"Warning: no running silo can take {Words.Count(homeless.Length, "replica")}. Each will be deleted, and "
+                + "its group will have one copy fewer. To keep all copies, add a silo first.",
+        ];
+        return string.Join(' ', parts.OfType<string>());
+    }
+}

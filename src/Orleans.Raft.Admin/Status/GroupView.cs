@@ -1,0 +1,99 @@
+namespace Orleans.Raft.Admin;
+
+/// <summary>The condition of a group, from good to bad.</summary>
+internal enum GroupHealth
+{
+    /// <summary>It has a leader, and all replicas work.</summary>
+    Healthy,
+
+    /// <summary>It has all its copies, and a replica is moving to another silo.</summary>
+    Moving,
+
+    /// <summary>It lacks a working copy.</summary>
+    UnderReplicated,
+
+    /// <summary>All its copies work, and have not elected a leader yet.</summary>
+    Electing,
+
+    /// <summary>No majority of its replicas runs.</summary>
+    Unavailable,
+}
+
+/// <summary>A replica as the HTTP API shows it; see <see cref="RaftReplicaStatus"/>.</summary>
+internal sealed record ReplicaView(
+    string Silo,
+    long Replica,
+    RaftReplicaRole Role,
+    string State,
+    long Applied,
+    long? Lag,
+    bool IsWorking,
+    bool IsLeaving
+)
+{
+    public static ReplicaView Of(RaftReplicaStatus replica, bool isLeaving) =>
+        new(
+            replica.Silo,
+            replica.Replica,
+            replica.Role,
+            replica.State,
+            replica.Applied,
+            replica.Role is RaftReplicaRole.Unknown ? null : replica.Lag,
+            replica
+                is {
+                    IsCaughtUp: true,
+                    Role: RaftReplicaRole.Leader or RaftReplicaRole.Follower or RaftReplicaRole.Candidate
+                },
+            isLeaving
+        );
+}
+
+/// <summary>A group as the HTTP API shows it; see <see cref="RaftGroupStatus"/>.</summary>
+internal sealed record GroupView(
+    string Id,
+    string Family,
+    int Index,
+    GroupHealth Health,
+    string? Leader,
+    long Term,
+    long Committed,
+    ReplicaView[] Replicas
+)
+{
+    /// <summary>The lag of the slowest replica that answers, in log entries.</summary>
+    public long Lag => Replicas.Max(replica => replica.Lag) ?? 0;
+
+    /// <summary>The approximate size of one copy on disk.</summary>
+    public long Bytes { get; init; }
+
+    /// <summary>True if a replica was placed by hand, so that the autopilot only repairs and drains the group.</summary>
+    public bool IsPinned { get; init; }
+
+    /// <summary>Judges a group.</summary>
+    /// <param name="group">What its replicas report.</param>
+    /// <param name="leaving">The numbers of its replicas that are being removed.</param>
+    /// <param name="lacksMajority">What the silo's survey found, which may be a few seconds older.</param>
+    public static GroupView Of(RaftGroupStatus group, IReadOnlyCollection<long> leaving, bool lacksMajority)
+    {
+        ReplicaView[] replicas =
+        [
+            .. group.Replicas.Select(replica => ReplicaView.Of(replica, leaving.Contains(replica.Replica))),
+        ];
+        var (working, wanted) = (replicas.Count(one => one.IsWorking), replicas.Count(one => !one.IsLeaving));
+        var health =
+            lacksMajority && working <= replicas.Length / 2 ? GroupHealth.Unavailable
+            : working < wanted ? GroupHealth.UnderReplicated
+            : group.Leader is null ? GroupHealth.Electing
+            : wanted < replicas.Length ? GroupHealth.Moving
+            : GroupHealth.Healthy;
+        var id = new RaftGroupId(group.Name, group.Index).ToString();
+        return new GroupView(id, group.Name, group.Index, health, group.Leader, group.Term, group.Committed, replicas)
+        {
+            Bytes = group.Bytes,
+            IsPinned = group.IsPinned,
+        };
+    }
+
+    /// <summary>The replica on a silo, preferring one that stays; null if there is none.</summary>
+    public ReplicaView? On(string silo) => Replicas.Where(replica => replica.Silo == silo).MinBy(one => one.IsLeaving);
+}

@@ -1,0 +1,71 @@
+namespace Orleans.Raft.Admin;
+
+internal enum SiloState
+{
+    /// <summary>It is active and answers.</summary>
+    Live,
+
+    /// <summary>It answers, and is not active yet.</summary>
+    Joining,
+
+    /// <summary>It is shutting down.</summary>
+    Stopping,
+
+    /// <summary>It does not answer, and Orleans has not declared it dead.</summary>
+    Suspect,
+
+    /// <summary>It has stopped, or has been declared dead.</summary>
+    Dead,
+}
+
+/// <summary>The space of a data directory, in bytes.</summary>
+/// <param name="DataBytes">The files in the directory; null if the silo does not have this package.</param>
+/// <param name="FreeBytes">What is still available on its volume.</param>
+/// <param name="TotalBytes">The size of its volume.</param>
+internal sealed record DiskView(long? DataBytes, long FreeBytes, long TotalBytes);
+
+/// <summary>A silo as the HTTP API shows it; see <see cref="RaftSiloStatus"/>.</summary>
+internal sealed record SiloView(string Name, SiloState State, string? Address, int Leads, int? Replicas, string Waits)
+{
+    public bool IsHolder { get; init; }
+
+    public bool IsDraining { get; init; }
+
+    public bool IsVoter { get; init; }
+
+    public string? Zone { get; init; }
+
+    /// <summary>Null, like the start, if the silo does not answer or does not have this package.</summary>
+    public string? Version { get; init; }
+
+    public DateTimeOffset? Started { get; init; }
+
+    public DiskView? Disk { get; init; }
+
+    /// <summary>What draining the silo would do, to show before asking for confirmation.</summary>
+    public string DrainEffect { get; init; } = "";
+
+    public static SiloView Of(RaftSiloStatus silo, bool isVoter, SiloFigures? figures)
+    {
+        var state = silo switch
+        {
+            { Status: nameof(SiloStatus.ShuttingDown) or nameof(SiloStatus.Stopping) } => SiloState.Stopping,
+            { IsAnswering: true, Status: nameof(SiloStatus.Active) } => SiloState.Live,
+            { IsAnswering: true } or { Status: nameof(SiloStatus.Joining) } => SiloState.Joining,
+            { Status: nameof(SiloStatus.Active) } => SiloState.Suspect,
+            _ => SiloState.Dead,
+        };
+        return new SiloView(silo.Silo, state, silo.Address?.Split('@')[0], silo.Leads, silo.Replicas, silo.Waits)
+        {
+            IsHolder = silo.IsHolder,
+            IsVoter = isVoter,
+            Version = figures?.Version,
+            Started = figures?.Started,
+            IsDraining = silo.IsDraining,
+            Zone = silo.Zone,
+            Disk = silo is { FreeBytes: { } free, DiskBytes: > 0 and var total }
+                ? new(figures?.DataBytes, free, total)
+                : null,
+        };
+    }
+}

@@ -1,0 +1,48 @@
+using Google.Protobuf;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Hosting;
+
+/// <summary>Asks the <see cref="ISiloExtension"/> of other silos.</summary>
+internal sealed class ExtensionClient(
+    RaftHost host,
+    RaftEndpointClient endpoints,
+    SiloDirectory silos,
+    ILocalSiloDetails local
+)
+{
+    /// <summary>The other silos that run with Raft, as far as this silo knows.</summary>
+    public IEnumerable<string> Others =>
+        silos.Members.Keys.Where(silo =>
+            silo != host.Silo && !silos.IsGone(silo) && host.Opened.Catalog.Current?.BindingOf(silo) is not null
+        );
+
+    /// <summary>The silo's answer; null if it has no extension or no address.</summary>
+    public async Task<string?> AskAsync(string silo, string question)
+    {
+        if (silos.Find(silo) is not { } address)
+        {
+            return null;
+        }
+
+        // A release without extensions sees only this request, which is cheap to answer.
+        var request = new PeerRequest
+        {
+            Protocol = ChannelCodec.ProtocolVersion,
+            Silo = host.Silo,
+            Address = local.SiloAddress.ToParsableString(),
+            Report = CatalogGroups.MetaId.ToString(),
+        };
+        var answer = await endpoints
+            .On(address)
+            .AskAsync(
+                new EndpointQuestion(request.Silo, request.Address)
+                {
+                    Request = request.ToByteArray(),
+                    ForExtension = question,
+                }
+            );
+        return answer.FromExtension;
+    }
+}

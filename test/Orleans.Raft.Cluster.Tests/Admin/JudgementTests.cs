@@ -1,0 +1,114 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Orleans.Raft.Admin;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+/// <summary>The console's conclusions, and its jobs, without silos.</summary>
+[Trait("Suite", "Quick")]
+[Trait("Pace", "Light")]
+public sealed class JudgementTests
+{
+    // A letter for each replica: leader, follower, down, new learner, or a follower that is leaving (x).
+    [Theory]
+    [InlineData("lff", false, "Healthy")]
+    [InlineData("lff", true, "Healthy")]
+    [InlineData("lfd", false, "UnderReplicated")]
+    [InlineData("ldd", true, "Unavailable")]
+    [InlineData("fff", false, "Electing")]
+    [InlineData("lfxn", false, "Moving")]
+    [InlineData("lfffd", false, "UnderReplicated")]
+    [InlineData("l", false, "Healthy")]
+    public void A_group_is_judged_by_its_working_copies(string roles, bool lacksMajority, string health)
+    {
+        var replicas = roles.Select(
+            (letter, i) => new RaftReplicaStatus($"s{i}", i, RoleOf(letter), "", 0, 0, 0, letter != 'd')
+        );
+        var status = new RaftGroupStatus("g", 0, roles[0] == 'l' ? "s0" : null, 1, 0, 0, [.. replicas]);
+        var group = GroupView.Of(status, [roles.IndexOf('x', StringComparison.Ordinal)], lacksMajority);
+        Assert.Equal(health, $"{group.Health}");
+        Assert.Equal(health is "Healthy" or "Moving", !Diagnosis.OfGroups([group]).Any());
+    }
+
+    [Fact]
+    public void A_dead_silo_is_a_problem_only_while_it_has_replicas_or_a_vote()
+    {
+        var dead = new SiloView("s1", SiloState.Dead, null, 0, 0, "");
+        Assert.Empty(Diagnosis.OfSilo(dead));
+        Assert.Single(Diagnosis.OfSilo(dead with { Replicas = 1 }));
+        Assert.Single(Diagnosis.OfSilo(dead with { IsVoter = true }));
+    }
+
+    [Fact]
+    public void Replicas_pass_a_comparison_only_if_all_answer_and_agree()
+    {
+        Assert.Null(Compare("a", "a", "a"));
+        Assert.Equal("The replicas differ: s0 and s2 versus s1.", Compare("a", "b", "a"));
+        Assert.NotNull(Compare("a", "a", null));
+
+        static string? Compare(params string?[] sums) =>
+            Comparison.Of(new("g", 0), [.. sums.Select((sum, i) => new RaftChecksum($"s{i}", i, 1, sum, ""))]).Problem;
+    }
+
+    [Fact]
+    public void Percentiles_are_those_of_all_silos_together_including_one_that_has_stopped()
+    {
+        var (busy, slow) = (new LatencyBuckets(), new LatencyBuckets());
+        Enumerable.Range(0, 980).ToList().ForEach(_ => busy.Add(2));
+        Enumerable.Range(0, 20).ToList().ForEach(_ => slow.Add(300));
+        var (history, now) = (new ClusterHistory(), DateTimeOffset.UnixEpoch);
+        history.Update(new() { ["stopped"] = [Sample(busy)] }, now);
+        var point = Assert.Single(history.Update(new() { ["running"] = [Sample(slow)] }, now));
+        Assert.Empty(history.Update([], now.AddHours(2)));
+        Assert.Equal(100, point.WritesPerSecond);
+        Assert.InRange(point.WriteP50!.Value, 2 / 1.42, 2 * 1.42);
+        Assert.InRange(point.WriteP99!.Value, 300 / 1.42, 300 * 1.42);
+        Assert.Null(point.ReadP99);
+
+        static SiloSample Sample(LatencyBuckets writes) => new(10, 10, writes.Take(), [], 0, new SiloLevels(0, 0, 0));
+    }
+
+    [Fact]
+    public async Task Jobs_are_bounded_and_end_when_cancelled()
+    {
+        var board = new JobBoard(
+            "s1",
+            TimeSpan.FromHours(1),
+            TimeProvider.System,
+            NullLogger.Instance,
+            CancellationToken.None
+        );
+        var jobs = Enumerable
+            .Range(0, JobBoard.MaxRunning)
+            .Select(_ =>
+                board.Start("wait", "Wait", "test", job => job.WaitAsync(() => Task.FromResult((1, "Waiting."))))
+            )
+            .ToList();
+        Assert.Equal(429, Assert.Throws<AdminException>(board.RequireRoom).Status);
+        jobs.ForEach(job => job.Cancel());
+        await Until.AsyncTrue(
+            () => Task.FromResult(board.List()),
+            all => all.All(job => job.State == JobState.Cancelled)
+        );
+
+        for (var i = 0; i < JobBoard.MaxKept; i++)
+        {
+            board.Start("fail", "Fail", "test", _ => throw new InvalidOperationException("Broken."));
+        }
+
+        await Until.AsyncTrue(
+            () => Task.FromResult(board.List()),
+            all => all.All(job => job is { State: JobState.Failed, Message: "Broken." })
+        );
+        Assert.Equal(JobBoard.MaxKept, board.List().Length);
+    }
+
+    private static RaftReplicaRole RoleOf(char letter) =>
+        letter switch
+        {
+            'l' => RaftReplicaRole.Leader,
+            'd' => RaftReplicaRole.Unknown,
+            'n' => RaftReplicaRole.Learner,
+            _ => RaftReplicaRole.Follower,
+        };
+}
