@@ -1,54 +1,61 @@
+using System.CommandLine;
+using System.CommandLine.Help;
+using System.CommandLine.Invocation;
+using System.CommandLine.Parsing;
 using System.Reflection;
 
 namespace Orleans.Raft.Tool;
 
-/// <summary><c>orleans-raft</c>: prints help and version, and dispatches to the commands.</summary>
+/// <summary><c>orleans-raft</c>: puts the commands together, and reports mistakes in a command line.</summary>
 internal static class CommandLine
 {
-    private const string Help = """
-        orleans-raft inspect ...    shows what a silo's data directory holds and what is wrong with it
-        orleans-raft recover ...    starts a new cluster from the silos that are left, when a majority is lost
-        orleans-raft --version      prints the version
-
-        Both commands need the silo stopped. Their arguments and exit codes: orleans-raft inspect --help,
-        orleans-raft recover --help.
-        """;
+    private const string Name = "orleans-raft";
 
     /// <summary>Runs one command line.</summary>
     /// <returns>The exit code.</returns>
     public static async Task<int> RunAsync(string[] arguments, TextReader input, TextWriter output, TextWriter errors)
     {
-        switch (arguments)
+        var terminal = new Terminal(input, output, errors);
+        var (root, help) = Create(terminal);
+        if (arguments is [])
         {
-            case ["--version"]:
-                return Print(output, Version);
-            case ["-h" or "--help" or "help"]:
-                return Print(output, Help);
-            case ["help", "inspect"]:
-            case ["inspect", .. var rest] when IsHelpRequest(rest):
-                return Print(output, Inspection.Help);
-            case ["help", "recover"]:
-            case ["recover", .. var rest] when IsHelpRequest(rest):
-                return Print(output, Recovery.Help);
-            case ["inspect", .. var rest]:
-                return Inspection.Run(rest, output, errors);
-            case ["recover", .. var rest]:
-                return await Recovery.RunAsync(rest, input, output, errors);
-            case []:
-                errors.WriteLine(Help);
-                return ExitCode.Misused;
-            default:
-                return Misused(errors, "", $"there is no command '{arguments[0]}', only inspect and recover.");
+            await errors.WriteLineAsync(help);
+            return ExitCode.Misused;
         }
+
+        // Without response files, because a grain key may begin with '@'.
+        var parsed = root.Parse(
+            arguments is ["help", .. var topic] ? [.. topic, "--help"] : arguments,
+            new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false }
+        );
+        return parsed.Action is null or ParseErrorAction
+            ? Misused(errors, PathOf(parsed), MistakeIn(parsed))
+            : await parsed.InvokeAsync(new InvocationConfiguration { Output = output, Error = errors });
     }
 
     /// <summary>Reports what is wrong with a command line and where the options are described.</summary>
     public static int Misused(TextWriter errors, string command, string mistake)
     {
-        var name = $"orleans-raft {command}".TrimEnd();
+        var name = $"{Name} {command}".TrimEnd();
         errors.WriteLine($"{name}: {mistake} Help: {name} --help");
         return ExitCode.Misused;
     }
+
+    /// <summary>The words that name the command, such as <c>silo add</c>.</summary>
+    public static string PathOf(ParseResult parsed)
+    {
+        var words = new Stack<string>();
+        for (var result = parsed.CommandResult; result.Parent is CommandResult parent; result = parent)
+        {
+            words.Push(result.Command.Name);
+        }
+
+        return string.Join(' ', words);
+    }
+
+    /// <summary>An option <c>--help</c> that prints a text instead of the generated help.</summary>
+    public static Option HelpOption(string text, Terminal terminal) =>
+        new HelpOption("--help", "-h") { Action = new Print(terminal, text), Recursive = false };
 
     // Without the revision that the build adds behind a plus.
     private static string Version =>
@@ -56,12 +63,58 @@ internal static class CommandLine
             .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
             .InformationalVersion.Split('+')[0];
 
-    private static bool IsHelpRequest(IEnumerable<string> arguments) =>
-        arguments.Any(static argument => argument is "-h" or "--help");
-
-    private static int Print(TextWriter output, string text)
+    private static (Command Root, string Help) Create(Terminal terminal)
     {
-        output.WriteLine(text);
-        return ExitCode.Done;
+        var remote = new RemoteCommands(terminal);
+        var online = remote.CreateAll();
+        Command[] offline = [Inspection.Create(terminal), Recovery.Create(terminal)];
+        var help = $"""
+            For a running cluster. Give the address of its console with --url or {RemoteCommands.UrlVariable},
+            and a token, if it needs one, with --token or {RemoteCommands.TokenVariable}. With --json, they print JSON.
+
+            {List(online)}
+
+            For the data directories of stopped silos:
+
+            {List(offline)}
+
+            Each command has its own help, for instance orleans-raft silo add --help, orleans-raft inspect --help and
+            orleans-raft recover --help. orleans-raft --version prints the version.
+            """;
+        var root = new Command(Name)
+        {
+            HelpOption(help, terminal),
+            new VersionOption { Action = new Print(terminal, Version) },
+        };
+        Array.ForEach(online, command => command.Options.Add(new HelpOption("--help", "-h")));
+        Array.ForEach([.. online, .. offline], root.Subcommands.Add);
+        remote.AddOptionsTo(root);
+        return (root, help);
+
+        static string List(Command[] commands) =>
+            string.Join(
+                '\n',
+                commands.Select(command => $"  {$"{Name} {command.Name} ...", -29}{command.Description}")
+            );
+    }
+
+    private static string MistakeIn(ParseResult parsed)
+    {
+        var names = parsed.CommandResult.Command.Subcommands.Select(command => command.Name).ToArray();
+        var choices = names.Length < 2 ? names.FirstOrDefault() : $"{string.Join(", ", names[..^1])} or {names[^1]}";
+        return choices is null ? parsed.Errors[0].Message
+            : parsed.UnmatchedTokens is [var unknown, ..] ? $"there is no command '{unknown}', only {choices}."
+            : $"say what to do: {choices}.";
+    }
+
+    private sealed class Print(Terminal terminal, string text) : SynchronousCommandLineAction
+    {
+        public override bool ClearsParseErrors => true;
+
+        public override int Invoke(ParseResult parseResult)
+        {
+            terminal.Output.WriteLine(text);
+            return ExitCode.Done;
+        }
     }
 }

@@ -9,6 +9,18 @@ internal static class ExitCode
     /// <summary>The command failed; the error has the reason.</summary>
     public const int Failed = 1;
 
+    /// <summary>Only of <c>status</c>, where 1 means degraded: some data cannot be read or written.</summary>
+    public const int Unavailable = 2;
+
+    /// <summary>No silo could be reached, or it denied access. Nothing was changed.</summary>
+    public const int Unreachable = 3;
+
+    /// <summary>The change may or may not have happened, or it continues unwatched.</summary>
+    public const int Unknown = 4;
+
     /// <summary>The command line is wrong, and nothing was looked at: EX_USAGE of sysexits.h.</summary>
     public const int Misused = 64;
+
+    /// <summary>Ctrl+C was pressed: the code that shells use for it.</summary>
+    public const int Interrupted = 130;
 }

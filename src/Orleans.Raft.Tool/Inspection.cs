@@ -1,3 +1,8 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.RegularExpressions;
 using Orleans.Raft.Storage.Engine;
 
 namespace Orleans.Raft.Tool;
@@ -14,7 +19,7 @@ internal static class Inspection
 
         DIR is one silo's data directory, for instance raft-data/silo-1. Nothing may have it open, and nothing is
         changed. Every byte of the log and every row of the state store is read, those of a voter's folder clustering
-        too; name that folder to see its tables.
+        too; name that folder to see its tables. With --json, the whole report is printed as JSON.
 
         It exits with 0 when the directory is clean, 1 with a torn tail (a crash interrupted the last batch, which was
         never acknowledged; the next start cuts it), 2 when it is corrupt, 3 when it can't be read (no such directory or
@@ -23,6 +28,35 @@ internal static class Inspection
 
     /// <summary>The folder of a voter's membership table within a data directory.</summary>
     public const string VoterFolder = "clustering";
+
+    private static readonly JsonSerializerOptions Json = new(JsonSerializerDefaults.Web)
+    {
+        WriteIndented = true,
+        Converters = { new JsonStringEnumConverter(JsonNamingPolicy.KebabCaseLower) },
+    };
+
+    /// <summary>The command <c>inspect</c>.</summary>
+    public static Command Create(Terminal terminal)
+    {
+        var words = new Argument<string[]>("words");
+        var json = new Option<bool>("--json") { Arity = ArgumentArity.Zero };
+        var command = new Command(
+            "inspect",
+            "Shows what a stopped silo's data directory holds and what is wrong with it."
+        )
+        {
+            words,
+            json,
+            CommandLine.HelpOption(Help, terminal),
+        };
+        command.SetAction(parsed =>
+        {
+            var arguments = parsed.GetValue(words) ?? [];
+            return (parsed.GetValue(json) ? TryRunAsJson(arguments, terminal) : null)
+                ?? Run(arguments, terminal.Output, terminal.Errors);
+        });
+        return command;
+    }
 
     /// <summary>Runs <c>orleans-raft inspect</c> with the arguments that follow it.</summary>
     /// <returns>The exit code.</returns>
@@ -45,6 +79,23 @@ internal static class Inspection
             ),
             _ => null,
         };
+
+    private static int? TryRunAsJson(string[] arguments, Terminal terminal)
+    {
+        if (arguments is ["dump", var path, var text] && RaftGroupId.TryParse(text, out var group))
+        {
+            return DumpEntries(path, group, terminal.Output, terminal.Errors, asJson: true);
+        }
+
+        if (arguments is not ["check" or "status" or "dump", var directory])
+        {
+            return null;
+        }
+
+        var report = Inspect(directory);
+        terminal.Output.WriteLine(JsonSerializer.Serialize(report, Json));
+        return (int)report.Condition;
+    }
 
     // Inspects the silo's store and the voter's store, since a silo starts only if both are intact. A silo without Raft
     // storage has only the voter's store.
@@ -163,11 +214,17 @@ internal static class Inspection
             ("after", group => $"{group.CompactedTerm}/{group.CompactedIndex}"),
             ("last", group => $"{group.LastTerm}/{group.LastIndex}"),
             ("term", group => group.Term),
-            ("vote", group => group.Vote),
+            ("vote", group => WithSilos(group, $"{group.Vote}")),
             ("commit", group => group.Committed),
             ("live bytes", group => group.LiveBytes),
             ("metadata", group => group.MetadataBytes),
-            ("configuration", group => group.Configuration)
+            ("configuration", group => WithSilos(group, group.Configuration))
+        );
+
+    // Replaces the numbers of replicas with the names of their silos.
+    private static string WithSilos(GroupReport group, string text) =>
+        Regex.Replace(text, "[0-9]+", number =>
+            group.Silos.GetValueOrDefault(long.Parse(number.Value, CultureInfo.InvariantCulture), number.Value)
         );
 
     private static void WriteGenerations(EngineReport report, TextWriter output) =>
@@ -181,7 +238,13 @@ internal static class Inspection
             ("bytes", generation => generation.Bytes)
         );
 
-    private static int DumpEntries(string directory, RaftGroupId group, TextWriter output, TextWriter errors)
+    private static int DumpEntries(
+        string directory,
+        RaftGroupId group,
+        TextWriter output,
+        TextWriter errors,
+        bool asJson = false
+    )
     {
         IReadOnlyList<EntryReport> entries;
         try
@@ -192,6 +255,12 @@ internal static class Inspection
         {
             errors.WriteLine(e.Message);
             return (int)(e is CorruptionException ? EngineCondition.Corrupt : EngineCondition.Unreadable);
+        }
+
+        if (asJson)
+        {
+            output.WriteLine(JsonSerializer.Serialize(new { Entries = entries }, Json));
+            return 0;
         }
 
         Table.Write(

@@ -1,3 +1,5 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Engine;
 
@@ -37,22 +39,47 @@ internal static class Recovery
     private const string Silo = "--silo";
     private const string AllowMissing = "--allow-missing-groups";
 
-    /// <summary>Runs <c>orleans-raft recover</c> with the arguments that follow it.</summary>
-    /// <returns>The exit code.</returns>
-    public static async Task<int> RunAsync(
-        IReadOnlyList<string> arguments,
-        TextReader input,
-        TextWriter output,
-        TextWriter errors
-    )
+    /// <summary>The command <c>recover</c>.</summary>
+    public static Command Create(Terminal terminal)
     {
-        var values = new List<(string Option, string Value)>();
-        if (FindMistake([.. arguments.Where(static argument => argument != AllowMissing)], values) is { } mistake)
+        // Lenient, so that FindMistake can explain how the options belong together.
+        var options = Array.ConvertAll([Directory, Service, Silo], name => new Option<string[]>(name)
         {
-            return CommandLine.Misused(errors, "recover", mistake);
-        }
+            Arity = ArgumentArity.ZeroOrMore,
+        });
+        var allowMissing = new Option<bool>(AllowMissing) { Arity = ArgumentArity.Zero };
+        var command = new Command(
+            "recover",
+            "Starts a new cluster from the stopped silos that are left, when a majority is lost."
+        )
+        {
+            allowMissing,
+            CommandLine.HelpOption(Help, terminal),
+        };
+        Array.ForEach(options, command.Options.Add);
+        command.TreatUnmatchedTokensAsErrors = false;
+        command.SetAction(
+            (parsed, _) =>
+                Task.Run(
+                    () =>
+                    {
+                        var results = options.Select(parsed.GetResult).OfType<OptionResult>().ToArray();
+                        var given = results
+                            .SelectMany(result => result.Tokens.Select(token => (result.Option.Name, token.Value)))
+                            .ToLookup(value => value.Name, value => value.Value);
+                        return FindMistake(parsed.UnmatchedTokens, results, given) is { } mistake
+                            ? Task.FromResult(CommandLine.Misused(terminal.Errors, "recover", mistake))
+                            : RunAsync(given, parsed.GetValue(allowMissing), terminal);
+                    },
+                    CancellationToken.None
+                )
+        );
+        return command;
+    }
 
-        var given = values.ToLookup(static value => value.Option, static value => value.Value);
+    private static async Task<int> RunAsync(ILookup<string, string> given, bool allowsMissing, Terminal terminal)
+    {
+        var (input, output, errors) = terminal;
         if (given[Directory].FirstOrDefault(static directory => !System.IO.Directory.Exists(directory)) is { } missing)
         {
             await errors.WriteLineAsync(
@@ -65,13 +92,7 @@ internal static class Recovery
         var survivors = given[Directory]
             .Zip(given[Silo], (directory, silo) => new LogStoreSettings(directory, given[Service].Single(), silo))
             .ToArray();
-        return await RunAsync(
-            survivors,
-            survivors.Length == 1 && !arguments.Contains(AllowMissing),
-            input,
-            output,
-            errors
-        );
+        return await RunAsync(survivors, survivors.Length == 1 && !allowsMissing, input, output, errors);
     }
 
     /// <summary>Recovers from one directory that exists.</summary>
@@ -139,25 +160,27 @@ internal static class Recovery
         new DirectoryInfo(Path.TrimEndingDirectorySeparator(directory)).Name == Inspection.VoterFolder
         && EngineInspector.Inspect(directory).Groups.Count <= 1;
 
-    private static string? FindMistake(IReadOnlyList<string> arguments, List<(string Option, string Value)> values)
+    private static string? FindMistake(
+        IReadOnlyList<string> unmatched,
+        OptionResult[] results,
+        ILookup<string, string> given
+    )
     {
-        for (var i = 0; i < arguments.Count; i += 2)
+        if (unmatched is [var unknown, ..])
         {
-            var option = arguments[i];
-            if (option is not (Directory or Service or Silo))
-            {
-                return $"there is no option '{option}'.";
-            }
-
-            if (i + 1 == arguments.Count || arguments[i + 1] is "" or Directory or Service or Silo)
-            {
-                return $"{option} has no value.";
-            }
-
-            values.Add((option, arguments[i + 1]));
+            return $"there is no option '{unknown}'.";
         }
 
-        var given = values.ToLookup(static value => value.Option);
+        if (
+            Array.Find(results, result =>
+                result.IdentifierTokenCount > result.Tokens.Count(token => token.Value != "")
+            ) is
+            { } bare
+        )
+        {
+            return $"{bare.Option.Name} has no value.";
+        }
+
         var (directories, silos) = (given[Directory].Count(), given[Silo].Count());
         var most = Math.Max(directories, silos);
         string[] missing = [.. new[] { Directory, Service, Silo }.Where(option => !given.Contains(option))];

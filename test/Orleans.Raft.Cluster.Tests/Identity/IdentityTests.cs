@@ -165,8 +165,8 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
     private static async Task<(int Code, string Text)> RecoverAsync(ProcessSet silos, string silo, string typed)
     {
         using var shown = new StringWriter();
-        var code = await Recovery.RunAsync(
-            ["--from-survivor", silos.DirectoryOf(silo), "--service", SiloHost.ClusterId, "--silo", silo],
+        var code = await CommandLine.RunAsync(
+            ["recover", "--from-survivor", silos.DirectoryOf(silo), "--service", SiloHost.ClusterId, "--silo", silo],
             new StringReader(typed),
             shown,
             shown

@@ -19,6 +19,8 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("inspect --help", "orleans-raft inspect dump DIR [GROUP]")]
     [InlineData("help inspect", "orleans-raft inspect dump DIR [GROUP]")]
     [InlineData("recover --from-survivor -h", "--service SERVICE_ID")]
+    [InlineData("silo remove --help", "--successor")]
+    [InlineData("help group", "transfer")]
     [InlineData("--version", "0.1.0")]
     public async Task Help_and_version_go_to_the_output_and_are_no_error(string line, string expected)
     {
@@ -29,7 +31,14 @@ public sealed class CommandLineTests : IDisposable
 
     [Theory]
     [InlineData("", "orleans-raft inspect --help")]
-    [InlineData("repair raft-data/s1", "orleans-raft: there is no command 'repair', only inspect and recover.")]
+    [InlineData("repair raft-data/s1", "orleans-raft: there is no command 'repair', only ")]
+    [InlineData("status", "Give the console's address with --url")]
+    [InlineData("status --url localhost:8080", "is not an address such as")]
+    [InlineData("silo", "orleans-raft silo: say what to do: list, add")]
+    [InlineData("silo add", "orleans-raft silo add: Required argument missing")]
+    [InlineData("group show orders", "'orders' is not a group")]
+    [InlineData("group move orders/1 --from s1", "'--to' is required")]
+    [InlineData("state list --limit many", "'many'")]
     [InlineData("inspect", "orleans-raft inspect: say what to do")]
     [InlineData("inspect repair raft-data/s1", "there is no command 'repair', only status, check and dump.")]
     [InlineData("inspect check", "check needs the data directory of one silo")]

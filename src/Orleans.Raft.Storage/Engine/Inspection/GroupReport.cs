@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.ComponentModel;
 
 namespace Orleans.Raft.Storage.Engine;
@@ -32,6 +33,9 @@ public sealed record GroupReport(RaftGroupId Group, long Number, long Generation
 
     /// <summary>The configuration, as Core prints it.</summary>
     public string Configuration { get; init; } = "";
+
+    /// <summary>The silo of each replica, by the replica's number, as far as this directory knows them.</summary>
+    public IReadOnlyDictionary<long, string> Silos { get; init; } = ImmutableDictionary<long, string>.Empty;
 
     /// <summary>Bytes of its entries.</summary>
     public long LiveBytes { get; init; }

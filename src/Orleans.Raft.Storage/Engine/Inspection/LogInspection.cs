@@ -1,3 +1,6 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Wire;
+
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
@@ -99,9 +102,27 @@ internal sealed class LogInspection : IDisposable
             Vote = hardState.Vote.Value,
             Committed = hardState.Commit,
             Configuration = confState.ToString(),
+            Silos = FindSilos(group),
             LiveBytes = group.Bytes,
             MetadataBytes = group.Metadata.Length,
         };
+    }
+
+    private static ImmutableDictionary<long, string> FindSilos(WalGroup group)
+    {
+        try
+        {
+            var members =
+                group.Metadata.Length == 0 ? []
+                : group.Id.Name == "$meta" ? MetaCodec.ReadRecord(group.Metadata).Members
+                : MetaCodec.ReadGroupRecord(group.Metadata).Members;
+            return members.ToImmutableDictionary(member => member.Replica.Value, member => member.Silo);
+        }
+        catch (Exception exception) when (exception is not OutOfMemoryException)
+        {
+            // To the log, metadata is opaque. If it has another form, the report shows the replicas' numbers.
+            return ImmutableDictionary<long, string>.Empty;
+        }
     }
 
     /// <summary>Reads one segment on its own, so that the report lists every segment even if recovery fails.</summary>

@@ -1,0 +1,261 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using static Orleans.Raft.Tool.RemoteCommands;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary><c>orleans-raft group</c>: Raft groups, their leaders and their replicas.</summary>
+internal sealed class GroupCommand : IRemoteCommand
+{
+    private readonly Argument<string> _group = GroupArgument(Word("group", "A group, such as orders/3."));
+    private readonly Argument<string> _groups = Word(
+        "groups",
+        "A group such as orders/3, or a whole family such as orders."
+    );
+    private readonly Argument<string> _anyGroups = Word(
+        "groups",
+        "A group or a family. Default: all groups.",
+        isOptional: true
+    );
+    private readonly Argument<string> _lost = GroupArgument(
+        Word("group", "The group to recover. Without it, only the plans are listed.", isOptional: true)
+    );
+    private readonly Argument<string> _silo = Word("silo", "The silo's name.");
+    private readonly Option<string> _family = Text("--family", "Only the groups of this provider or state machine.");
+    private readonly Option<string> _on = Text("--silo", "Only the groups that have a replica on this silo.");
+    private readonly Option<bool> _problems = Flag(
+        "--problems",
+        "Only the groups that lack a copy, a leader or a majority."
+    );
+    private readonly Option<string> _from = Text("--from", "The silo that gives the replica away.", isRequired: true);
+    private readonly Option<string> _to = Text(
+        "--to",
+        "The silo that receives the replica or the leadership.",
+        isRequired: true
+    );
+    private readonly Option<string> _entry = Text(
+        "--entry",
+        "The entry's index: the number after the slash in the fault.",
+        isRequired: true
+    );
+    private readonly Option<string> _command = Text(
+        "--command",
+        "The command's number, as in the fault.",
+        isRequired: true
+    );
+
+    public int Order => 30;
+
+    public Command Create(RemoteCommands commands) =>
+        new("group", "Shows, moves, verifies and recovers Raft groups.")
+        {
+            commands.Make("list", "Lists the groups.", [_family, _on, _problems], ListAsync),
+            commands.Make("show", "Shows a group and its replicas.", [_group], async session =>
+                session.Show(await session.Client.GetAsync(Route(session.Get(_group)!)), group => Print(session, group))
+            ),
+            commands.Make("move", "Moves a replica to another silo.", [_group, _from, _to, commands.NoWait], session =>
+                session.RunJobAsync(
+                    session.Client.PostAsync(
+                        $"{Route(session.Get(_group)!)}/move",
+                        ("from", session.Get(_from)),
+                        ("to", session.Get(_to))
+                    )
+                )
+            ),
+            commands.Make("transfer", "Makes the replica on a silo the leader.", [_group, _to], TransferAsync),
+            commands.Make("add-replica", "Adds a copy on a silo.", [_groups, _silo, commands.NoWait], session =>
+                PlaceAsync(session, "add-replica")
+            ),
+            commands.Make(
+                "remove-replica",
+                "Deletes the copy on a silo.",
+                [_groups, _silo, commands.Yes, commands.NoWait],
+                RemoveAsync
+            ),
+            commands.Make(
+                "unpin",
+                "Lets the autopilot place groups again whose replicas were placed by hand.",
+                [_groups],
+                async session =>
+                    session.Show(await session.Client.PostAsync($"{Route(session.Get(_groups)!)}/unpin"), done =>
+                        session.Line(done.Text("message"))
+                    )
+            ),
+            commands.Make(
+                "verify",
+                "Compares the checksums of all replicas. Exits with 1 unless they are equal.",
+                [_anyGroups, commands.NoWait],
+                VerifyAsync
+            ),
+            commands.Make(
+                "recover",
+                "Restarts a group whose majority is lost for good. This can lose writes.",
+                [_lost, commands.Yes],
+                RecoverAsync
+            ),
+            commands.Make(
+                "skip",
+                "Skips a command on which a group's state machine throws.",
+                [_group, _entry, _command, commands.Yes],
+                SkipAsync
+            ),
+        };
+
+    private static Argument<string> GroupArgument(Argument<string> argument)
+    {
+        argument.Validators.Add(result =>
+        {
+            if (result.Tokens is [{ Value: var text }] && !RaftGroupId.TryParse(text, out _))
+            {
+                result.AddError($"'{text}' is not a group; a group is a name and a number, for instance orders/3.");
+            }
+        });
+        return argument;
+    }
+
+    private static string Route(string groups) =>
+        RaftGroupId.TryParse(groups, out var id)
+            ? $"groups/{Uri.EscapeDataString(id.Name)}/{id.Index}"
+            : $"families/{Uri.EscapeDataString(groups)}";
+
+    private static void Print(Session session, JsonNode group)
+    {
+        session.Line(
+            Coloured.State(group.Text("health")),
+            $"  {group["id"]}, leader {group.Text("leader", "none")}, term {group["term"]}, committed {group["committed"]}, "
+                + $"size {Figure.Bytes(group.Number("bytes"))}{(group.Is("isPinned") ? ", pinned" : "")}"
+        );
+        Table.Write(
+            session.Terminal.Output,
+            group.Items("replicas"),
+            ("silo", replica => replica.Text("silo")),
+            ("replica", replica => Figure.Of(replica.Number("replica"))),
+            ("role", replica => Coloured.State(replica.Text("role"))),
+            ("applied", replica => Figure.Of(replica.Number("applied"))),
+            ("lag", replica => Figure.Of(replica.Number("lag"))),
+            ("state", replica => replica.Text("state"))
+        );
+    }
+
+    private static string Describe(JsonNode replica) =>
+        replica.Text("silo")
+        + (
+            replica.Is("isLeaving") ? "(leaving)"
+            : replica.Is("isWorking") ? ""
+            : replica.Text("role") switch
+            {
+                "unknown" => "(down)",
+                "follower" or "leader" => "(behind)",
+                "outside" => "(joining)",
+                var role => $"({role})",
+            }
+        );
+
+    private async Task<int> ListAsync(Session session)
+    {
+        var problems = session.Get(_problems) ? "true" : null;
+        var all = await session.Client.GetAsync(
+            "groups",
+            ("family", session.Get(_family)),
+            ("silo", session.Get(_on)),
+            ("problems", problems)
+        );
+        return session.Show(all, _ =>
+            session.Rows(
+                all.Items("groups"),
+                "No group matches.",
+                ("group", group => group.Text("id")),
+                ("health", group => Coloured.State(group.Text("health"))),
+                ("leader", group => group.Text("leader", "-")),
+                ("replicas", group => string.Join(',', group.Items("replicas").Select(Describe))),
+                ("lag", group => Figure.Of(group.Number("lag"))),
+                ("size", group => Figure.Bytes(group.Number("bytes")))
+            )
+        );
+    }
+
+    private async Task<int> TransferAsync(Session session) =>
+        session.Show(
+            await session.Client.PostAsync($"{Route(session.Get(_group)!)}/transfer", ("silo", session.Get(_to))),
+            group => session.Line($"{session.Get(_to)} now leads {group["id"]}.")
+        );
+
+    private Task<int> PlaceAsync(Session session, string verb) =>
+        session.RunJobAsync(
+            session.Client.PostAsync($"{Route(session.Get(_groups)!)}/{verb}", ("silo", session.Get(_silo)))
+        );
+
+    private async Task<int> RemoveAsync(Session session)
+    {
+        await session.ConfirmAsync(
+            $"The copy of {session.Get(_groups)} on {session.Get(_silo)} will be deleted. A group with fewer than three "
+                + "working replicas tolerates no failure."
+        );
+        return await PlaceAsync(session, "remove-replica");
+    }
+
+    private Task<int> VerifyAsync(Session session) =>
+        session.RunJobAsync(
+            session.Client.PostAsync(session.Get(_anyGroups) is { } groups ? $"{Route(groups)}/verify" : "verify"),
+            result =>
+                Table.Write(
+                    session.Terminal.Output,
+                    [
+                        .. result
+                            .Items("groups")
+                            .SelectMany(group =>
+                                group.Items("replicas").Select(replica => (Group: group, Replica: replica))
+                            ),
+                    ],
+                    ("group", row => row.Group.Text("group")),
+                    ("silo", row => row.Replica.Text("silo")),
+                    ("applied", row => Figure.Of(row.Replica.Number("applied"))),
+                    ("sha256", row => row.Replica.Text("sha256", row.Replica.Text("error")))
+                )
+        );
+
+    private async Task<int> RecoverAsync(Session session)
+    {
+        var all = await session.Client.GetAsync("recovery-plans");
+        var plans = all.Items("plans");
+        if (session.Get(_lost) is not { } group)
+        {
+            var lines = plans
+                .Select(plan => plan.Text("description"))
+                .DefaultIfEmpty("No group can be recovered: each has a leader or a majority.");
+            return session.Show(all, _ => lines.ToList().ForEach(session.Line));
+        }
+
+        var plan = Array.Find(plans, one => one.Text("group") == group);
+        if (plan?["confirmation"]?.ToString() is not { } confirmation)
+        {
+            // Fails with the names of the groups if there is no such group.
+            var reason =
+                (await session.Client.GetAsync(Route(group))).Text("health") == "unavailable"
+                    ? $"{group} cannot be recovered yet, because its leader has not stepped down. Try again in a few seconds."
+                    : $"{group} has a majority, and needs no recovery.";
+            throw new CommandException(ExitCode.Failed, plan?.Text("description") ?? reason);
+        }
+
+        await session.ConfirmAsync(
+            plan.Text("description"),
+            "All other replicas of the group will be deleted, also on silos that return later."
+        );
+        return session.Show(
+            await session.Client.PostAsync($"{Route(group)}/recover", ("confirmation", confirmation)),
+            done => session.Line(done.Text("message"))
+        );
+    }
+
+    private async Task<int> SkipAsync(Session session)
+    {
+        var (group, entry, command) = (session.Get(_group)!, session.Get(_entry), session.Get(_command));
+        await session.ConfirmAsync(
+            $"Command {command} of entry {entry} in {group} will never take effect, on any replica."
+        );
+        return session.Show(
+            await session.Client.PostAsync($"{Route(group)}/skip-command", ("entry", entry), ("command", command)),
+            done => session.Line(done.Text("message"))
+        );
+    }
+}

@@ -1,0 +1,49 @@
+using System.CommandLine;
+using static Orleans.Raft.Tool.RemoteCommands;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary><c>orleans-raft job</c>: the long operations that other commands and the console have started.</summary>
+internal sealed class JobCommand : IRemoteCommand
+{
+    private readonly Argument<string> _id = Word("id", "The job's id.");
+
+    public int Order => 90;
+
+    public Command Create(RemoteCommands commands) =>
+        new("job", "Lists, follows and cancels long operations.")
+        {
+            commands.Make("list", "Lists the jobs of all silos, newest first.", [], ListAsync),
+            commands.Make("watch", "Follows a job to its end.", [_id], async session =>
+                await new JobWatch(session, await session.Client.GetAsync($"jobs/{session.Segment(_id)}")).RunAsync(
+                    null
+                )
+            ),
+            commands.Make(
+                "cancel",
+                "Stops a job. Moves that it has already requested continue.",
+                [_id],
+                async session =>
+                    session.Show(await session.Client.PostAsync($"jobs/{session.Segment(_id)}/cancel"), job =>
+                        session.Line(
+                            job.Text("state") is "running" or "cancelled"
+                                ? "The job is cancelled."
+                                : "The job had already ended."
+                        )
+                    )
+            ),
+        };
+
+    private static async Task<int> ListAsync(Session session) =>
+        session.Show(await session.Client.GetAsync("jobs"), all =>
+            session.Rows(
+                all.Items("jobs"),
+                "No job has run since the silos started.",
+                ("id", job => job.Text("id")),
+                ("state", job => Coloured.State(job.Text("state"))),
+                ("progress", job => new Figure($"{job["done"]}/{job["total"]}")),
+                ("started", job => job.Time("started")),
+                ("job", job => job.Text("title"))
+            )
+        );
+}

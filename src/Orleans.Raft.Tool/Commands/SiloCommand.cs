@@ -1,0 +1,116 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using static Orleans.Raft.Tool.RemoteCommands;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary><c>orleans-raft silo</c>: grows and shrinks the cluster.</summary>
+internal sealed class SiloCommand : IRemoteCommand
+{
+    private readonly Argument<string> _silo = Word("silo", "The silo's name.");
+    private readonly Option<string> _successor = Text(
+        "--successor",
+        "If the silo is a voter: the silo that takes its vote."
+    );
+    private readonly Option<string> _address = Text("--address", VoterCommand.AddressHelp);
+
+    public int Order => 10;
+
+    public static void PrintTable(Session session, JsonNode[] silos) =>
+        Table.Write(
+            session.Terminal.Output,
+            silos,
+            ("silo", silo => silo.Text("name")),
+            ("state", silo => Coloured.State(silo.Text("state"))),
+            ("role", silo => (
+                    silo.Is("isDraining") ? "draining"
+                    : silo.Is("isHolder") ? "holder"
+                    : "worker"
+                ) + (silo.Is("isVoter") ? ",voter" : "")),
+            ("zone", silo => silo.Text("zone", "-")),
+            ("address", silo => silo.Text("address", "-")),
+            ("replicas", silo => Figure.Of(silo.Number("replicas"))),
+            ("leads", silo => Figure.Of(silo.Number("leads"))),
+            ("data", silo => Figure.Bytes(silo["disk"].Number("dataBytes"))),
+            ("free", silo => Figure.Bytes(silo["disk"].Number("freeBytes"))),
+            ("version", silo => silo.Text("version", "-"))
+        );
+
+    public Command Create(RemoteCommands commands) =>
+        new("silo", "Lists, adds, drains and removes silos.")
+        {
+            commands.Make("list", "Lists the silos.", [], async session =>
+                session.Show(await session.Client.GetAsync("silos"), all => PrintTable(session, all.Items("silos")))
+            ),
+            commands.Make(
+                "add",
+                "Makes a running silo a holder, and gives it its share of the replicas.",
+                [_silo, commands.NoWait],
+                session => session.RunJobAsync(session.Client.PostAsync($"{Route(session)}/add"))
+            ),
+            commands.Make(
+                "drain",
+                "Moves all replicas away from a silo, which may be running or dead.",
+                [_silo, commands.Yes, commands.NoWait],
+                DrainAsync
+            ),
+            commands.Make(
+                "remove",
+                "Drains a silo and passes its vote on, so that it can be shut down for good.",
+                [_silo, _successor, _address, commands.Yes, commands.NoWait],
+                RemoveAsync
+            ),
+            commands.Make(
+                "can-stop",
+                "Exits with 0 if the cluster stays available while a silo is stopped, and otherwise with 1.",
+                [_silo],
+                session => CheckAsync(session, "canStop")
+            ),
+            commands.Make(
+                "can-remove",
+                "Exits with 0 if a silo has no replica and no vote, and otherwise with 1.",
+                [_silo],
+                session => CheckAsync(session, "canRemove")
+            ),
+        };
+
+    private string Route(Session session) => $"silos/{session.Segment(_silo)}";
+
+    private async Task<int> DrainAsync(Session session)
+    {
+        await session.ConfirmAsync((await session.Client.GetAsync(Route(session))).Text("drainEffect"));
+        return await session.RunJobAsync(session.Client.PostAsync($"{Route(session)}/drain"));
+    }
+
+    private async Task<int> RemoveAsync(Session session)
+    {
+        var (silo, successor) = (await session.Client.GetAsync(Route(session)), session.Get(_successor));
+        if (silo.Is("isVoter") && successor is null)
+        {
+            throw new CommandException(
+                ExitCode.Failed,
+                $"{silo.Text("name")} is a voter of the membership table, so another silo must take its vote. Start a silo "
+                    + "that lists itself in its Voters, and add --successor NAME --address HOST:PORT. To move only the "
+                    + "replicas, use 'silo drain'. Nothing was changed."
+            );
+        }
+
+        await session.ConfirmAsync(
+            silo.Text("drainEffect") + (silo.Is("isVoter") ? $" Its vote will pass to {successor}." : "")
+        );
+        return await session.RunJobAsync(
+            session.Client.PostAsync(
+                $"{Route(session)}/remove",
+                ("successor", successor),
+                ("address", session.Get(_address))
+            )
+        );
+    }
+
+    private async Task<int> CheckAsync(Session session, string name)
+    {
+        var check = (await session.Client.GetAsync($"{Route(session)}/checks"))[name]!;
+        session.Show(check, _ => session.Line(check.Text("description")));
+        return check.Is("isSafe") ? ExitCode.Done : ExitCode.Failed;
+    }
+}

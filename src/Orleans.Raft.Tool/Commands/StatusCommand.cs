@@ -1,0 +1,117 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using static Orleans.Raft.Tool.RemoteCommands;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary><c>orleans-raft status</c>: the verdict, the problems and the silos.</summary>
+internal sealed class StatusCommand : IRemoteCommand
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
+
+    private readonly Option<bool> _watch = Flag("--watch", "Show the status every two seconds, until Ctrl+C.");
+    private readonly Option<uint?> _wait = new("--wait")
+    {
+        Description = "Wait up to this many seconds for the cluster to become healthy.",
+        HelpName = "seconds",
+    };
+
+    public int Order => 0;
+
+    public Command Create(RemoteCommands commands) =>
+        commands.Make(
+            "status",
+            "Shows the cluster's health. Exits with 0 if healthy, 1 if degraded, 2 if unavailable, 3 if unreachable.",
+            [_watch, _wait],
+            RunAsync
+        );
+
+    private async Task<int> RunAsync(Session session)
+    {
+        using var timer = new PeriodicTimer(Interval);
+        var (isWatching, waited) = (session.Get(_watch), Stopwatch.StartNew());
+        var limit = session.Get(_wait) ?? (isWatching ? uint.MaxValue : 0);
+        while (true)
+        {
+            try
+            {
+                var status = await session.Client.GetAsync("status");
+                var code = status.Text("verdict") switch
+                {
+                    "healthy" => ExitCode.Done,
+                    "degraded" => ExitCode.Failed,
+                    _ => ExitCode.Unavailable,
+                };
+                var isLast =
+                    waited.Elapsed.TotalSeconds >= limit || (code == ExitCode.Done && session.Get(_wait) is not null);
+                if (isLast || isWatching)
+                {
+                    Print(session, status, isWatching);
+                }
+
+                if (isLast)
+                {
+                    return code;
+                }
+            }
+            catch (CommandException exception)
+                when (waited.Elapsed.TotalSeconds < limit && exception.Status is not (401 or 403))
+            {
+                if (isWatching)
+                {
+                    session.Screen?.Clear(home: true);
+                    session.Note(exception.Message);
+                }
+            }
+
+            await timer.WaitForNextTickAsync(session.Interrupted);
+        }
+    }
+
+    private static void Print(Session session, JsonNode status, bool isWatching)
+    {
+        if (isWatching && session.IsJson)
+        {
+            // One line for each status, as tools for streams of JSON expect.
+            session.Line(status.ToJsonString());
+            return;
+        }
+
+        if (isWatching)
+        {
+            session.Screen?.Clear(home: true);
+        }
+
+        session.Show(status, _ => PrintText(session, status));
+    }
+
+    private static void PrintText(Session session, JsonNode status)
+    {
+        var (silos, groups, disk) = (status.Items("silos"), status["groups"]!, status["disk"]);
+        session.Line(Coloured.State(status.Text("verdict").ToUpperInvariant()), $"  {status.Text("summary")}");
+        session.Line();
+        session.Line(
+            $"Service  {status.Text("serviceId")}, as seen by {status.Text("answeredBy")} at {status.Time("time")}"
+        );
+        var states = silos.CountBy(silo => silo.Text("state")).Select(state => $"{state.Value} {state.Key}");
+        session.Line($"Silos    {string.Join(", ", states.DefaultIfEmpty("unknown"))}");
+        session.Line(
+            $"Groups   {groups["total"]} in all, {groups["underReplicated"]} under-replicated, "
+                + $"{groups["unavailable"]} unavailable, {groups["moving"]} moving"
+        );
+        if (disk is not null)
+        {
+            session.Line(
+                $"Disk     {Figure.Bytes(disk.Number("dataBytes"))} of data, {Figure.Bytes(disk.Number("freeBytes"))} free"
+            );
+        }
+
+        SiloCommand.PrintTable(session, silos);
+        foreach (var problem in status.Items("problems"))
+        {
+            session.Line(Coloured.State(problem.Text("severity")), $": {problem.Text("message")}");
+            session.Line($"  {problem.Text("remedy")}");
+        }
+    }
+}

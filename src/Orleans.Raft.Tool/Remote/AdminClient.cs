@@ -1,0 +1,161 @@
+using System.Net.Http.Headers;
+using System.Net.Http.Json;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary>
+/// Calls the HTTP API of a silo. Answers stay JSON, so that <c>--json</c> prints all that a newer silo sends. With several
+/// addresses, it moves on to the next one only if that cannot make a change twice.
+/// </summary>
+internal sealed class AdminClient : IDisposable
+{
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan ChangeTimeout = TimeSpan.FromSeconds(120);
+
+    private readonly Uri[] _consoles;
+    private readonly HttpClient _http;
+    private readonly CancellationToken _interrupted;
+    private int _current;
+
+    /// <exception cref="CommandException">The addresses or the token are missing or invalid.</exception>
+    public AdminClient(string? urls, string? token, CancellationToken interrupted)
+    {
+        var parts = (urls ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+        (_consoles, _interrupted, token) = (Array.ConvertAll(parts, Parse), interrupted, token?.Trim() ?? "");
+        if (_consoles.Length == 0 || token.AsSpan().ContainsAnyExceptInRange('!', '~'))
+        {
+            throw new CommandException(
+                ExitCode.Misused,
+                _consoles.Length > 0
+                    ? "a token has only visible ASCII characters."
+                    : $"which cluster? Give the console's address with --url, or set {RemoteCommands.UrlVariable}."
+            );
+        }
+
+        var handler = new SocketsHttpHandler
+        {
+            AllowAutoRedirect = false,
+            ConnectTimeout = ConnectTimeout,
+            UseProxy = !_consoles.All(console => console.IsLoopback),
+        };
+        _http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        _http.DefaultRequestHeaders.Authorization =
+            token.Length == 0 ? null : new AuthenticationHeaderValue("Bearer", token);
+    }
+
+    /// <summary>Reads a route below <c>api/v1/</c>; arguments that are null are left out.</summary>
+    public Task<JsonNode> GetAsync(string route, params (string Name, string? Value)[] arguments)
+    {
+        var query = arguments
+            .Where(one => one.Value is not null)
+            .Select(one => $"{one.Name}={Uri.EscapeDataString(one.Value!)}");
+        return SendAsync(HttpMethod.Get, $"{route}?{string.Join('&', query)}".TrimEnd('?'), body: null);
+    }
+
+    /// <summary>Requests a change; arguments that are null are left out.</summary>
+    public Task<JsonNode> PostAsync(string route, params (string Name, string? Value)[] arguments) =>
+        SendAsync(HttpMethod.Post, route, arguments.Where(one => one.Value is not null).ToDictionary());
+
+    public void Dispose() => _http.Dispose();
+
+    private static Uri Parse(string url) =>
+        Uri.TryCreate(url.Split('#')[0].TrimEnd('/') + "/", UriKind.Absolute, out var console)
+        && console.Scheme is "http" or "https"
+            ? console
+            : throw new CommandException(
+                ExitCode.Misused,
+                $"'{url}' is not an address such as http://localhost:8080/admin."
+            );
+
+    private async Task<JsonNode> SendAsync(HttpMethod method, string route, object? body)
+    {
+        var (failures, isChange) = (new List<string>(), body is not null);
+        while (failures.Count < _consoles.Length)
+        {
+            var console = _consoles[_current];
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(_interrupted);
+            limit.CancelAfter(isChange ? ChangeTimeout : ReadTimeout);
+            using var request = new HttpRequestMessage(method, new Uri(console, $"api/v1/{route}"));
+            request.Content = isChange ? JsonContent.Create(body) : null;
+            try
+            {
+                using var response = await _http.SendAsync(request, limit.Token);
+                return Read(console, response, await response.Content.ReadAsStringAsync(limit.Token), isChange);
+            }
+            catch (Exception exception)
+                when (exception is HttpRequestException or OperationCanceledException
+                    && !_interrupted.IsCancellationRequested
+                )
+            {
+                var failure =
+                    $"{console} does not answer: {(exception is HttpRequestException ? exception.GetBaseException().Message : "timed out")}.";
+                failures.Add(
+                    isChange && MayHaveArrived(exception)
+                        ? throw new CommandException(ExitCode.Unknown, failure)
+                        : failure
+                );
+                _current = (_current + 1) % _consoles.Length;
+            }
+        }
+
+        throw new CommandException(
+            ExitCode.Unreachable,
+            $"{string.Join(' ', failures)} Any other silo can answer instead."
+        );
+    }
+
+    // A timeout within a cancellation is that of connecting.
+    private static bool MayHaveArrived(Exception exception) =>
+        exception
+            is not (
+                HttpRequestException
+                {
+                    HttpRequestError: HttpRequestError.ConnectionError
+                        or HttpRequestError.NameResolutionError
+                        or HttpRequestError.SecureConnectionError
+                }
+                or OperationCanceledException { InnerException: TimeoutException }
+            );
+
+    private static JsonNode Read(Uri console, HttpResponseMessage response, string text, bool isChange)
+    {
+        var (status, answer) = ((int)response.StatusCode, TryParse(text));
+        if (response.IsSuccessStatusCode && answer is not null)
+        {
+            return answer;
+        }
+
+        // Only Orleans.Raft's problems have an outcome. Anything else is from a proxy or from another application.
+        var (code, message) = (answer?["outcome"]?.ToString(), status) switch
+        {
+            (_, 401) => (
+                ExitCode.Unreachable,
+                $"{console} needs a valid token. Give it with --token, or set {RemoteCommands.TokenVariable}."
+            ),
+            (null, _) => (
+                isChange && status >= 500 ? ExitCode.Unknown : ExitCode.Unreachable,
+                $"{console} answered with HTTP status {status}, and not as a Raft console does. The address must include "
+                    + "the path that was given to MapRaftAdmin, such as /admin."
+            ),
+            (_, 403) => (ExitCode.Unreachable, answer!.Text("detail")),
+            ("unknown", _) => (ExitCode.Unknown, answer!.Text("detail")),
+            _ => (ExitCode.Failed, answer!.Text("detail")),
+        };
+        throw new CommandException(code, message) { Status = status };
+    }
+
+    private static JsonObject? TryParse(string text)
+    {
+        try
+        {
+            return JsonNode.Parse(text, documentOptions: new() { MaxDepth = JsonFields.MaxDepth }) as JsonObject;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,109 @@
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using Spectre.Console;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary>Follows a job to its end: with a progress bar on a terminal, and otherwise with a line for each step.</summary>
+internal sealed class JobWatch(Session session, JsonNode first)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(300);
+
+    // How long a job may be out of reach, for instance during an election, before the tool stops following it.
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(20);
+
+    private readonly string _id = first.Text("id");
+
+    /// <returns>The exit code.</returns>
+    public async Task<int> RunAsync(Action<JsonNode>? showResult)
+    {
+        session.Note($"Job {_id}: {first.Text("title")}");
+        JsonNode job;
+        try
+        {
+            job = await (session.Screen is { } screen ? WithBarAsync(screen) : WithLinesAsync());
+        }
+        catch (OperationCanceledException)
+        {
+            session.Note($"The job continues. See 'orleans-raft job watch {_id}' and 'orleans-raft job cancel {_id}'.");
+            throw;
+        }
+
+        var state = job.Text("state");
+        session.Show(job, _ =>
+        {
+            if (job["result"] is { } result)
+            {
+                showResult?.Invoke(result);
+            }
+
+            if (state == "succeeded")
+            {
+                session.Line(job.Text("message"));
+            }
+        });
+        return state == "succeeded"
+            ? ExitCode.Done
+            : throw new CommandException(state == "failed" ? ExitCode.Failed : ExitCode.Unknown, job.Text("message"));
+    }
+
+    private Task<JsonNode> WithBarAsync(IAnsiConsole screen) =>
+        screen
+            .Progress()
+            .AutoClear(true)
+            .Columns(
+                new ProgressBarColumn { Width = 24 },
+                new PercentageColumn(),
+                new ElapsedTimeColumn(),
+                new TaskDescriptionColumn()
+            )
+            .StartAsync(context =>
+            {
+                var bar = context.AddTask("Starting");
+                return FollowAsync(job =>
+                {
+                    var (total, message) = (job.Number("total") ?? 0, job.Text("message"));
+                    bar.Description = Markup.Escape(Terminal.Printable(message.Length > 0 ? message : "Starting"));
+                    (bar.IsIndeterminate, bar.MaxValue) = (total == 0, Math.Max(1, total));
+                    bar.Value = job.Number("done") ?? 0;
+                });
+            });
+
+    private Task<JsonNode> WithLinesAsync()
+    {
+        var last = "";
+        return FollowAsync(job =>
+        {
+            if (job.Text("message") is var message && message != last)
+            {
+                session.Note(job.Number("total") > 0 ? $"[{job["done"]}/{job["total"]}] {message}" : message);
+                last = message;
+            }
+        });
+    }
+
+    private async Task<JsonNode> FollowAsync(Action<JsonNode> report)
+    {
+        using var timer = new PeriodicTimer(Interval);
+        var (job, silence) = (first, Stopwatch.StartNew());
+        while (job.Text("state") == "running")
+        {
+            report(job);
+            await timer.WaitForNextTickAsync(session.Interrupted);
+            try
+            {
+                job = await session.Client.GetAsync($"jobs/{_id}");
+                silence.Restart();
+            }
+            catch (CommandException exception)
+            {
+                if (silence.Elapsed > MaxSilence)
+                {
+                    throw new CommandException(ExitCode.Unknown, $"The job {_id} is out of reach. {exception.Message}");
+                }
+            }
+        }
+
+        return job;
+    }
+}

@@ -1,0 +1,43 @@
+using System.Globalization;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary>Reads the fields of an answer. A field that an older silo does not send is empty.</summary>
+internal static class JsonFields
+{
+    public const int MaxDepth = 80;
+
+    private static readonly JsonSerializerOptions Indented = new()
+    {
+        WriteIndented = true,
+        MaxDepth = MaxDepth,
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+    };
+
+    public static string Text(this JsonNode node, string name, string otherwise = "") =>
+        node[name]?.ToString() ?? otherwise;
+
+    public static long? Number(this JsonNode? node, string name) => node?[name]?.GetValue<long>();
+
+    public static bool Is(this JsonNode node, string name) => node[name]?.GetValue<bool>() is true;
+
+    public static JsonNode[] Items(this JsonNode? node, string name) =>
+        [.. (node?[name] as JsonArray ?? []).OfType<JsonNode>()];
+
+    /// <summary>A point in time, in UTC and without blanks.</summary>
+    public static string Time(this JsonNode node, string name) =>
+        DateTimeOffset.TryParse(
+            node.Text(name),
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.AssumeUniversal,
+            out var time
+        )
+            ? time.UtcDateTime.ToString("s", CultureInfo.InvariantCulture) + "Z"
+            : "-";
+
+    /// <summary>Indented JSON, in which control characters are escaped.</summary>
+    public static string Print(this JsonNode node) => node.ToJsonString(Indented);
+}

@@ -1,0 +1,122 @@
+using System.CommandLine;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary>A top-level command for a running cluster. Every class of this assembly that implements it is offered.</summary>
+internal interface IRemoteCommand
+{
+    /// <summary>Its place in the help.</summary>
+    int Order { get; }
+
+    Command Create(RemoteCommands commands);
+}
+
+/// <summary>Ends a command with a message and an exit code.</summary>
+internal sealed class CommandException(int exitCode, string message) : Exception(message)
+{
+    public int ExitCode { get; } = exitCode;
+
+    /// <summary>The HTTP status, if a silo has answered.</summary>
+    public int? Status { get; init; }
+}
+
+/// <summary>What the commands for a running cluster share: their options, the connection, and error handling.</summary>
+internal sealed class RemoteCommands(Terminal terminal)
+{
+    public const string UrlVariable = "ORLEANS_RAFT_URL";
+    public const string TokenVariable = "ORLEANS_RAFT_TOKEN";
+
+    private readonly Option<string> _url = new("--url")
+    {
+        Description =
+            "The console's address, such as http://localhost:8080/admin. Separate several with commas, to use the "
+            + $"first that answers. Default: {UrlVariable}.",
+        Recursive = true,
+    };
+
+    private readonly Option<string> _token = new("--token")
+    {
+        Description = $"The token. Default: {TokenVariable}, which other users of the machine cannot see.",
+        Recursive = true,
+    };
+
+    private readonly Option<bool> _json = Flag("--json", "Print JSON instead of text.", isRecursive: true);
+
+    /// <summary>For commands that call <see cref="Session.ConfirmAsync"/>.</summary>
+    public Option<bool> Yes { get; } = Flag("--yes", "Do not ask for confirmation.");
+
+    /// <summary>For commands that call <see cref="Session.RunJobAsync"/>.</summary>
+    public Option<bool> NoWait { get; } = Flag("--no-wait", "Print the job's id, and do not wait for the job.");
+
+    public static Option<bool> Flag(string name, string description, bool isRecursive = false) =>
+        new(name)
+        {
+            Description = description,
+            Arity = ArgumentArity.Zero,
+            Recursive = isRecursive,
+        };
+
+    public static Option<string> Text(string name, string description, bool isRequired = false) =>
+        new(name) { Description = description, Required = isRequired };
+
+    public static Argument<string> Word(string name, string description, bool isOptional = false) =>
+        new(name)
+        {
+            Description = description,
+            Arity = isOptional ? ArgumentArity.ZeroOrOne : ArgumentArity.ExactlyOne,
+        };
+
+    public Command[] CreateAll() =>
+        [
+            .. typeof(IRemoteCommand)
+                .Assembly.GetTypes()
+                .Where(type => type.IsClass && type.IsAssignableTo(typeof(IRemoteCommand)))
+                .Select(type => (IRemoteCommand)Activator.CreateInstance(type)!)
+                .OrderBy(command => command.Order)
+                .Select(command => command.Create(this)),
+        ];
+
+    /// <summary>Lets the shared options stand anywhere in a command line.</summary>
+    public void AddOptionsTo(Command root) => Array.ForEach<Option>([_url, _token, _json], root.Options.Add);
+
+    /// <summary>Makes a command.</summary>
+    /// <param name="name">Its word.</param>
+    /// <param name="description">One sentence for the help.</param>
+    /// <param name="symbols">Its arguments and options.</param>
+    /// <param name="run">Does it, and returns the exit code.</param>
+    public Command Make(string name, string description, Symbol[] symbols, Func<Session, Task<int>> run)
+    {
+        var command = new Command(name, description);
+        symbols.OfType<Argument>().ToList().ForEach(command.Arguments.Add);
+        symbols.OfType<Option>().ToList().ForEach(command.Options.Add);
+        command.SetAction((parsed, interrupted) => RunAsync(parsed, run, interrupted));
+        return command;
+    }
+
+    private async Task<int> RunAsync(ParseResult parsed, Func<Session, Task<int>> run, CancellationToken interrupted)
+    {
+        try
+        {
+            using var client = new AdminClient(
+                parsed.GetValue(_url) ?? Environment.GetEnvironmentVariable(UrlVariable),
+                parsed.GetValue(_token) ?? Environment.GetEnvironmentVariable(TokenVariable),
+                interrupted
+            );
+            return await run(new Session(this, parsed, client, terminal, parsed.GetValue(_json), interrupted));
+        }
+        catch (CommandException exception) when (exception.ExitCode == ExitCode.Misused)
+        {
+            return CommandLine.Misused(terminal.Errors, CommandLine.PathOf(parsed), exception.Message);
+        }
+        catch (CommandException exception)
+        {
+            var doubt = exception.ExitCode == ExitCode.Unknown ? " The outcome is unknown: check the status." : "";
+            await terminal.Errors.WriteLineAsync($"orleans-raft: {Terminal.Printable(exception.Message)}{doubt}");
+            return exception.ExitCode;
+        }
+        catch (OperationCanceledException) when (interrupted.IsCancellationRequested)
+        {
+            return ExitCode.Interrupted;
+        }
+    }
+}

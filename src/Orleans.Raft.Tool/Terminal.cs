@@ -1,0 +1,61 @@
+using System.Globalization;
+using Spectre.Console;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary>The streams of a command. Colours, borders and progress bars are only for a real terminal.</summary>
+internal sealed record Terminal(TextReader Input, TextWriter Output, TextWriter Errors)
+{
+    /// <summary>The screen behind a writer; null for a pipe or a file.</summary>
+    public static IAnsiConsole? ScreenOf(TextWriter output) =>
+        ReferenceEquals(output, Console.Out) && !Console.IsOutputRedirected && AnsiConsole.Profile.Capabilities.Ansi
+            ? AnsiConsole.Console
+            : null;
+
+    /// <summary>Escapes the characters with which a grain key could control a terminal, or fake a line.</summary>
+    public static string Printable(string text) =>
+        text.Any(IsControl) ? string.Concat(text.Select(one => IsControl(one) ? $"\\u{(int)one:x4}" : $"{one}")) : text;
+
+    private static bool IsControl(char one) =>
+        char.GetUnicodeCategory(one)
+            is UnicodeCategory.Control
+                or UnicodeCategory.Format
+                or UnicodeCategory.LineSeparator
+                or UnicodeCategory.ParagraphSeparator;
+}
+
+/// <summary>A text that has a colour on a terminal.</summary>
+internal sealed record Coloured(string Text, Color Colour)
+{
+    /// <summary>A verdict, or the state of a silo, group or job, in the colour of its meaning.</summary>
+    public static Coloured State(string word) =>
+        new(
+            word,
+            word.ToLowerInvariant() switch
+            {
+                "healthy" or "live" or "succeeded" or "leader" or "follower" => Color.Green,
+                "unavailable" or "dead" or "failed" or "faulted" or "unknown" => Color.Red,
+                "moving" or "running" => Color.Blue,
+                _ => Color.Yellow,
+            }
+        );
+
+    public override string ToString() => Text;
+}
+
+/// <summary>A text that is aligned like a number.</summary>
+internal sealed record Figure(string Text)
+{
+    private static readonly string[] Units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+
+    public static Figure Of(long? number) => new(number?.ToString("N0", CultureInfo.InvariantCulture) ?? "-");
+
+    public static Figure Bytes(long? bytes)
+    {
+        var unit = bytes > 0 ? Math.Min((int)Math.Log2(bytes.Value) / 10, Units.Length - 1) : 0;
+        var scaled = (bytes / Math.Pow(1024, unit))?.ToString(unit == 0 ? "0" : "0.0", CultureInfo.InvariantCulture);
+        return new(scaled is null ? "-" : $"{scaled} {Units[unit]}");
+    }
+
+    public override string ToString() => Text;
+}

@@ -1,0 +1,135 @@
+using System.Reflection;
+using Orleans.Raft.Admin;
+using Orleans.Raft.Cluster.Tests.Page;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+/// <summary>The console in Chromium. The screenshots are kept in the folder <c>artifacts</c>.</summary>
+public sealed class ConsoleTests
+{
+    private const string Enter = "\uE007";
+    private const string Markup = "<img src=x onerror=\"document.title='run'\">";
+
+    private static readonly string Artifacts = Path.Combine(
+        typeof(ConsoleTests)
+            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Single(one => one.Key == "RepositoryRoot")
+            .Value!,
+        "artifacts"
+    );
+
+    [SkippableFact]
+    public async Task An_operator_signs_in_finds_and_clears_a_state_moves_a_leader_and_sees_a_silo_go()
+    {
+        await using var browser = await Browser.StartAsync();
+        await using var scene = new AdminScene(silos: 3, founders: 3, groups: 60);
+        await scene.StartAsync(0, 1, 2);
+        await scene.Grains.GetGrain<IBasketGrain>(Markup).AddAsync(Markup);
+        await scene.Grains.GetGrain<ITillGrain>(1).SetAsync(long.MaxValue);
+        AdminSilo.Of(scene.Silos[0]).History.Sample();
+
+        await browser.OpenAsync(new Uri(scene.Url(0)));
+        await WaitAsync(browser, "main", "requires a token");
+        await browser.TypeAsync("#token", AdminScene.Token + Enter);
+        await WaitAsync(browser, "#verdict", "is healthy");
+        Assert.True(await CountAsync(browser, ".plot path.line") > 0);
+        Assert.All(await browser.ConsoleErrorsAsync(), error =>
+            Assert.Contains("401", error, StringComparison.Ordinal)
+        );
+        await KeepAsync(browser, "console.png");
+
+        await BrowseStatesAsync(browser, scene);
+        await MoveLeaderAsync(browser, scene);
+
+        await scene.Silos.StopAsync(2);
+        await OpenAsync(browser, "", "The silo s3");
+        await browser.ClickAsync("#theme");
+        await KeepAsync(browser, "console-degraded-dark.png");
+
+        await browser.ResizeAsync(390, 844);
+        foreach (
+            var (page, text) in new[]
+            {
+                ("silos?name=s3", "Safety"),
+                ("groups", "shop/0"),
+                ("groups?id=shop/1", "Down"),
+                ("jobs", "No job"),
+                ("autopilot", "Events"),
+                ("reminders", "No reminder"),
+                ("states", "till"),
+                ("", "degraded"),
+            }
+        )
+        {
+            await OpenAsync(browser, page, text);
+            Assert.Equal(
+                (page, 0),
+                (
+                    page,
+                    (int)
+                        (
+                            await browser.EvaluateAsync(
+                                "return document.documentElement.scrollWidth - document.documentElement.clientWidth"
+                            )
+                        )!
+                )
+            );
+        }
+
+        await KeepAsync(browser, "console-phone.png");
+        Assert.Empty(await browser.ConsoleErrorsAsync());
+    }
+
+    private static async Task BrowseStatesAsync(Browser browser, AdminScene scene)
+    {
+        await OpenAsync(browser, "states?type=till", "till");
+        await browser.PressAsync("a.key", Enter);
+        await WaitAsync(browser, "pre", $"{long.MaxValue}");
+
+        await OpenAsync(browser, "states", Markup);
+        await browser.TypeAsync("input[type=search]", "<img");
+        await Until.AsyncTrue(() => CountAsync(browser, "tbody tr"), rows => rows == 1);
+        await browser.PressAsync("a.key", Enter);
+        await WaitAsync(browser, "pre", "<img src=x");
+        await browser.PressAsync("button.risky", Enter);
+        await WaitAsync(browser, "dialog", Markup);
+        Assert.Equal(0, await CountAsync(browser, "main img, dialog img, dialog button.danger:enabled"));
+        await browser.TypeAsync("dialog input", "clear" + Enter);
+        await WaitAsync(browser, "main", "No state matches");
+        await scene.ExpectAsync("state list basket", 0, "No state matches");
+    }
+
+    private static async Task MoveLeaderAsync(Browser browser, AdminScene scene)
+    {
+        await OpenAsync(browser, "groups", "1 to 50 of 62");
+        await browser.TypeAsync("input[type=search]", "shop/17");
+        await Until.AsyncTrue(() => CountAsync(browser, "tbody tr"), rows => rows == 1);
+        await browser.PressAsync("tbody a", Enter);
+        await WaitAsync(browser, "main", "Make leader");
+        var before = (await scene.Silos.Management(0).GetGroupAsync("shop", 17)).Leader;
+        await browser.PressAsync("tbody button.plain", Enter);
+        await browser.PressAsync("dialog button.primary", Enter);
+        await WaitAsync(browser, "#toast", "Done");
+        Assert.NotEqual(before, (await scene.Silos.Management(0).GetGroupAsync("shop", 17)).Leader);
+    }
+
+    private static async Task OpenAsync(Browser browser, string page, string text)
+    {
+        // Empties the page first, so that the wait cannot end on the previous one.
+        await browser.EvaluateAsync($"document.querySelector('main').replaceChildren(); location.hash = '#/{page}'");
+        await WaitAsync(browser, "main", text);
+    }
+
+    private static Task WaitAsync(Browser browser, string selector, string text) =>
+        Until.AsyncTrue(() => browser.TextAsync(selector), found => found.Contains(text, StringComparison.Ordinal));
+
+    private static async Task<int> CountAsync(Browser browser, string selector) =>
+        (int)(await browser.EvaluateAsync($"return document.querySelectorAll('{selector}').length"))!;
+
+    private static async Task KeepAsync(Browser browser, string name)
+    {
+        Directory.CreateDirectory(Artifacts);
+        await File.WriteAllBytesAsync(Path.Combine(Artifacts, name), await browser.ScreenshotAsync());
+    }
+}
