@@ -4,6 +4,8 @@ using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Connections;
+using Orleans.Configuration;
+using Orleans.Raft;
 using Orleans.Runtime;
 
 namespace KeyValueStore;
@@ -13,6 +15,7 @@ internal static class Program
 {
     private const int BadUsage = 2;
     private const string LogVariable = "KEYVALUESTORE_LOG";
+    private const string TokenVariable = "KEYVALUESTORE_ADMIN_TOKEN";
     private static readonly TimeSpan MaxStopTime = TimeSpan.FromSeconds(8);
     private static readonly TimeSpan WaitingInterval = TimeSpan.FromSeconds(8);
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(1);
@@ -41,18 +44,28 @@ internal static class Program
             }
         }
 
-        using var metrics = new Metrics();
+        using var metrics = new RaftPrometheusExporter();
         var log = new PlainLog(Console.Error, TimeProvider.System);
         var cluster = new SiloCluster(options, metrics, log);
         var client = new KeyValueClient(cluster);
-        await using var web = BuildWeb(options, log, logger => new HttpApi(cluster, client, metrics, logger));
+        await using var web = BuildWeb(options, log);
         try
         {
+            web.MapWhen(HttpApi.IsForConsole, console =>
+                console.UseRouting().UseEndpoints(routes => routes.MapRaftAdmin(HttpApi.ConsolePath, cluster.AnySilo))
+            );
+            web.Run(
+                new HttpApi(cluster, client, metrics, web.Services.GetRequiredService<ILogger<HttpApi>>()).HandleAsync
+            );
             await web.StartAsync();
         }
         catch (IOException exception) when (exception.InnerException is AddressInUseException)
         {
             return Refuse($"{options.Urls} is in use. Another address: --urls URL.");
+        }
+        catch (OrleansConfigurationException exception)
+        {
+            return Refuse($"{TokenVariable} is invalid. {exception.Message}");
         }
 
         return await RunAsync(options, cluster, client, web, log);
@@ -192,7 +205,7 @@ internal static class Program
         }
     }
 
-    private static WebApplication BuildWeb(CommandLine options, PlainLog log, Func<ILogger<HttpApi>, HttpApi> api)
+    private static WebApplication BuildWeb(CommandLine options, PlainLog log)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         ConfigureLogging(builder.Logging, log);
@@ -205,9 +218,11 @@ internal static class Program
                 kestrel.ConfigureEndpointDefaults(NulKeys.Allow);
             });
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
-        var web = builder.Build();
-        web.Run(api(web.Services.GetRequiredService<ILogger<HttpApi>>()).HandleAsync);
-        return web;
+        builder.Services.AddRoutingCore();
+        builder.Services.Configure<RaftAdminOptions>(admin =>
+            admin.Token = Environment.GetEnvironmentVariable(TokenVariable)
+        );
+        return builder.Build();
     }
 
     /// <summary>A file that can't be read is no reason to stop the silos.</summary>
@@ -277,6 +292,7 @@ internal static class Program
     private static string Greeting(CommandLine options) =>
         $"""
             {Silos(options)} Data in {Path.GetFullPath(options.Data)}; the picture is at {options.Urls}/. Ctrl-C stops.
+              the console: {options.Urls}{HttpApi.ConsolePath}
               curl -X PUT --data 'hello' {options.Urls}/kv/greeting
               curl -i {options.Urls}/kv/greeting
               curl {options.Urls}/export

@@ -1,12 +1,13 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Raft;
 
 namespace KeyValueStore;
 
 /// <summary>
 /// The silos of this process, each with its own folder of data. One can be stopped and started while the others go on.
 /// </summary>
-internal sealed class SiloCluster(CommandLine options, Metrics metrics, PlainLog log)
+internal sealed class SiloCluster(CommandLine options, RaftPrometheusExporter metrics, PlainLog log)
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(7);
     private static readonly TimeSpan AbandonTimeout = TimeSpan.FromSeconds(2);

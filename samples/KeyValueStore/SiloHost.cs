@@ -41,7 +41,6 @@ internal static class SiloHost
                 listenOnAnyHostAddress: !node.IsLoopback
             );
             orleans.Configure<ClusterMembershipOptions>(DetectFailuresQuickly);
-            orleans.Configure<SiloConnectionOptions>(SilentConnections.Close);
             orleans.UseRaftClustering(clustering =>
             {
                 clustering.Voters = options.Voters.ToDictionary(
@@ -54,7 +53,11 @@ internal static class SiloHost
             {
                 raft.InitialSilos = [.. options.Founders.Select(founder => founder.Name)];
                 raft.DataDirectory = data;
+
+                // A little less than the three missed probes after which a silo is declared dead.
+                raft.SilentConnectionTimeout = TimeSpan.FromSeconds(2.5);
             });
+            orleans.AddRaftAdmin();
 
             // A deleted key leaves nothing behind.
             orleans.AddRaftGrainStorage(Provider, storage => storage.DeleteStateOnClear = true);

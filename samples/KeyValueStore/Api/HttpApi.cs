@@ -1,6 +1,7 @@
 using System.Text;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
+using Orleans.Raft;
 
 namespace KeyValueStore;
 
@@ -11,13 +12,19 @@ namespace KeyValueStore;
 internal sealed partial class HttpApi(
     SiloCluster cluster,
     KeyValueClient client,
-    Metrics metrics,
+    RaftPrometheusExporter metrics,
     ILogger<HttpApi> logger
 )
 {
     public const int MaxValueBytes = 1024 * 1024;
 
+    public const string ConsolePath = "/admin";
+
     private const string KeyPrefix = "/kv/";
+
+    /// <summary>Whether a request is for the console or its API, which the library serves.</summary>
+    public static bool IsForConsole(HttpContext context) =>
+        $"{Target(context).Path}/".StartsWith($"{ConsolePath}/", StringComparison.Ordinal);
 
     public async Task HandleAsync(HttpContext context)
     {
@@ -85,7 +92,7 @@ internal sealed partial class HttpApi(
                 return Only(context, HttpMethods.Get, () => HealthAsync(context, path["/health/".Length..]));
             case "/metrics":
                 return Only(context, HttpMethods.Get, () =>
-                    TextAsync(context, 200, metrics.Write(), "text/plain; version=0.0.4; charset=utf-8")
+                    TextAsync(context, 200, metrics.Write(), RaftPrometheusExporter.ContentType)
                 );
         }
 

@@ -143,6 +143,15 @@ public sealed class RaftOptions
     /// <value>True.</value>
     public bool AllowClientManagement { get; set; } = true;
 
+    /// <summary>
+    /// Closes a connection to another silo on which nothing has arrived for this long. Without it, calls to a silo that
+    /// is paused or cut off can wait for their whole response timeout, even after that silo has been declared dead.
+    /// Choose a little less than the time in which a silo is declared dead, and more than twice
+    /// <c>ClusterMembershipOptions.ProbeTimeout</c>. An idle connection is closed too, and opened again when needed.
+    /// </summary>
+    /// <value>Null, which closes no connection; 1 s to 1 hour.</value>
+    public TimeSpan? SilentConnectionTimeout { get; set; }
+
     /// <summary>Length of a tick, in which election timeouts and heartbeats are counted.</summary>
     /// <value>50 ms; 10 ms to 10 s.</value>
     public TimeSpan TickInterval { get; set; } = DefaultTickInterval;

@@ -22,6 +22,7 @@ internal sealed class RaftOptionsValidator(
         Range(value.HeartbeatTicks, 1, 1000);
         Range(value.ElectionTicks, (2 * value.HeartbeatTicks) + 1, 10_000);
         Range(value.RequestTimeout, TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5));
+        Range(value.SilentConnectionTimeout, TimeSpan.FromSeconds(1), TimeSpan.FromHours(1));
         Range(value.MaxEntryBytes, 1 << 10, 16 << 20);
         Range(value.LaneWindowBytes, 2 * value.MaxEntryBytes, 1 << 30);
         Range(value.MaxInflightAppends, 1, 65_536);

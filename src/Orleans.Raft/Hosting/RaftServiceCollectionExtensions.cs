@@ -49,6 +49,7 @@ public static class RaftServiceCollectionExtensions
             provider.GetRequiredService<RaftHost>()
         );
         services.AddPortGuard();
+        services.AddSingleton<IConfigureOptions<SiloConnectionOptions>, SilentConnections>();
         services.AddSingleton<SiloDirectory>();
         services.AddSingleton<ClientGuard>();
         services.AddSingleton<RaftEndpointClient>();

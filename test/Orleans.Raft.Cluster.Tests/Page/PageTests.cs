@@ -25,7 +25,7 @@ public sealed class PageTests : IDisposable
         await using var browser = await Browser.StartAsync();
         await using var sample = await SampleProcess.StartAsync(_data);
         await browser.OpenAsync(sample.Client.BaseAddress!);
-        await WaitForTextAsync(browser, "#status", "each has a leader");
+        await WaitForTextAsync(browser, "#status", "3 of 3 silos");
 
         await browser.TypeAsync("#key", "from/a browser");
         await browser.TypeAsync("#value", "typed, then Enter" + Enter);
@@ -36,7 +36,7 @@ public sealed class PageTests : IDisposable
 
         await browser.PressAsync("#silo-n2 button", Enter);
         await WaitForTextAsync(browser, "#silo-n2 .state", "stopped");
-        await WaitForTextAsync(browser, "#status", "each has a leader");
+        await WaitForTextAsync(browser, "#status", "2 of 3 silos");
         await browser.TypeAsync("#value", "without n2" + Enter);
         await WaitForTextAsync(browser, "#answer", "stored on a majority");
         await browser.ClickAsync("#get");
@@ -46,16 +46,6 @@ public sealed class PageTests : IDisposable
         await browser.PressAsync("#silo-n2 button", Enter);
         await WaitForTextAsync(browser, "#silo-n2 .state", "active");
         Assert.Empty(await browser.ConsoleErrorsAsync());
-        await Until.AsyncTrue(
-            async () =>
-            {
-                // A replica that has just come back may refuse to lead once or twice.
-                await browser.EvaluateAsync("document.querySelector('button[aria-label^=\"raft/1 on n2\"]').click()");
-                return await browser.TextAsync("#groups tr:nth-child(3) td");
-            },
-            leader => leader == "n2"
-        );
-        Assert.Equal("raft/1", await browser.TextAsync("#groups tr:nth-child(3) th"));
         await KeepAsync(browser, "page.png");
 
         await browser.ResizeAsync(PhoneWidth, 844);
@@ -64,6 +54,11 @@ public sealed class PageTests : IDisposable
         );
         Assert.Equal(0, overflow!.GetValue<int>());
         await KeepAsync(browser, "page-phone.png");
+
+        await browser.OpenAsync(new Uri(sample.Client.BaseAddress!, "/admin"));
+        await WaitForTextAsync(browser, "#verdict", "is healthy");
+        await browser.ClickAsync("nav a[href='#/silos']");
+        await WaitForTextAsync(browser, "main section:last-child", "Replace…");
     }
 
     private static Task WaitForTextAsync(Browser browser, string selector, string text) =>

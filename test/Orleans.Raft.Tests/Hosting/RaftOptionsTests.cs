@@ -67,6 +67,7 @@ public sealed class RaftOptionsTests
             ["MovesPerSilo"] = "24",
             ["InMemory"] = "true",
             ["AllowClientManagement"] = "false",
+            ["SilentConnectionTimeout"] = "00:00:02.5000000",
             ["TickInterval"] = "00:00:00.1",
             ["ElectionTicks"] = "30",
             ["HeartbeatTicks"] = "3",

@@ -1,37 +1,43 @@
 using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 
-namespace KeyValueStore;
+namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Hangs up on silos that say nothing. Orleans breaks off the requests to a silo when that is declared dead, but keeps
-/// the connection for ten seconds more and sends on it whatever comes after that moment: a request, or the registration
-/// of a key's new place, which then waits for half a minute. A paused silo's connections are open and silent; they are
-/// closed a moment before it is declared dead, so that nothing can be sent there.
+/// Closes connections between silos on which nothing arrives, if <see cref="RaftOptions.SilentConnectionTimeout"/> is
+/// set. Orleans fails the pending requests to a silo when that silo is declared dead. But it keeps the connection for
+/// ten more seconds, and sends later requests on it, which then wait for their response timeout. A paused or
+/// unreachable silo's connections are open and silent. If they are closed shortly before it is declared dead, nothing
+/// can be sent on them.
 /// </summary>
-internal static class SilentConnections
+internal sealed class SilentConnections(IOptions<RaftOptions> raft, TimeProvider time)
+    : IConfigureOptions<SiloConnectionOptions>
 {
-    // Silos probe each other every second and Raft beats more often. Counted in turns of a timer, so that a pause of
-    // this process itself is not held against the others.
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
+    // Silence is counted in ticks of a timer, so that a pause of this process is not blamed on the other silos.
     private const int MaxSilentIntervals = 5;
 
-    /// <summary>Watches all connections between silos.</summary>
-    public static void Close(SiloConnectionOptions options)
+    /// <inheritdoc/>
+    public void Configure(SiloConnectionOptions options)
     {
-        options.ConfigureSiloOutboundConnection(builder => builder.Use(Watch));
-        options.ConfigureSiloInboundConnection(builder => builder.Use(Watch));
+        if (raft.Value.SilentConnectionTimeout is { } timeout)
+        {
+            options.ConfigureSiloOutboundConnection(builder => builder.Use(next => Watch(next, timeout)));
+            options.ConfigureSiloInboundConnection(builder => builder.Use(next => Watch(next, timeout)));
+        }
     }
 
-    private static ConnectionDelegate Watch(ConnectionDelegate next) =>
+    /// <summary>Wraps the handler of a connection.</summary>
+    public ConnectionDelegate Watch(ConnectionDelegate next, TimeSpan timeout) =>
         async connection =>
         {
             var transport = connection.Transport;
             var input = new HearingReader(transport.Input);
             connection.Transport = new Duplex(input, transport.Output);
             using var closed = new CancellationTokenSource();
-            var watching = WatchAsync(connection, input, closed.Token);
+            var watching = WatchAsync(connection, input, timeout, closed.Token);
             try
             {
                 await next(connection);
@@ -44,9 +50,14 @@ internal static class SilentConnections
             }
         };
 
-    private static async Task WatchAsync(ConnectionContext connection, HearingReader input, CancellationToken closed)
+    private async Task WatchAsync(
+        ConnectionContext connection,
+        HearingReader input,
+        TimeSpan timeout,
+        CancellationToken closed
+    )
     {
-        using var timer = new PeriodicTimer(Interval);
+        using var timer = new PeriodicTimer(timeout / MaxSilentIntervals, time);
         for (var silent = 0; silent < MaxSilentIntervals; silent = input.HasHeard() ? 0 : silent + 1)
         {
             try
@@ -59,17 +70,21 @@ internal static class SilentConnections
             }
         }
 
-        connection.Abort(new ConnectionAbortedException("The other silo said nothing for too long."));
+        connection.Abort(
+            new ConnectionAbortedException(
+                $"The other silo sent nothing for RaftOptions.SilentConnectionTimeout, {timeout}."
+            )
+        );
     }
 
     private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 
-    /// <summary>Passes everything on, and remembers that there was something.</summary>
+    /// <summary>Passes all data on, and remembers that some has arrived.</summary>
     private sealed class HearingReader(PipeReader inner) : PipeReader
     {
         private int _hasHeard;
 
-        /// <summary>Whether anything came since it was asked last.</summary>
+        /// <summary>Whether data has arrived since the last call.</summary>
         public bool HasHeard() => Interlocked.Exchange(ref _hasHeard, 0) != 0;
 
         public override bool TryRead(out ReadResult result)
@@ -83,6 +98,8 @@ internal static class SilentConnections
             return hasRead;
         }
 
+        // Pooled, because this runs for every batch of messages.
+        [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
         public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
         {
             var result = await inner.ReadAsync(cancellationToken);
