@@ -41,7 +41,9 @@ internal static class MembershipPlanner
             .Select(replica => replica.Replica)
             .Concat(placement.Removed)
             .ToImmutableSortedSet();
-        var step = Grow(status, stay, over, partial) ?? Shrink(status, stay, over, partial);
+        var step = GrowFromOne(status, stay, partial)
+            ?? Grow(status, stay, over, partial)
+            ?? Shrink(status, stay, over, partial);
         if (step is not null)
         {
             return step;
@@ -79,6 +81,38 @@ internal static class MembershipPlanner
             .SelectMany(report => report.Learners)
             .Except(reports.Select(report => report.Replica));
         return [.. partial.Union(silent).Select(replica => new ReplicaId(replica))];
+    }
+
+    // Two voters need each other, so a single voter gets two more in one joint change. A learner that is silent is not
+    // waited for: a second voter is then the only way to have acknowledged writes on two disks.
+    private static MembershipStep? GrowFromOne(
+        RaftStatus status,
+        ImmutableSortedSet<ReplicaId> stay,
+        ImmutableArray<ReplicaId> partial
+    )
+    {
+        var conf = status.ConfState;
+        if (conf.Voters.Length > 1 || stay.Count < 3 || !stay.IsSupersetOf(conf.Voters.Concat(conf.Learners)))
+        {
+            return null;
+        }
+
+        var answering = conf.Learners.Where(learner => !IsSilent(status, learner)).ToArray();
+        if (answering.Length < 2)
+        {
+            return stay.FirstOrDefault(replica => !IsIn(conf, replica)) is { IsNone: false } missing
+                ? Of($"adds {missing} as a learner", new ConfChangeSingle(ConfChangeType.AddLearnerNode, missing))
+                : null;
+        }
+
+        return answering.Where(learner => HasCaughtUp(status, learner)).ToArray() is [var one, var other, ..]
+            ? AwaitPayloads(partial, replica => replica == one || replica == other || replica == status.Id)
+                ?? Of(
+                    $"makes {one} and {other} voters",
+                    new ConfChangeSingle(ConfChangeType.AddNode, one),
+                    new ConfChangeSingle(ConfChangeType.AddNode, other)
+                )
+            : MembershipStep.Wait("waits for two learners to catch up");
     }
 
     private static MembershipStep? Grow(

@@ -24,6 +24,16 @@ public sealed class MembershipPlannerTests
     }
 
     [Fact]
+    public void A_single_voter_gets_two_more_in_one_change_unless_one_of_them_is_silent()
+    {
+        var placement = Placement("1 2 3");
+        Assert.Equal("~3", Step("1* ~2", placement));
+        Assert.Equal("waits for 3 to fetch what its snapshot did not bring", Step("1* ~2 ~3", placement, 3));
+        Assert.Equal("+2 +3", Step("1* ~2 ~3", placement));
+        Assert.Equal("+2", Step("1* ~2 ~3!", placement));
+    }
+
+    [Fact]
     public void Nobody_is_replaced_while_one_that_stays_fetches_payloads_which_log_and_snapshot_do_not_bring()
     {
         // 1, 2 and 3 go one after the other: 4 and 5 would vote with nothing to show, and the payloads would go with 3.
