@@ -33,6 +33,9 @@ internal static class Departures
             .Silos.Values.Where(static other => other.Report?.Facts is { IsInService: true, Vote.IsWorking: true })
             .Select(static other => other.Report!.Facts.Vote.Name)
             .Concat(voters.Where(runsWithoutRaft))
+            .Concat(
+                seen.Silos.Where(static other => IsOlderAndReady(other.Value.Report)).Select(static other => other.Key)
+            )
             .Intersect(voters, StringComparer.OrdinalIgnoreCase)
             .Count(voter => !voter.Equals(own, StringComparison.OrdinalIgnoreCase));
         if (voters.Contains(own, StringComparer.OrdinalIgnoreCase) && working <= voters.Length / 2)
@@ -83,6 +86,9 @@ internal static class Departures
                 && others.Count(static one => !one.Placed.IsLeaving) + coming <= group.Staying.Length / 2
             );
     }
+
+    // Older binaries don't report on their voter, and a rolling upgrade must be able to go on.
+    private static bool IsOlderAndReady(SiloReport? report) => report is { Facts: null, Waits.Length: 0 };
 
     // The voters by the report of a working one if possible, and the silo's name among them.
     private static (string[] Voters, string Own) FindVoters(Observations seen, string silo)

@@ -57,13 +57,17 @@ internal sealed record Observations(IReadOnlyDictionary<string, SiloObservation>
     public SiloObservation this[string silo] => Silos.GetValueOrDefault(silo) ?? SiloObservation.None;
 
     /// <summary>
-    /// Whether a majority of the silos that have replicas has answered, not counting the dead. Without one, it is more
-    /// likely the observer that is cut off (docs/safety.md#autopilot).
+    /// Whether the holders and silos with replicas that have answered outnumber the silent silos that have replicas and
+    /// are not dead. If not, it is more likely the observer that is cut off (docs/safety.md#autopilot).
     /// </summary>
     public bool HasMajority(Catalog catalog, IReadOnlySet<string> occupied)
     {
         var counted = catalog
-            .Silos.Where(silo => occupied.Contains(silo.Silo) && (!silo.IsDead || this[silo.Silo].Report is not null))
+            .Silos.Where(silo =>
+                this[silo.Silo].Report is null
+                    ? occupied.Contains(silo.Silo) && !silo.IsDead
+                    : occupied.Contains(silo.Silo) || Holders.Includes(silo)
+            )
             .ToArray();
         return counted.Count(silo => this[silo.Silo].Report is not null) > counted.Length / 2;
     }

@@ -94,12 +94,12 @@ internal sealed class PlannedGroup
     /// <summary>It may get a step that is not needed: it is not placed by hand, and all its replicas work.</summary>
     public bool IsAtEase => IsOpen && !IsMoving && !Placement.IsPinned && Working == Replicas.Length;
 
-    /// <summary>Whether a silo has a replica, leaving or not.</summary>
+    /// <summary>Whether a silo has a replica, leaving or not. One in a data directory that it has lost does not count.</summary>
     public bool IsOn(PlannedSilo silo)
     {
         foreach (var replica in Replicas)
         {
-            if (replica.Silo == silo)
+            if (replica.Silo == silo && replica.Placed.Store == silo.Binding.Store)
             {
                 return true;
             }

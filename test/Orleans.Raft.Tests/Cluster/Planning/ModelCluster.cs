@@ -388,7 +388,7 @@ internal sealed class ModelCluster
             // Only a copy that was never made, or one beyond the factor, goes without a successor.
             var factor =
                 old.Group == CatalogGroups.MetaId
-                    ? 3
+                    ? (step.Kind is StepKind.Drain ? _factors.Values.Max() : 3)
                     : Catalog.TargetOf(old.Group.Name)?.Factor ?? _factors[old.Group.Name];
             Assert.True(
                 next.Staying().Count() >= old.Staying().Count()

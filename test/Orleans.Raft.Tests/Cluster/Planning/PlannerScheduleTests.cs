@@ -445,6 +445,7 @@ public sealed class PlannerScheduleTests
         cluster.Add();
         cluster.Settle();
         cluster.AssertWhole(Orders, 1);
+        Assert.Empty(cluster.Moves);
         Assert.Contains("Start a third holder", cluster.Obstacles, StringComparison.Ordinal);
         Enumerable.Range(0, 4).ToList().ForEach(_ => cluster.Add());
         foreach (var factor in (int[])[3, 5, 3, 1, 2])
@@ -455,6 +456,79 @@ public sealed class PlannerScheduleTests
             cluster.AssertWhole("$meta", Math.Max(3, factor));
             cluster.AssertEven(Orders);
         }
+    }
+
+    [Fact]
+    public void When_half_of_the_silos_are_lost_new_holders_let_the_groups_with_a_majority_be_repaired()
+    {
+        var cluster = Resting(4);
+        cluster.Stop("s2", "s3");
+        cluster.Add();
+        cluster.Add();
+        cluster.RunUntil(() => cluster.Scene["s3"].IsDead);
+        cluster.Run(DeadAfter);
+        cluster.AssertWhole("$meta", 3);
+    }
+
+    [Fact]
+    public void A_silo_that_returns_empty_takes_the_copy_of_a_repair_whose_target_has_died()
+    {
+        var cluster = Resting(3);
+        cluster.Stop("s2");
+        cluster.HoldsCopies = true;
+        cluster.Add();
+        cluster.RunUntil(() => cluster.Moves.Any());
+        cluster.Stop("s3");
+        cluster.Start("s2", isWiped: true);
+        cluster.HoldsCopies = false;
+        cluster.Settle();
+        cluster.AssertWhole(Orders, 3);
+        cluster.AssertWhole("$meta", 3);
+    }
+
+    [Fact]
+    public void A_drain_goes_by_the_configured_factor_before_the_catalog_has_it()
+    {
+        var cluster = new ModelCluster(seed: 3, 1);
+        cluster.Create(Orders, 4, 3);
+        cluster["s0"].Mode = AutopilotMode.Advise;
+        foreach (var silo in (string[])[cluster.Add().Name, cluster.Add().Name])
+        {
+            var changes = ClusterPlanner.Admit(cluster.Catalog, silo, static _ => 3, Raft.Hosting.RaftErrors.Instance);
+            cluster.Scene.Do(changes.Select(static change => new CatalogStep.Move(change)));
+        }
+
+        cluster.Settle();
+        cluster["s0"].Mode = AutopilotMode.On;
+        cluster.Start("s0");
+        cluster.Drain("s2");
+        cluster.Settle();
+        Assert.Empty(cluster.Moves);
+    }
+
+    [Fact]
+    public void With_a_factor_of_one_a_cluster_is_drained_down_to_one_silo()
+    {
+        var cluster = Resting(3, factor: 1);
+        cluster.Drain("s0");
+        cluster.Drain("s1");
+        cluster.Settle();
+        Assert.Equal((0, 0), (cluster.LoadOf("s0"), cluster.LoadOf("s1")));
+    }
+
+    [Fact]
+    public void A_silo_can_stop_while_the_other_voters_run_older_binaries()
+    {
+        var cluster = Resting(3);
+        cluster["s1"].Level = cluster["s2"].Level = FeatureLevels.Holders;
+        var seen = cluster.Observe();
+        seen["s0"].Report!.Facts.Vote = new()
+        {
+            Name = "s0",
+            Voters = { "s0", "s1", "s2" },
+            IsWorking = true,
+        };
+        Assert.Empty(Departures.WhyNotStop(cluster.Catalog, seen, "s0", static _ => false));
     }
 
     [Fact]

@@ -29,7 +29,7 @@ internal static class BalanceRule
     {
         // For each silo the groups that it could give away: first those that it does not lead, then the smallest.
         private readonly ILookup<PlannedSilo, PlannedGroup> _offered = groups
-            .Where(group => group.IsAtEase && group.Staying.Length <= draft.FactorOf(group))
+            .Where(group => group.IsAtEase && group.Staying.Length == draft.FactorOf(group))
             .SelectMany(static group => group.Staying.Select(silo => (Silo: silo, Group: group)))
             .OrderBy(static one => (one.Silo == one.Group.Leader, one.Group.Bytes))
             .ToLookup(static one => one.Silo, static one => one.Group);

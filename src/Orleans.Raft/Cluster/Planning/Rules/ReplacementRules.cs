@@ -72,7 +72,7 @@ internal static class ReplacementRules
         var choice = TargetChoice.For(draft, kind, group, others);
         var isSpare =
             group.Replicas.Count(one => one.Works && !one.Placed.IsLeaving && one.Silo != silo)
-            >= draft.FactorOf(group);
+            >= CountNeeded(draft, kind, group);
 
         // Replicas that an operator has added are not given up for a silo that may return. The control group gets its
         // spare replicas back by itself.
@@ -96,5 +96,22 @@ internal static class ReplacementRules
         {
             draft.Move(kind, group, [target], [silo], reason);
         }
+    }
+
+    // The replicas that must remain if one leaves without a successor. A higher factor that is configured counts before
+    // the catalog has it. Only a drain takes the control group below three, so that a cluster can shrink to one silo.
+    private static int CountNeeded(PlanDraft draft, StepKind kind, PlannedGroup group)
+    {
+        var configured = draft
+            .Silos.Where(static silo => silo.IsHolder)
+            .SelectMany(static silo => silo.Facts?.Factors.AsEnumerable() ?? []);
+        var needed = draft
+            .Targets.Select(static target => KeyValuePair.Create(target.Family, target.Factor))
+            .Concat(configured)
+            .Where(family => group.IsControl || family.Key == group.Family)
+            .Select(static family => family.Value)
+            .DefaultIfEmpty(draft.FactorOf(group))
+            .Max();
+        return kind is StepKind.Drain ? needed : Math.Max(needed, draft.FactorOf(group));
     }
 }
