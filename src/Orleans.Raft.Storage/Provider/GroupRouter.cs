@@ -42,6 +42,20 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         return new StateLocation(slot, family.NamedGroups, key, family.Owners[slot]);
     }
 
+    /// <summary>A failed task if a request for the state would be rejected for overload; else null.</summary>
+    public Task? RejectEarly(GrainId grainId, string stateName, bool isRead) =>
+        _family is { } family
+        && factory is IGroupAdmission { IsCrowded: true } admission
+        && !grainId.IsDefault
+        && stateName is not null
+        && admission.Reject(
+            family.Owners[GrainSlot.Of(family.Rule, serviceId, providerName, grainId, stateName)],
+            isRead
+        )
+            is { } busy
+            ? Task.FromException(busy)
+            : null;
+
     /// <summary>Reads a record, from the group that owns its slot by now.</summary>
     /// <exception cref="RaftException">No group owns the slot, or the answer has an unexpected verdict.</exception>
     public async ValueTask<GrainRecord?> ReadAsync(

@@ -39,7 +39,36 @@ internal sealed partial class RaftGrainStorage(
         ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
     /// <inheritdoc/>
-    public async Task ReadStateAsync<T>(
+    public Task ReadStateAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    ) =>
+        router.RejectEarly(grainId, stateName, isRead: true)
+        ?? ReadAsync(stateName, grainId, grainState, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task WriteStateAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    ) =>
+        router.RejectEarly(grainId, stateName, isRead: false)
+        ?? WriteAsync(stateName, grainId, grainState, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task ClearStateAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    ) =>
+        router.RejectEarly(grainId, stateName, isRead: false)
+        ?? ClearAsync(stateName, grainId, grainState, cancellationToken);
+
+    private async Task ReadAsync<T>(
         string stateName,
         GrainId grainId,
         IGrainState<T> grainState,
@@ -75,8 +104,7 @@ internal sealed partial class RaftGrainStorage(
         _doubtful.Remove(grainState);
     }
 
-    /// <inheritdoc/>
-    public async Task WriteStateAsync<T>(
+    private async Task WriteAsync<T>(
         string stateName,
         GrainId grainId,
         IGrainState<T> grainState,
@@ -116,8 +144,7 @@ internal sealed partial class RaftGrainStorage(
         grainState.RecordExists = true;
     }
 
-    /// <inheritdoc/>
-    public async Task ClearStateAsync<T>(
+    private async Task ClearAsync<T>(
         string stateName,
         GrainId grainId,
         IGrainState<T> grainState,

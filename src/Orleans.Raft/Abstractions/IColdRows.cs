@@ -10,5 +10,7 @@ internal interface IColdRows
     bool IsCached(long generation, ReadOnlySpan<byte> key);
 
     /// <summary>Runs a read, which must not throw, on one of the store's threads. False if too many wait.</summary>
-    bool TryReadAside(Action read);
+    /// <param name="read">The read.</param>
+    /// <param name="isUrgent">It goes before all that are not: a committed entry waits for it.</param>
+    bool TryReadAside(Action read, bool isUrgent);
 }

@@ -24,7 +24,6 @@ internal sealed partial class RaftSilo
     private readonly CancellationTokenSource _stopping = new();
     private readonly UnstartedScheduler _unstarted = new();
     private readonly ReplicaRequests _requests;
-    private readonly Admission _admission;
     private readonly SiloGauge _gauge;
     private readonly ReplicaKeeper _keeper;
     private readonly RestoredDirectory _restored;
@@ -57,7 +56,7 @@ internal sealed partial class RaftSilo
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
         Load = new LoadWatch(settings, states, groups, Channels, Successors);
-        _admission = new Admission(Load.DebtOf);
+        Admission = new Admission(Load.DebtOf);
         Shared = ShareSettings();
         Replicas = new ReplicaFactory(
             Shared,
@@ -164,6 +163,9 @@ internal sealed partial class RaftSilo
 
     /// <summary>Measures how far the disk and the state store are behind.</summary>
     public LoadWatch Load { get; }
+
+    /// <summary>Slows callers down in an overload.</summary>
+    public Admission Admission { get; }
 
     /// <summary>Cuts logs.</summary>
     public LogCompactor Compactor { get; }
@@ -463,7 +465,7 @@ internal sealed partial class RaftSilo
         {
             var status = _store.GetStatus();
             Load.Watch(status);
-            _admission.OnTick(Load.IsAnyInDebt);
+            Admission.OnTick(Load.IsAnyInDebt);
             Disk.Watch(status);
             Compactor.OnTick(status);
             Shared.Snapshots.OnTick(status, _settings.Clock.Now);
@@ -545,7 +547,7 @@ internal sealed partial class RaftSilo
             MaxBatchBytes = _settings.MaxEntryBytes,
             MaxRequestBytes = _settings.MaxRequestBytes,
             MaxWaiting = _settings.MaxWaiting,
-            Admission = family == CatalogGroups.MetaId.Name ? null : _admission,
+            Admission = family == CatalogGroups.MetaId.Name ? null : Admission,
             EntryFormatOf = family == CatalogGroups.MetaId.Name ? MetaCodec.EntryFormatOf : null,
             FirstRequest = ReplicaFactory.RandomNumber() >> 1,
             Metrics = _settings.Metrics,

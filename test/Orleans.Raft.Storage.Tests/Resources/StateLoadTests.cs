@@ -40,7 +40,7 @@ public sealed class StateLoadTests : IDisposable
         var met = new ConcurrentBag<bool>();
         for (var read = 0; read < together.ParticipantCount; read++)
         {
-            Assert.True(readers.TryRun(() => met.Add(together.SignalAndWait(Until.Limit))));
+            Assert.True(readers.TryRun(() => met.Add(together.SignalAndWait(Until.Limit)), isUrgent: read % 2 == 0));
         }
 
         await Until.TrueAsync(() => met.Count == 50, "all reads have ended");

@@ -58,7 +58,7 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, ISta
 
     bool IColdRows.IsCached(long generation, ReadOnlySpan<byte> key) => !IsCold!(key.ToArray());
 
-    bool IColdRows.TryReadAside(Action read)
+    bool IColdRows.TryReadAside(Action read, bool isUrgent)
     {
         Aside.Enqueue(read);
         return true;

@@ -40,7 +40,7 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
     public bool IsSlow => _speed.IsSlow;
 
     /// <inheritdoc/>
-    public bool TryReadAside(Action read) => _readers.TryRun(read);
+    public bool TryReadAside(Action read, bool isUrgent) => _readers.TryRun(read, isUrgent);
 
     /// <inheritdoc/>
     public unsafe bool IsCached(long generation, ReadOnlySpan<byte> key)

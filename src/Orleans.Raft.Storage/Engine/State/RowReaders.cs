@@ -15,21 +15,25 @@ internal sealed class RowReaders
 
     private readonly object _signal = new();
     private readonly Queue<Action> _reads = new();
+    private readonly Queue<Action> _urgent = new();
     private int _threads;
     private int _idle;
 
+    private int Waiting => _reads.Count + _urgent.Count;
+
     /// <summary>Queues a read, which must not throw. False if too many wait.</summary>
-    public bool TryRun(Action read)
+    public bool TryRun(Action read, bool isUrgent)
     {
         lock (_signal)
         {
-            if (_reads.Count >= MaxWaiting)
+            var queue = isUrgent ? _urgent : _reads;
+            if (queue.Count >= MaxWaiting)
             {
                 return false;
             }
 
-            _reads.Enqueue(read);
-            if (_reads.Count <= _idle || _threads == MaxThreads)
+            queue.Enqueue(read);
+            if (Waiting <= _idle || _threads == MaxThreads)
             {
                 Monitor.Pulse(_signal);
                 return true;
@@ -54,13 +58,13 @@ internal sealed class RowReaders
     {
         lock (_signal)
         {
-            for (var isWanted = true; _reads.Count == 0 && isWanted; _idle--)
+            for (var isWanted = true; Waiting == 0 && isWanted; _idle--)
             {
                 _idle++;
                 isWanted = Monitor.Wait(_signal, IdleLimit);
             }
 
-            if (!_reads.TryDequeue(out var read))
+            if (!_urgent.TryDequeue(out var read) && !_reads.TryDequeue(out read))
             {
                 _threads--;
             }

@@ -18,6 +18,10 @@ internal static class ImportRun
 
     private const int Parallelism = 16;
 
+    // An item that is rejected as busy is offered again for a minute.
+    private const int MaxRejections = 240;
+    private static readonly TimeSpan BusyPause = TimeSpan.FromMilliseconds(250);
+
     /// <summary>Checks a caller's argument.</summary>
     public static void RequireDefined(RaftImportMode mode)
     {
@@ -43,7 +47,7 @@ internal static class ImportRun
             async (item, _) =>
             {
                 // Not the loop's token, which a failure cancels: items read before the damage must still be written.
-                var outcome = await write(item, cancellationToken);
+                var outcome = await WriteWhenAdmittedAsync(item, write, cancellationToken);
                 lock (gate)
                 {
                     counts = Add(counts with { Read = counts.Read + 1 }, outcome);
@@ -52,6 +56,25 @@ internal static class ImportRun
             }
         );
         return counts;
+    }
+
+    private static async Task<ImportOutcome> WriteWhenAdmittedAsync<T>(
+        T item,
+        Func<T, CancellationToken, Task<ImportOutcome>> write,
+        CancellationToken cancellationToken
+    )
+    {
+        for (var rejections = 0; ; rejections++)
+        {
+            try
+            {
+                return await write(item, cancellationToken);
+            }
+            catch (RaftBusyException) when (rejections < MaxRejections)
+            {
+                await Task.Delay(BusyPause, TimeProvider.System, cancellationToken);
+            }
+        }
     }
 
     private static RaftImportProgress Add(RaftImportProgress counts, ImportOutcome outcome) =>

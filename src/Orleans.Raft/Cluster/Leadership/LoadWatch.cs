@@ -36,6 +36,7 @@ internal sealed partial class LoadWatch(
     // Used by the ticker only.
     private TimeSpan _lastTick = settings.Clock.Now;
     private TimeSpan _diskWait;
+    private TimeSpan _wait;
     private TimeSpan? _stalledSince;
     private double _debt;
 
@@ -64,7 +65,9 @@ internal sealed partial class LoadWatch(
         // Both figures change gradually: callers are not jolted, and a peer learns of a wait that has just ended.
         var step = PointsPerSecond * elapsed.TotalSeconds;
         _debt = Math.Clamp(debt, _debt - step, _debt + step);
-        _diskWait = status.OldestPendingAge > _diskWait - elapsed ? status.OldestPendingAge : _diskWait - elapsed;
+        var remembered =
+            (_diskWait < 2 * settings.ElectionTimeout ? _diskWait : 2 * settings.ElectionTimeout) - elapsed;
+        _diskWait = status.OldestPendingAge > remembered ? status.OldestPendingAge : remembered;
         var isWaiting = _diskWait >= settings.ElectionTimeout / 10;
         Own = new SiloLoad((int)_debt, isWaiting ? (int)Math.Min(_diskWait.TotalMilliseconds, int.MaxValue) : 0);
 
@@ -85,6 +88,7 @@ internal sealed partial class LoadWatch(
             (wait, unapplied) = (behind.Wait > wait ? behind.Wait : wait, unapplied + behind.Bytes);
         }
 
+        _wait = wait;
         var timeout = settings.ElectionTimeout.TotalSeconds;
         return Math.Max(
             (states as IStateDebt)?.Debt ?? 0,
@@ -97,11 +101,9 @@ internal sealed partial class LoadWatch(
 
     private void HandOver(TimeSpan now)
     {
-        var count = successors.HandOverAll(
-            groups,
-            static load => load.Debt <= SiloLoad.MostDebt - SuccessorsLead,
-            "its silo's state store stalls"
-        );
+        // A store that has stopped answering is worse than any that is merely in debt.
+        var most = SiloLoad.MostDebt - (_wait >= 2 * settings.ElectionTimeout ? 1 : SuccessorsLead);
+        var count = successors.HandOverAll(groups, load => load.Debt <= most, "its silo's state store stalls");
         if (count == 0)
         {
             _policy.Postpone(now);

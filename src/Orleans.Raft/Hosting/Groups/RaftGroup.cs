@@ -70,6 +70,9 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         return await (activity is null ? operation : RaftActivities.UntilAsync(activity, operation));
     }
 
+    /// <inheritdoc cref="IGroupAdmission.Reject"/>
+    public Exception? Reject(bool isRead) => _runtime?.Client.Reject(isRead);
+
     /// <summary>Answers a query on any replica but this silo's own.</summary>
     public async Task<ReadOnlyMemory<byte>> ReadElsewhereAsync(
         ReadOnlyMemory<byte> query,
@@ -161,7 +164,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
 }
 
 /// <inheritdoc cref="IRaftGroupFactory"/>
-internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFamilyCatalog
+internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFamilyCatalog, IGroupAdmission
 {
     private readonly ConcurrentDictionary<RaftGroupId, RaftGroup> _groups = new();
 
@@ -175,6 +178,12 @@ internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFami
 
     /// <inheritdoc/>
     public int FeatureLevel => host.Opened.Catalog.Current?.FeatureLevel ?? 0;
+
+    /// <inheritdoc/>
+    public bool IsCrowded => host.Opened.Admission.IsCrowded;
+
+    /// <inheritdoc/>
+    public Exception? Reject(IRaftGroup group, bool isRead) => ((RaftGroup)group).Reject(isRead);
 
     /// <inheritdoc/>
     public ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken) =>

@@ -11,70 +11,86 @@ internal sealed partial class GroupClient
     // In a crowded silo an answer is more likely late than lost, and repeats would make it later.
     private TimeSpan ResendGrace => IsCrowded ? 2 * _settings.ResendAfter : TimeSpan.Zero;
 
-    // Returns the time from which the command may be sent.
-    private TimeSpan AdmitCommand_NeedsGate(int bytes, TimeSpan now)
+    /// <summary>The error with which a request would be rejected now; null if it would be admitted.</summary>
+    public Exception? Reject(bool isRead)
     {
-        if (_waiting >= _settings.MaxWaiting)
+        lock (_gate)
         {
-            throw BusyWithCommands(
-                $"{_waiting} commands of this silo wait already; the limit is {_settings.MaxWaiting}. "
-                    + "Nothing was done; try later."
-            );
+            return isRead ? RejectRead_NeedsGate(mayYield: true) : RejectCommand_NeedsGate(_clock.Now);
         }
-
-        if (_waiting >= _tasks?.CommandBacklog.Limit && IsCrowded)
-        {
-            throw BusyWithCommands($"commands arrive faster than the group can do them. {OverloadAdvice}");
-        }
-
-        var turn = _settings.Admission?.Reserve(_routes.Members, bytes, now, _settings.Budget) ?? default;
-        if (turn.RejectedFor is { } silo)
-        {
-            throw BusyWithCommands(
-                $"commands arrive faster than the state store of silo {silo} can write them. {OverloadAdvice}"
-            );
-        }
-
-        _settings.Admission?.Count(1, bytes);
-        return turn.NotBefore;
     }
 
-    private void AdmitRead_NeedsGate()
-    {
-        var waiting = _tasks?.Reads.Count ?? 0;
-        if (waiting >= _settings.MaxWaiting)
-        {
-            throw BusyWithReads(
-                $"{waiting} reads of this silo wait already; the limit is {_settings.MaxWaiting}. Try later."
-            );
-        }
+    // Returns the time from which the command may be sent.
+    private TimeSpan AdmitCommand_NeedsGate(int bytes, TimeSpan now) =>
+        RejectCommand_NeedsGate(now) is { } busy
+            ? throw busy
+            : _settings.Admission?.Admit(_routes.Members, bytes, now, _settings.Budget) ?? default;
 
-        if (waiting >= _tasks?.ReadBacklog.Limit && IsCrowded)
+    // The pages of a series are exempt from the backlog: they are few, and a rejected one would end its export.
+    private void AdmitRead_NeedsGate(OpenRead read)
+    {
+        if (RejectRead_NeedsGate(mayYield: !read.IsPage) is { } busy)
         {
-            throw BusyWithReads($"reads arrive faster than the group can answer them. {OverloadAdvice}");
+            throw busy;
         }
 
         _settings.Admission?.Count(1, 0);
+    }
+
+    private Exception? RejectCommand_NeedsGate(TimeSpan now)
+    {
+        var reason =
+            _waiting >= _settings.MaxWaiting
+                ? $"{_waiting} commands of this silo wait already; the limit is {_settings.MaxWaiting}. "
+                    + "Nothing was done; try later."
+            : _settings.Admission is not { IsCrowded: true } admission ? null
+            : _waiting >= _tasks?.CommandBacklog.Limit
+                ? $"commands arrive faster than the group can do them. {OverloadAdvice}"
+            : admission.WhoCannotKeepUp(_routes.Members, now, _settings.Budget) is { } silo
+                ? $"commands arrive faster than the state store of silo {silo} can write them. {OverloadAdvice}"
+            : null;
+        if (reason is null)
+        {
+            return null;
+        }
+
+        _settings.Metrics.Proposed(_group.Name, "busy", TimeSpan.Zero);
+        return Busy(reason);
+    }
+
+    private Exception? RejectRead_NeedsGate(bool mayYield)
+    {
+        var waiting = _tasks?.Reads.Count ?? 0;
+        var reason =
+            waiting >= _settings.MaxWaiting
+                ? $"{waiting} reads of this silo wait already; the limit is {_settings.MaxWaiting}. Try later."
+            : mayYield && waiting >= _tasks?.ReadBacklog.Limit && IsCrowded
+                ? $"reads arrive faster than the group can answer them. {OverloadAdvice}"
+            : null;
+        if (reason is null)
+        {
+            return null;
+        }
+
+        _settings.Metrics.Read(_group.Name, "busy", TimeSpan.Zero);
+        return Busy(reason);
     }
 
     private void MeasureCommands_NeedsGate(TimeSpan now) =>
         Tasks.CommandBacklog.OnTick(
             now,
             Tasks.ByDeadline.TryPeek(out var oldest) ? AgeOf(oldest.Deadline, now) : TimeSpan.Zero,
-            _settings.Budget
+            _settings.Budget,
+            IsOverloaded(now)
         );
 
     private TimeSpan AgeOf(TimeSpan deadline, TimeSpan now) => now - deadline + _settings.Budget;
 
-    private Exception BusyWithCommands(string reason)
-    {
-        _settings.Metrics.Proposed(_group.Name, "busy", TimeSpan.Zero);
-        return _settings.Errors.Busy($"{_group}: {reason}");
-    }
+    private bool IsOverloaded(TimeSpan now) => _settings.Admission?.IsOverloaded(now) is true;
 
-    private Exception BusyWithReads(string reason)
+    private Exception Busy(string reason)
     {
-        _settings.Metrics.Read(_group.Name, "busy", TimeSpan.Zero);
+        _settings.Admission?.OnRejected(_clock.Now);
         return _settings.Errors.Busy($"{_group}: {reason}");
     }
 }

@@ -39,7 +39,7 @@ internal sealed partial class GroupClient
         CancellationToken cancellationToken
     )
     {
-        var read = new OpenRead(query, _clock.Now + _settings.Budget) { Only = replica };
+        var read = new OpenRead(query, _clock.Now + _settings.Budget) { Only = replica, IsPage = true };
         var answer = await AnswerAsync(read, cancellationToken);
         return new ReplicaAnswer(read.By, answer);
     }
@@ -68,7 +68,7 @@ internal sealed partial class GroupClient
         lock (_gate)
         {
             RefuseIfGivenUp_NeedsGate();
-            AdmitRead_NeedsGate();
+            AdmitRead_NeedsGate(read);
             read.Request = _nextRead++;
             Tasks.Reads.Add(read.Request, read);
             Tasks.ReadsToSend.Enqueue(read);
@@ -140,6 +140,7 @@ internal sealed partial class GroupClient
                 case RefusalKind.None:
                     End_NeedsGate(read, "done");
                     Tasks.ReadBacklog.OnAnswer();
+                    _localAnswerAt = by == _routes.Local ? _clock.Now : _localAnswerAt;
                     read.By = by;
                     read.Answer.TrySetResult(answer);
                     break;
@@ -262,6 +263,9 @@ internal sealed partial class GroupClient
     private void OnReadTick_NeedsGate(TimeSpan now)
     {
         var (first, grace) = (now + _settings.Budget, ResendGrace);
+
+        // The silo's own replica gets no grace once it has stopped answering: the leader may be well.
+        var stalled = now - _localAnswerAt > _settings.ResendAfter / 2 ? _routes.Local : ReplicaId.None;
         foreach (var read in Tasks.Reads.Values)
         {
             first = read.Deadline < first ? read.Deadline : first;
@@ -276,7 +280,7 @@ internal sealed partial class GroupClient
                     )
                 );
             }
-            else if ((read.To.IsNone ? now : now - grace) >= read.SendAgainAt)
+            else if ((read.To.IsNone || read.To == stalled ? now : now - grace) >= read.SendAgainAt)
             {
                 // A leader that is slow to answer a read still leads: commands must not look for another one because of
                 // it. If there is another one, the next replica's answer names it.
@@ -287,7 +291,7 @@ internal sealed partial class GroupClient
             }
         }
 
-        Tasks.ReadBacklog.OnTick(now, AgeOf(first, now), _settings.Budget);
+        Tasks.ReadBacklog.OnTick(now, AgeOf(first, now), _settings.Budget, IsOverloaded(now));
     }
 
     private void RetryReads_NeedsGate(ReplicaId refusedBy)
@@ -338,6 +342,9 @@ internal sealed partial class GroupClient
 
         /// <summary>The only replica that can answer the read; none where any can.</summary>
         public ReplicaId Only { get; init; }
+
+        /// <summary>True for a read of a series (<see cref="IReplicaReads"/>).</summary>
+        public bool IsPage { get; init; }
 
         /// <summary>The replica that has answered it.</summary>
         public ReplicaId By { get; set; }

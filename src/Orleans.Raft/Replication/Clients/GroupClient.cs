@@ -53,6 +53,9 @@ internal sealed partial class GroupClient : IGroupClientPort
 
     private long _nextRead;
 
+    // When the silo's own replica last answered a read.
+    private TimeSpan _localAnswerAt;
+
     public GroupClient(
         RaftGroupId group,
         GroupClientSettings settings,

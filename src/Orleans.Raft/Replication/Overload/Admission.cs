@@ -37,6 +37,8 @@ internal sealed class Admission(Func<string, int?> debtOf)
     // Held commands leave with a tick, so the allowance of a tick may be used at once.
     private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(50);
 
+    private static readonly TimeSpan OverloadMemory = TimeSpan.FromSeconds(2);
+
     private readonly Lock _gate = new();
 
     // By silo in debt: when the commands that were admitted so far have used up their allowance.
@@ -44,6 +46,7 @@ internal sealed class Admission(Func<string, int?> debtOf)
     private volatile bool _hasDebt;
     private long _requests;
     private long _bytes;
+    private long _overloadedUntil;
 
     /// <summary>True while so many requests wait that new ones may be rejected.</summary>
     public bool IsCrowded =>
@@ -74,13 +77,37 @@ internal sealed class Admission(Func<string, int?> debtOf)
         _hasDebt = hasDebt;
     }
 
-    /// <summary>Decides when a command may be sent.</summary>
+    /// <summary>True while requests have been rejected lately.</summary>
+    public bool IsOverloaded(TimeSpan now) => now.Ticks < Volatile.Read(ref _overloadedUntil);
+
+    /// <summary>A request was rejected.</summary>
+    public void OnRejected(TimeSpan now) => Volatile.Write(ref _overloadedUntil, (now + OverloadMemory).Ticks);
+
+    /// <summary>The silo whose debt would hold a command for longer than a crowded silo allows; null if none.</summary>
+    /// <param name="members">The replicas of the command's group.</param>
+    /// <param name="now">The present time.</param>
+    /// <param name="budget">How long its caller waits at most.</param>
+    public string? WhoCannotKeepUp(IReadOnlyList<GroupMember> members, TimeSpan now, TimeSpan budget)
+    {
+        if (!_hasDebt || SlowestOfMajority(members) is not (Silo: { } silo, Debt: > 0))
+        {
+            return null;
+        }
+
+        lock (_gate)
+        {
+            return _paidAt.GetValueOrDefault(silo) - now > Backlog.TargetOf(budget) ? silo : null;
+        }
+    }
+
+    /// <summary>Counts a command as waiting, and returns the time from which it may be sent.</summary>
     /// <param name="members">The replicas of its group.</param>
     /// <param name="bytes">Its size.</param>
     /// <param name="now">The present time.</param>
     /// <param name="budget">How long its caller waits at most.</param>
-    public Turn Reserve(IReadOnlyList<GroupMember> members, int bytes, TimeSpan now, TimeSpan budget)
+    public TimeSpan Admit(IReadOnlyList<GroupMember> members, int bytes, TimeSpan now, TimeSpan budget)
     {
+        Count(1, bytes);
         if (!_hasDebt || SlowestOfMajority(members) is not (Silo: { } silo, Debt: > 0 and var debt))
         {
             return default;
@@ -88,16 +115,17 @@ internal sealed class Admission(Func<string, int?> debtOf)
 
         lock (_gate)
         {
+            // The command keeps half of its time for its way through the group.
+            var latest = now + (budget / 2);
             var start = _paidAt.TryGetValue(silo, out var paidAt) && paidAt > now - Burst ? paidAt : now - Burst;
-            if (start - now > Backlog.TargetOf(budget) && IsCrowded)
+            if (start >= latest)
             {
-                return new Turn(start, RejectedFor: silo);
+                return latest;
             }
 
-            // The command keeps half of its time for its way through the group.
             var end = start + TimeSpan.FromSeconds(bytes / RateOf(debt));
-            _paidAt[silo] = end < now + (budget / 2) ? end : now + (budget / 2);
-            return new Turn(start < now + (budget / 2) ? start : now + (budget / 2), RejectedFor: null);
+            _paidAt[silo] = end < latest ? end : latest;
+            return start;
         }
     }
 
@@ -109,9 +137,4 @@ internal sealed class Admission(Func<string, int?> debtOf)
             .OrderBy(static member => member.Debt)
             .Take((members.Count(static member => !member.IsLeaving) / 2) + 1)
             .LastOrDefault();
-
-    /// <summary>The decision about a command.</summary>
-    /// <param name="NotBefore">When it may be sent.</param>
-    /// <param name="RejectedFor">The silo because of whose debt it is rejected; null if it is admitted.</param>
-    public readonly record struct Turn(TimeSpan NotBefore, string? RejectedFor);
 }

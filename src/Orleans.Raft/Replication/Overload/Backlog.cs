@@ -5,11 +5,16 @@ namespace Orleans.Raft.Replication;
 /// faster than they are answered would all time out in the end, after the work for them was done. So once a queue has
 /// stood for a while, it may hold only as many requests as the group answers within a target time. The limit does not
 /// depend on what is scarce: processors, a disk or the network. A burst passes, since its queue has not stood yet.
+/// Once the silo rejects requests, the overload is certain. A long queue then only costs time and memory, so the limit
+/// falls to a quarter.
 /// </summary>
 internal sealed class Backlog
 {
     // While a group elects a leader it answers nothing, and catches up quickly afterwards.
     private const int OutageFactor = 3;
+
+    // Enough to keep a group busy, so that a low limit can't lower the rate from which the next limit is computed.
+    private const int LeastLimit = 64;
 
     private int _answers;
     private TimeSpan? _measuredAt;
@@ -36,7 +41,8 @@ internal sealed class Backlog
     /// <param name="now">The present time.</param>
     /// <param name="oldest">How long the oldest request has waited.</param>
     /// <param name="budget">The time after which a request fails.</param>
-    public void OnTick(TimeSpan now, TimeSpan oldest, TimeSpan budget)
+    /// <param name="isOverloaded">Whether the silo has rejected requests lately.</param>
+    public void OnTick(TimeSpan now, TimeSpan oldest, TimeSpan budget, bool isOverloaded)
     {
         var target = TargetOf(budget);
         var elapsed = now - (_measuredAt ??= now - oldest);
@@ -47,10 +53,17 @@ internal sealed class Backlog
             (_answers, _measuredAt, elapsed) = (0, now, TimeSpan.Zero);
         }
 
-        var time = now < _outageUntil || elapsed > target * 0.75 ? target * OutageFactor : target;
-        Limit =
-            oldest < target / 4 || _seconds == 0
-                ? int.MaxValue
-                : (int)Math.Clamp(_answered / _seconds * time.TotalSeconds, 1, int.MaxValue);
+        var time =
+            isOverloaded ? target / 4
+            : now < _outageUntil || elapsed > target * 0.75 ? target * OutageFactor
+            : target;
+
+        // Without any answer so far there is no rate, and the group gets the time for an election.
+        var unlimited =
+            _seconds == 0 ? (isOverloaded ? target / 4 : 2 * target)
+            : isOverloaded ? TimeSpan.Zero
+            : target / 4;
+        var rate = _seconds == 0 ? 0 : _answered / _seconds;
+        Limit = oldest < unlimited ? int.MaxValue : (int)Math.Clamp(rate * time.TotalSeconds, LeastLimit, int.MaxValue);
     }
 }

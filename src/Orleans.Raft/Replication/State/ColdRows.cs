@@ -83,7 +83,7 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
         var answer = new TaskCompletionSource<ReadOnlyMemory<byte>>(TaskCreationOptions.RunContinuationsAsynchronously);
         using (view)
         {
-            if (!disk.TryReadAside(Run))
+            if (!disk.TryReadAside(Run, isUrgent: false))
             {
                 throw new StateElsewhereException("too many reads wait for its disk");
             }
@@ -132,7 +132,7 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
         public void Add(byte[] key)
         {
             Interlocked.Increment(ref _open);
-            if (!disk.TryReadAside(() => Read(key)))
+            if (!disk.TryReadAside(() => Read(key), isUrgent: true))
             {
                 End();
             }
