@@ -468,7 +468,11 @@ internal sealed partial class RaftSilo
             Admission.OnTick(Load.IsAnyInDebt);
             Disk.Watch(status);
             Compactor.OnTick(status);
-            Shared.Snapshots.OnTick(status, _settings.Clock.Now);
+            Shared.Snapshots.OnTick(
+                status,
+                _settings.Clock.Now,
+                status.LiveBytes > LogBudget.TotalOf(_settings, status)
+            );
             Router.WatchSilos(Channels);
             Channels.PostTick();
             Exit.FailCallsWithoutMajority();

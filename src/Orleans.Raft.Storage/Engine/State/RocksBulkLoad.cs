@@ -138,11 +138,25 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
         private void Ingest()
         {
             Native.Instance.rocksdb_sstfilewriter_finish(_writer);
-            var options = new IngestExternalFileOptions().SetMoveFiles(true);
-            store._database.IngestExternalFiles([_file], options);
-            GC.KeepAlive(options);
+            try
+            {
+                Ingest(byLink: true);
+            }
+            catch (RocksDbException e) when (e.Message.Contains("while link file", StringComparison.Ordinal))
+            {
+                // The file system has no hard links.
+                Ingest(byLink: false);
+            }
+
             _bytes = 0;
             Dispose();
+        }
+
+        private void Ingest(bool byLink)
+        {
+            var options = new IngestExternalFileOptions().SetMoveFiles(byLink);
+            store._database.IngestExternalFiles([_file], options);
+            GC.KeepAlive(options);
         }
     }
 }

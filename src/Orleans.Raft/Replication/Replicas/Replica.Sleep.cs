@@ -176,6 +176,7 @@ internal sealed partial class Replica
 
     private void OnSiloChanged(string silo, bool isLost)
     {
+        _compaction.OnAbsence();
         var isLeaders =
             isLost
             && Node.Leader != Id

@@ -13,6 +13,9 @@ internal struct LaggingMembers
 
     private TimeSpan? _absentAt;
 
+    /// <summary>A member's silo was lost or is back. No cut may have been due while it was away.</summary>
+    public void OnAbsence(TimeSpan now) => _absentAt = now;
+
     /// <summary>The last index that may be cut without making a member need a snapshot.</summary>
     /// <param name="context">The replica.</param>
     /// <param name="members">The group's configuration.</param>

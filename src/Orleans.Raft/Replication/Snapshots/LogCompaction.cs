@@ -23,6 +23,9 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
 
     private ILogReader Log => context.Settings.Log.Reader;
 
+    /// <summary>A member's silo was lost, or is back.</summary>
+    public void OnAbsence() => _lagging.OnAbsence(context.Now);
+
     /// <summary>Entries that a saved state makes superfluous, roughly. Read from any thread.</summary>
     public long CountSuperfluous(long applied) => applied - Log.FirstIndex + 1 - context.Silo.TailEntries;
 

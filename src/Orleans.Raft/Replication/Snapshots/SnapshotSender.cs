@@ -75,7 +75,6 @@ internal sealed class SnapshotSender(ReplicaContext context)
         _turns.OnTick(status);
         foreach (var transfer in _transfers.Values.ToArray())
         {
-            transfer.Ticket?.Renew(context.Now);
             if (!status.Peers.Any(peer => peer.Id == transfer.To))
             {
                 // The replica was removed from the group.
@@ -85,6 +84,7 @@ internal sealed class SnapshotSender(ReplicaContext context)
 
             if (transfer.NextAt is not null)
             {
+                transfer.Ticket?.Renew(context.Now);
                 GoOn(transfer);
                 continue;
             }
@@ -128,9 +128,11 @@ internal sealed class SnapshotSender(ReplicaContext context)
                 return;
             }
 
+            // Only progress keeps the turn, so that a receiver that hangs does not block snapshots to others.
             var traffic = context.Silo.Snapshots;
+            transfer.Ticket!.Renew(context.Now);
             transfer.OnStored(context.Now, traffic.MaxPartBytes);
-            transfer.NextAt = traffic.Reserve(transfer.Part.Length, transfer.Ticket!.Urgency, context.Now);
+            transfer.NextAt = traffic.Reserve(transfer.Part.Length, transfer.Ticket.Urgency, context.Now);
             GoOn(transfer);
         }
     }

@@ -53,7 +53,10 @@ internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
     }
 
     /// <summary>Follows the silo's load.</summary>
-    public void OnTick(LogStoreStatus status, TimeSpan now)
+    /// <param name="status">Of its log.</param>
+    /// <param name="now">The present time.</param>
+    /// <param name="isLogTooLarge">Lifts the rate, since a transfer keeps its group's log from being cut.</param>
+    public void OnTick(LogStoreStatus status, TimeSpan now, bool isLogTooLarge = false)
     {
         Outgoing.OnTick(now);
         Incoming.OnTick(now);
@@ -65,7 +68,8 @@ internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
             {
                 var isBusy = status.LastSequence - sequence >= BusySyncsPerSecond * (now - at).TotalSeconds;
                 _rate =
-                    _isLogSlow ? (double)bytesPerSecond / SlowLogPart
+                    isLogTooLarge ? 0
+                    : _isLogSlow ? (double)bytesPerSecond / SlowLogPart
                     : isBusy ? bytesPerSecond
                     : 0;
                 (_period, _isLogSlow) = ((now, status.LastSequence), false);

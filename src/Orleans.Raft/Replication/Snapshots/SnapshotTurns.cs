@@ -122,14 +122,20 @@ internal sealed class SnapshotTurns(ReplicaContext context)
     private void Ask(ReplicaId to, Request request)
     {
         (request.AskedTick, request.AskedAt) = (context.Ticks, context.Now);
+        var former = request.Urgency;
         request.Urgency = Judge(context.Node.Status(), to, id =>
             context.Peers.TryFind(id, out var known) && context.Silo.IsAlive(known.Silo)
         );
         request.Ticket?.Renew(context.Now, request.Urgency);
-        if (context.Peers.TryFind(to, out var peer))
+        if (request.Urgency != former)
         {
             var part = new SnapshotPart(request.Id, 0, [], default, default) { Urgency = (int)request.Urgency };
-            context.TrySend(peer.Silo, to, ChannelItemKind.SnapshotPart, SnapshotCodec.Encode(part));
+            request.Body = SnapshotCodec.Encode(part);
+        }
+
+        if (context.Peers.TryFind(to, out var peer))
+        {
+            context.TrySend(peer.Silo, to, ChannelItemKind.SnapshotPart, request.Body);
         }
     }
 
@@ -138,6 +144,9 @@ internal sealed class SnapshotTurns(ReplicaContext context)
         public Guid Id { get; } = Guid.NewGuid();
 
         public SnapshotUrgency Urgency { get; set; }
+
+        // Repeats use the same bytes, by which a channel recognizes a request that it has queued already.
+        public ReadOnlyMemory<byte> Body { get; set; }
 
         // The place in this silo's queue; null until the receiver has a turn.
         public SnapshotQueue.Ticket? Ticket { get; set; }
