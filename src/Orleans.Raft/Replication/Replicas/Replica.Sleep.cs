@@ -176,7 +176,11 @@ internal sealed partial class Replica
 
     private void OnSiloChanged(string silo, bool isLost)
     {
-        _compaction.OnAbsence();
+        if (isLost)
+        {
+            _compaction.OnAbsence();
+        }
+
         var isLeaders =
             isLost
             && Node.Leader != Id

@@ -13,7 +13,7 @@ internal struct LaggingMembers
 
     private TimeSpan? _absentAt;
 
-    /// <summary>A member's silo was lost or is back. No cut may have been due while it was away.</summary>
+    /// <summary>A member's silo was lost. It may be back before the next cut is due.</summary>
     public void OnAbsence(TimeSpan now) => _absentAt = now;
 
     /// <summary>The last index that may be cut without making a member need a snapshot.</summary>

@@ -23,7 +23,7 @@ internal sealed class LogCompaction(ReplicaContext context, ReplicaState state)
 
     private ILogReader Log => context.Settings.Log.Reader;
 
-    /// <summary>A member's silo was lost, or is back.</summary>
+    /// <summary>A member's silo was lost.</summary>
     public void OnAbsence() => _lagging.OnAbsence(context.Now);
 
     /// <summary>Entries that a saved state makes superfluous, roughly. Read from any thread.</summary>
