@@ -132,6 +132,20 @@ public sealed class SpaceComesBackTests : IDisposable
         Assert.True(GarbagePolicy.AreRangesDue(TimeSpan.FromMinutes(4), files, 3 * MiB, long.MaxValue));
     }
 
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(5000, false)]
+    public void An_estimate_waits_until_writes_and_reads_have_paused_for_more_than_a_minute(int reads, bool isDue)
+    {
+        var (policy, files) = (new GarbagePolicy(32 * MiB), new StateFiles(1000 * MiB, OldRows: 1000, NewRows: 1000));
+        var verdicts = Enumerable
+            .Range(0, 24)
+            .Select(check => policy.IsDue(TimeSpan.FromSeconds(5 * check), files, 0, 0, long.MaxValue, 0, reads))
+            .ToArray();
+        Assert.DoesNotContain(true, verdicts[..12]);
+        Assert.Equal(isDue, verdicts[^1]);
+    }
+
     [Fact]
     public void An_estimate_that_stays_wrong_leads_to_few_compactions_in_a_day()
     {

@@ -11,7 +11,8 @@ internal readonly record struct StateFiles(long Bytes, long OldRows, long NewRow
 /// hardly make it grow, so the rows that they hide would stay on the disk until much else is written. A compaction is
 /// due when a quarter of the files is believed to be garbage and the store is calm. Replicas report the bytes that their
 /// commands free. For what they can't report, such as deletions before a restart, the number of newer rows gives an
-/// estimate. It is used only while the store is quiet, and less and less often where it proves wrong.
+/// estimate. It is used only after the store has been quiet for a while, and less and less often where it proves wrong:
+/// new states look the same as overwritten ones.
 /// </summary>
 /// <param name="leastBytes">Less garbage than this is left alone.</param>
 internal sealed class GarbagePolicy(long leastBytes)
@@ -24,6 +25,10 @@ internal sealed class GarbagePolicy(long leastBytes)
     // Below this it is quiet. Callers can keep a calm store's processors busy.
     private const long QuietBytes = 1 << 20;
 
+    // A quiet store also has few reads, and has stayed so for some checks: a compaction outlasts a pause in the load.
+    private const int QuietReads = 1000;
+    private const int QuietChecks = 18;
+
     // Compactions take at most about a tenth of the time.
     private const int RestFactor = 10;
 
@@ -32,6 +37,7 @@ internal sealed class GarbagePolicy(long leastBytes)
     private static readonly TimeSpan LongestDelay = TimeSpan.FromMinutes(4);
 
     private long _freed;
+    private int _quietChecks;
     private TimeSpan _restUntil;
     private TimeSpan _doubt;
     private TimeSpan _doubtUntil;
@@ -54,11 +60,21 @@ internal sealed class GarbagePolicy(long leastBytes)
     /// <param name="freed">Bytes that replicas have reported as freed since the last check.</param>
     /// <param name="room">Free bytes on the volume.</param>
     /// <param name="stepBytes">Room that the smallest step of a compaction needs before it deletes its input.</param>
-    public bool IsDue(TimeSpan now, StateFiles files, long written, long freed, long room, long stepBytes)
+    /// <param name="reads">Rows that were read from the database since the last check.</param>
+    public bool IsDue(
+        TimeSpan now,
+        StateFiles files,
+        long written,
+        long freed,
+        long room,
+        long stepBytes,
+        long reads = 0
+    )
     {
         _freed += freed;
+        _quietChecks = written < QuietBytes && reads < QuietReads ? Math.Min(_quietChecks + 1, QuietChecks) : 0;
         var hidden =
-            now < _doubtUntil || written >= QuietBytes
+            now < _doubtUntil || _quietChecks < QuietChecks
                 ? 0
                 : Math.Min(1, (double)files.NewRows / Math.Max(1, files.OldRows));
         var garbage = Math.Min(files.Bytes, Math.Max(_freed, (long)(files.Bytes * hidden)));

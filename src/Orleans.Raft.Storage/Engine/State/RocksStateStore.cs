@@ -284,6 +284,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
             var began = Stopwatch.GetTimestamp();
             var value = _database.Get(whole, null, options);
             _speed.OnRead(began);
+            _reclaimer.OnRead();
             return value;
         }
         catch (RocksDbException e)

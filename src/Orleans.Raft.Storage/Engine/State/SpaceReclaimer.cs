@@ -30,6 +30,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
     private TimeSpan _deletedSince;
     private long _written;
     private long _freed;
+    private long _reads;
     private bool _isStopped;
     private bool _isWorking;
 
@@ -45,6 +46,9 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
             Interlocked.Add(ref _freed, bytes);
         }
     }
+
+    /// <summary>A row was read from the database. From any thread.</summary>
+    public void OnRead() => Interlocked.Increment(ref _reads);
 
     /// <summary>Changes are in the database.</summary>
     public void OnWritten(List<TakenRows> taken)
@@ -126,7 +130,8 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, UseGate gate
     {
         var (start, files) = (_clock.Elapsed, ReadFiles());
         var (written, freed) = (Interlocked.Exchange(ref _written, 0), Interlocked.Exchange(ref _freed, 0));
-        if (_policy.IsDue(start, files, written, freed, Room, LeastFilesInStep * options.StateFileBytes))
+        var reads = Interlocked.Exchange(ref _reads, 0);
+        if (_policy.IsDue(start, files, written, freed, Room, LeastFilesInStep * options.StateFileBytes, reads))
         {
             Compact(null, null);
             _policy.OnCompacted(_clock.Elapsed, _clock.Elapsed - start, files.Bytes, ReadFiles().Bytes);
