@@ -6,7 +6,7 @@ internal interface IColdRows
     /// <summary>True while a notable part of the recent reads has waited for the disk.</summary>
     bool IsSlow { get; }
 
-    /// <summary>True if the row, or the fact that there is none, can be read without the disk.</summary>
+    /// <summary>True if the row, or the fact that there is none, is known to be readable without the disk.</summary>
     bool IsCached(long generation, ReadOnlySpan<byte> key);
 
     /// <summary>Runs a read, which must not throw, on one of the store's threads. False if too many wait.</summary>

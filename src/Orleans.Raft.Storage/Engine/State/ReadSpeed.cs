@@ -13,13 +13,19 @@ internal sealed class ReadSpeed
     private const double SlowFrom = 1.0 / 20;
     private const double QuickFrom = 1.0 / 100;
 
-    private static readonly TimeSpan SlowRead = TimeSpan.FromMicroseconds(200);
+    // Not a half: each row that was loaded for a command is read a second time, from the cache.
+    private const double MostlyFrom = 1.0 / 4;
+
+    private static readonly TimeSpan SlowRead = TimeSpan.FromMicroseconds(500);
 
     // A store that has just opened has nothing in its cache.
     private double _share = SlowFrom;
 
     /// <summary>True while a notable part of the recent reads was slow.</summary>
     public bool IsSlow { get; private set; } = true;
+
+    /// <summary>True while most rows have to come from the disk.</summary>
+    public bool IsMostlySlow => _share >= MostlyFrom;
 
     /// <summary>A read that began at this timestamp has ended.</summary>
     public void OnRead(long began) => Add(Stopwatch.GetElapsedTime(began));

@@ -51,6 +51,12 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
             return true;
         }
 
+        // The check costs almost as much as a read from the cache, which is wasted where most rows are not there.
+        if (_speed.IsMostlySlow)
+        {
+            return false;
+        }
+
         Span<byte> whole =
             key.Length <= ShortKey
                 ? stackalloc byte[StateKeys.PrefixSize + key.Length]
