@@ -9,14 +9,6 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
     private const int CacheTier = 1;
     private const long DebtMilliseconds = 200;
 
-    private readonly ReadOptions _cached = new ReadOptions().SetReadTier(CacheTier);
-    private readonly RowReaders _readers = new();
-    private readonly ReadSpeed _speed = new();
-    private volatile float _debt;
-
-    // When the debt is to be measured again; long.MaxValue during a measurement.
-    private long _debtDueAt;
-
     /// <inheritdoc/>
     public double Debt
     {

@@ -42,6 +42,14 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     private readonly Thread _writer;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    private readonly ReadOptions _cached = new ReadOptions().SetReadTier(CacheTier);
+    private readonly RowReaders _readers = new();
+    private readonly ReadSpeed _speed = new();
+    private volatile float _debt;
+
+    // When the debt is to be measured again; long.MaxValue during a measurement.
+    private long _debtDueAt;
+
     private LogStoreException? _failure;
     private int _isDisposed;
 

@@ -35,21 +35,7 @@ internal static class RaftFigures
         metrics.Show("orleans-raft-waiting-commands", "{command}", "Commands of this silo without an answer.", () =>
             groups.All.Sum(group => group.Client.WaitingCount)
         );
-        metrics.Show("orleans-raft-log-queue", "By", "Bytes that wait to be written to the log.", () =>
-            store.GetStatus().QueuedBytes
-        );
-        metrics.Show(
-            "orleans-raft-log-oldest-write",
-            "ms",
-            "Age of the oldest write to the log that is not durable yet.",
-            () => store.GetStatus().OldestPendingAge.TotalMilliseconds
-        );
-        metrics.Show(
-            "orleans-raft-state-debt",
-            "{point}",
-            "How near the state store is to stalling, from 0 to 100.",
-            () => silo.Load.Own.Debt
-        );
+        ShowStores(metrics, silo, store);
         metrics.ShowByPeer(
             "orleans-raft-lane-window",
             "By",
@@ -82,6 +68,25 @@ internal static class RaftFigures
                     channel.Value.SilentSince is null || silo.Roster.IsNeeded(channel.Key)
                 )
                 .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
+    }
+
+    private static void ShowStores(RaftMetrics metrics, RaftSilo silo, ILogStore store)
+    {
+        metrics.Show("orleans-raft-log-queue", "By", "Bytes that wait to be written to the log.", () =>
+            store.GetStatus().QueuedBytes
+        );
+        metrics.Show(
+            "orleans-raft-log-oldest-write",
+            "ms",
+            "Age of the oldest write to the log that is not durable yet.",
+            () => store.GetStatus().OldestPendingAge.TotalMilliseconds
+        );
+        metrics.Show(
+            "orleans-raft-state-debt",
+            "{point}",
+            "How near the state store is to stalling, from 0 to 100.",
+            () => silo.Load.Own.Debt
+        );
     }
 
     private static void ShowSnapshots(RaftMetrics metrics, SnapshotTraffic traffic)

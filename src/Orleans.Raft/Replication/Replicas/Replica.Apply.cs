@@ -72,35 +72,24 @@ internal sealed partial class Replica
     private void QueueToApply(Message message)
     {
         var rows = _state.LoadRowsAsync(message.Entries.AsSpan());
-        Tasks.ToApply.Enqueue((message, rows));
+        Tasks.ToApply.Add(message, rows);
         if (!rows.IsCompleted)
         {
             // Any event will do: each burst applies what it can.
             rows.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(() => PostAction(static () => { }));
         }
-
-        if (message.Entries.Count > 0)
-        {
-            _entryBytes += (message.Entries[^1].Data.Length - _entryBytes) / 8;
-        }
     }
 
     private Message? NextToApply()
     {
-        if (_tasks is null || !_tasks.ToApply.TryPeek(out var next))
+        if (_tasks is not { ToApply: { IsEmpty: false } queue })
         {
             return null;
         }
 
-        if (!next.Rows.IsCompleted)
-        {
-            _applyingSince = _waitsForRows ? _applyingSince : _context.Clock.Now;
-            _waitsForRows = true;
-            return null;
-        }
-
-        _waitsForRows = false;
-        return _tasks.ToApply.Dequeue().Entries;
+        // A wait for rows begins here, and counts like a wait for the state store.
+        _applyingSince = queue.WaitsForRows ? _applyingSince : _context.Clock.Now;
+        return queue.TryTake();
     }
 
     private async Task AwaitAppliedAsync(ValueTask written, Message message)

@@ -114,7 +114,7 @@ internal sealed partial class Replica
             : (
                 StoreWait(now),
                 _confState.Voters.Contains(Id)
-                    ? Math.Max(0, Node.Committed - Volatile.Read(ref _applied)) * _entryBytes
+                    ? Math.Max(0, Node.Committed - Volatile.Read(ref _applied)) * (_tasks?.ToApply.EntryBytes ?? 0)
                     : 0
             );
 
@@ -143,8 +143,10 @@ internal sealed partial class Replica
         };
     }
 
+    private bool IsApplyWaiting => _applying is not null || _tasks is { ToApply.WaitsForRows: true };
+
     private TimeSpan StoreWait(TimeSpan now) =>
-        !_state.IsProjected && (_applying is not null || _waitsForRows) ? now - _applyingSince : TimeSpan.Zero;
+        !_state.IsProjected && IsApplyWaiting ? now - _applyingSince : TimeSpan.Zero;
 
     // True while committed entries can't be applied: the silo must be upgraded, or the backing storage exceeds
     // MaxBacklog or StallLimit.
@@ -159,9 +161,7 @@ internal sealed partial class Replica
         : null;
 
     private bool IsBackingStuck =>
-        _state.IsProjected
-        && (_applying is not null || _waitsForRows)
-        && _context.Clock.Now - _applyingSince > Silo.StallLimit;
+        _state.IsProjected && IsApplyWaiting && _context.Clock.Now - _applyingSince > Silo.StallLimit;
 
     // A leader that is held up takes no more commands, so its lag does not show it. Read from any thread.
     private string? WhyStalled =>

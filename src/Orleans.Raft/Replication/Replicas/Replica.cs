@@ -48,12 +48,6 @@ internal sealed partial class Replica : IReplicaLoop
     private TimeSpan _applyingSince;
     private Task _committing = Task.CompletedTask;
 
-    // True while the next entries wait for their rows (see ColdRows), which they do since _applyingSince.
-    private volatile bool _waitsForRows;
-
-    // The usual size of the recent entries.
-    private int _entryBytes;
-
     // The checksum mark that was just applied, and the batch whose remaining entries wait until the checksum has its
     // view.
     private Guid _mark;

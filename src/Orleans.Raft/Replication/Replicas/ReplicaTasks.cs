@@ -18,13 +18,12 @@ internal sealed record ReplicaTasks(
     SnapshotReceiver Receiver
 )
 {
-    /// <summary>Committed entries that wait to be applied, in order, and the loading of the rows they read.</summary>
-    public Queue<(Message Entries, Task Rows)> ToApply { get; } = new();
+    /// <summary>Committed entries that wait to be applied.</summary>
+    public ApplyQueue ToApply { get; } = new();
 
     /// <summary>The commands of the entry that is being applied.</summary>
     public List<Command> Commands { get; } = [];
 
     /// <summary>True when nothing is under way or left to do.</summary>
-    public bool IsEmpty =>
-        ToApply.Count == 0 && Proposals.IsEmpty && Reads.IsEmpty && Sender.IsEmpty && Receiver.IsEmpty;
+    public bool IsEmpty => ToApply.IsEmpty && Proposals.IsEmpty && Reads.IsEmpty && Sender.IsEmpty && Receiver.IsEmpty;
 }
