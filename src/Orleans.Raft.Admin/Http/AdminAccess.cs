@@ -30,8 +30,6 @@ internal sealed class AdminAccess(RaftAdminOptions options, bool canAuthorize)
 {
     private const string Bearer = "Bearer ";
 
-    private static readonly string[] ProxyHeaders = ["Forwarded", "X-Forwarded-For", "X-Original-For", "X-Real-IP"];
-
     public bool HasTokens { get; } = options.Tokens().Any();
 
     /// <summary>Whether a browser sends this request for a page of another origin. Programs send neither header.</summary>
@@ -84,7 +82,13 @@ internal sealed class AdminAccess(RaftAdminOptions options, bool canAuthorize)
         context.Connection.RemoteIpAddress is { } address
         && IPAddress.IsLoopback(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address)
         && AdminSettings.IsLoopback(context.Request.Host.Host)
-        && !ProxyHeaders.Any(context.Request.Headers.ContainsKey);
+        && !context.Request.Headers.Keys.Any(IsProxyHeader);
+
+    // UseForwardedHeaders takes the address and the Host from X-Forwarded-*, and leaves X-Original-* in their place.
+    private static bool IsProxyHeader(string name) =>
+        name.ToUpperInvariant() is "FORWARDED" or "VIA" or "X-REAL-IP"
+        || name.StartsWith("X-Forwarded-", StringComparison.OrdinalIgnoreCase)
+        || name.StartsWith("X-Original-", StringComparison.OrdinalIgnoreCase);
 
     // ASP.NET Core runs such an endpoint only after its authorization middleware has accepted the request.
     private static bool HasPassedAuthorization(HttpContext context) =>
