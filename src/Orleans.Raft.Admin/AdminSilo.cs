@@ -30,9 +30,11 @@ internal sealed partial class AdminSilo : ISiloExtension
         (Services, Host, Options) = (services, host, AdminSettings.Read(services));
         Time = services.GetRequiredService<TimeProvider>();
         Logger = services.GetRequiredService<ILogger<AdminSilo>>();
-        var stopping = services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
+        var lifetime = services.GetRequiredService<IHostApplicationLifetime>();
+        var stopping = lifetime.ApplicationStopping;
         _others = ActivatorUtilities.CreateInstance<ExtensionClient>(services);
         _figures = new SiloFigureReader(services, host, Time);
+        lifetime.ApplicationStarted.Register(() => Task.Run(_figures.Measure, stopping).Ignore());
         var meters = services.GetRequiredService<System.Diagnostics.Metrics.IMeterFactory>();
         History = new SiloHistory(meters, Time, Logger, _figures.ReadLevels, stopping);
         Jobs = new JobBoard(host.Silo, Options.JobTimeout, Time, Logger, stopping);
@@ -95,7 +97,7 @@ internal sealed partial class AdminSilo : ISiloExtension
         var answers = await Task.WhenAll(
             _others
                 .Others.Select(async silo => (Silo: silo, Text: await TryAskAsync(silo, question)))
-                .Append(Task.Run(() => (Silo: Host.Silo, Text: Answer(question))))
+                .Append(AskSelfAsync(question))
         );
         return answers
             .Where(answer => answer.Text is not null)
@@ -122,6 +124,21 @@ internal sealed partial class AdminSilo : ISiloExtension
             SiloTopic.CancelJob => Jobs.Find(argument)?.Cancel(),
         };
         return answer is null ? null : JsonSerializer.Serialize(answer, AdminJson.Options);
+    }
+
+    private async Task<(string Silo, string? Text)> AskSelfAsync(string question)
+    {
+        try
+        {
+            var asking = Task.Run(() => Answer(question));
+            asking.Ignore();
+            return (Host.Silo, await asking.WaitAsync(AnswerTimeout, Time));
+        }
+        catch (TimeoutException exception)
+        {
+            LogSilent(Logger, exception, Host.Silo);
+            return (Host.Silo, null);
+        }
     }
 
     private async Task<string?> TryAskAsync(string silo, string question)

@@ -10,7 +10,7 @@ namespace Orleans.Raft.Admin;
 /// <summary>What only a silo itself knows.</summary>
 /// <param name="Version">Its release of Orleans.Raft.</param>
 /// <param name="Started">When it started.</param>
-/// <param name="DataBytes">The size of its data directory; null if it keeps nothing on disk.</param>
+/// <param name="DataBytes">Its data directory's size as last measured; null if there is none.</param>
 /// <param name="Troubles">What its health checks report about the silo itself.</param>
 internal sealed record SiloFigures(string Version, DateTimeOffset Started, long? DataBytes, string[] Troubles);
 
@@ -19,12 +19,19 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
 {
     private readonly DateTimeOffset _started = time.GetUtcNow();
 
+    // Negative while unknown.
+    private long _dataBytes = -1;
+    private int _isMeasuring;
+
     // Without the revision that the build adds after a plus sign.
     private static string Version { get; } =
         typeof(RaftHost)
             .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
             .InformationalVersion.Split('+')[0];
 
+    private long? DataBytes => Volatile.Read(ref _dataBytes) is >= 0 and var bytes ? bytes : null;
+
+    /// <summary>Does not walk the data directory, so that a silo whose volume hangs still reports its faults.</summary>
     public SiloFigures Read()
     {
         var health = host.GetHealth() with { FewCopies = null };
@@ -35,17 +42,36 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
                 ? $"The voter {host.Silo} does not vote: {trouble}"
                 : null,
         ];
-        return new SiloFigures(Version, _started, MeasureData(), [.. troubles.OfType<string>()]);
+        return new SiloFigures(Version, _started, DataBytes, [.. troubles.OfType<string>()]);
     }
 
     public SiloLevels ReadLevels()
     {
         var findings = host.Opened.Survey.Judge();
+        Measure();
         return new SiloLevels(
             findings.UnderReplicated.Except(findings.WithoutMajority).Count(),
             findings.WithoutMajority.Length,
-            MeasureData() ?? 0
+            DataBytes ?? 0
         );
+    }
+
+    /// <summary>Measures the data directory, unless an earlier call still does: a volume may hang for good.</summary>
+    public void Measure()
+    {
+        if (Interlocked.Exchange(ref _isMeasuring, 1) == 1)
+        {
+            return;
+        }
+
+        try
+        {
+            Volatile.Write(ref _dataBytes, MeasureData() ?? -1);
+        }
+        finally
+        {
+            Volatile.Write(ref _isMeasuring, 0);
+        }
     }
 
     private long? MeasureData()

@@ -16,9 +16,9 @@ public sealed class OperatorTests
         await using var scene = new AdminScene(silos: 4, founders: 3);
         await scene.StartAsync(0, 1, 2);
         await scene.Grains.GetGrain<IBasketGrain>("alice").AddAsync("tea");
-        var status = (await scene.ExpectAsync("status --wait 60 --json")).Json;
-        Assert.All(status.Items("silos"), silo =>
-            Assert.True(silo.Text("version") != "" && silo["disk"].Number("dataBytes") > 0)
+        await Until.AsyncTrue(
+            async () => (await scene.ExpectAsync("status --wait 60 --json")).Json.Items("silos"),
+            silos => silos.All(silo => silo.Text("version") != "" && silo["disk"].Number("dataBytes") > 0)
         );
         await scene.ExpectAsync("silo can-stop s2", 0, "s2");
         await scene.ExpectAsync("silo can-remove s2", 1, "replicas");
