@@ -25,7 +25,10 @@ internal sealed class ClusterReader(AdminSilo silo)
         catch (RaftUnavailableException exception)
         {
             Finding starting = new(Verdict.Unavailable, exception.Message, "Start the silos that it waits for.");
-            return new(serviceId, silo.Host.Silo, silo.Time.GetUtcNow(), [starting], GroupCounts.Of([]), [], []);
+            return new(serviceId, silo.Host.Silo, silo.Time.GetUtcNow(), [starting], GroupCounts.Of([]), [], [])
+            {
+                IsStarting = true,
+            };
         }
     }
 
@@ -90,7 +93,13 @@ internal sealed class ClusterReader(AdminSilo silo)
     public RaftGroupId Require(RaftGroupId id) => silo.Host.TryFind(id, out _) ? id : throw NotFound($"group {id}");
 
     /// <summary>All groups that this silo knows.</summary>
-    public IEnumerable<RaftGroupId> Known => silo.Host.Opened.Groups.All.Select(group => group.Descriptor.Id);
+    /// <exception cref="RaftUnavailableException">It has no catalog yet.</exception>
+    public IEnumerable<RaftGroupId> Known =>
+        silo.Host.Opened.Catalog.Current is null
+            ? throw new RaftUnavailableException(
+                $"The silo {silo.Host.Silo} does not know the cluster's groups yet. Try again, or ask another silo."
+            )
+            : silo.Host.Opened.Groups.All.Select(group => group.Descriptor.Id);
 
     private AdminException NotFound(string what)
     {

@@ -73,6 +73,9 @@ internal sealed record ClusterStatus(
     SiloView[] Silos
 )
 {
+    /// <summary>The answering silo does not know the cluster yet, so another silo may have a better verdict.</summary>
+    public bool IsStarting { get; init; }
+
     public Verdict Verdict => Problems.Select(problem => problem.Severity).DefaultIfEmpty().Max();
 
     public string Summary =>

@@ -73,7 +73,10 @@ internal sealed class AdminClient : IDisposable
     private async Task<JsonNode> SendAsync(HttpMethod method, string route, object? body)
     {
         var (failures, isChange) = (new List<string>(), body is not null);
-        while (failures.Count < _consoles.Length)
+
+        // From silos that cannot serve a read now. They count only if no other silo does better.
+        (JsonNode? Starting, CommandException? Refusal) fallback = default;
+        for (var tried = 0; tried < _consoles.Length; tried++)
         {
             var console = _consoles[_current];
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_interrupted);
@@ -83,7 +86,17 @@ internal sealed class AdminClient : IDisposable
             try
             {
                 using var response = await _http.SendAsync(request, limit.Token);
-                return Read(console, response, await response.Content.ReadAsStringAsync(limit.Token), isChange);
+                var answer = Read(console, response, await response.Content.ReadAsStringAsync(limit.Token), isChange);
+                if (isChange || !answer.Is("isStarting"))
+                {
+                    return answer;
+                }
+
+                fallback.Starting = answer;
+            }
+            catch (CommandException exception) when (!isChange && exception.Status is 502 or 503)
+            {
+                fallback.Refusal = exception;
             }
             catch (Exception exception)
                 when (exception is HttpRequestException or OperationCanceledException
@@ -97,14 +110,13 @@ internal sealed class AdminClient : IDisposable
                         ? throw new CommandException(ExitCode.Unknown, failure)
                         : failure
                 );
-                _current = (_current + 1) % _consoles.Length;
             }
+
+            _current = (_current + 1) % _consoles.Length;
         }
 
-        throw new CommandException(
-            ExitCode.Unreachable,
-            $"{string.Join(' ', failures)} Any other silo can answer instead."
-        );
+        var silence = $"{string.Join(' ', failures)} Any other silo can answer instead.";
+        return fallback.Starting ?? throw fallback.Refusal ?? new CommandException(ExitCode.Unreachable, silence);
     }
 
     // A timeout within a cancellation is that of connecting.

@@ -5,11 +5,13 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Tool;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Admin;
@@ -83,6 +85,36 @@ public sealed class AdminHostingTests
         using var client = new HttpClient(handler);
         Assert.Contains("app.js", await client.GetStringAsync(url), StringComparison.Ordinal);
         Assert.Equal("s1", $"{(await client.GetFromJsonAsync<JsonNode>($"{url}/api/v1/status"))!["answeredBy"]}");
+    }
+
+    [Fact]
+    public async Task A_read_passes_over_silos_that_cannot_serve_it_and_a_change_does_not()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        await using var app = builder.Build();
+        app.Run(context =>
+        {
+            (context.Response.StatusCode, var body) = context.Request.Path.Value!.Split('/')[1] switch
+            {
+                "proxy" => (502, ""),
+                "busy" => (503, """{"outcome":"failed","detail":"Busy."}"""),
+                "starting" => (200, """{"verdict":"unavailable","isStarting":true}"""),
+                _ => (200, """{"verdict":"healthy"}"""),
+            };
+            return context.Response.WriteAsync(body);
+        });
+        await app.StartAsync();
+
+        using var all = Connect("proxy", "busy", "starting", "well");
+        Assert.Equal("healthy", (await all.GetAsync("status")).Text("verdict"));
+        using var unready = Connect("starting", "proxy");
+        Assert.Equal("unavailable", (await unready.GetAsync("status")).Text("verdict"));
+        using var changing = Connect("busy", "well");
+        Assert.Equal(503, (await Assert.ThrowsAsync<CommandException>(() => changing.PostAsync("verify"))).Status);
+
+        AdminClient Connect(params string[] paths) =>
+            new(string.Join(',', paths.Select(path => $"{app.Urls.Single()}/{path}")), null, CancellationToken.None);
     }
 
     private sealed class Lines : ILoggerProvider, ILogger
