@@ -8,7 +8,7 @@ const tones = {
   good: ['healthy', 'live', 'succeeded', 'leader', 'on'],
   busy: ['moving', 'running', 'joining', 'learner', 'outside', 'draining'],
   warn: ['degraded', 'under-replicated', 'electing', 'suspect', 'stopping', 'candidate', 'advise'],
-  bad: ['unavailable', 'dead', 'failed', 'faulted', 'down'],
+  bad: ['unavailable', 'dead', 'failed', 'faulted', 'down', 'unknown'],
 };
 
 /** The class that colours a verdict, or the state of a silo, group, replica or job. */

@@ -11,6 +11,11 @@ internal sealed class AdminException(int status, string message) : Exception(mes
     public int Status { get; } = status;
 }
 
+/// <summary>A request that has failed after a part of its change may have been stored.</summary>
+/// <param name="stored">What may have been stored, and what to do.</param>
+/// <param name="cause">The failure.</param>
+internal sealed class PartialChangeException(string stored, Exception cause) : Exception(stored, cause);
+
 /// <summary>An error as the HTTP API reports it: problem details of RFC 9457.</summary>
 /// <param name="Status">The HTTP status.</param>
 /// <param name="Detail">The cause and the remedy.</param>
@@ -28,6 +33,11 @@ internal sealed record AdminProblem(int Status, string Detail, string Outcome = 
         return exception switch
         {
             AdminException rejection => new(rejection.Status, rejection.Message),
+            PartialChangeException { InnerException: { } cause } when Of(cause, isChange) is var problem => new(
+                problem.Status,
+                $"{exception.Message} The cause: {problem.Detail}",
+                "unknown"
+            ),
             BadHttpRequestException bad => new(bad.StatusCode, bad.Message),
             RaftUnavailableException or RaftBusyException => new(503, exception.Message),
             RaftException or InconsistentStateException => new(409, exception.Message),

@@ -8,6 +8,9 @@ internal enum JobState
     Succeeded,
     Failed,
     Cancelled,
+
+    /// <summary>It has ended, and its last change may or may not have happened.</summary>
+    Unknown,
 }
 
 /// <summary>A job as the HTTP API shows it.</summary>

@@ -109,7 +109,8 @@ internal sealed partial class JobBoard(
         catch (Exception exception)
         {
             failure = exception is AdminException or OrleansException ? null : exception;
-            job.End(JobState.Failed, exception.Message);
+            var isInDoubt = exception is OutcomeUnknownException or TimeoutException;
+            job.End(isInDoubt ? JobState.Unknown : JobState.Failed, exception.Message);
         }
 
         cancellation.CancelAfter(Timeout.InfiniteTimeSpan);

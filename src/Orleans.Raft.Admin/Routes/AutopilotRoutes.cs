@@ -48,9 +48,19 @@ internal sealed class AutopilotRoutes : IAdminRoutes
     private static async Task<object?> UnpinAsync(AdminCall call)
     {
         var (ids, name) = GroupRoutes.GroupsOf(call);
-        foreach (var id in ids)
+        for (var done = 0; done < ids.Length; done++)
         {
-            await call.Silo.Management.UnpinGroupAsync(id.Name, id.Index);
+            try
+            {
+                await call.Silo.Management.UnpinGroupAsync(ids[done].Name, ids[done].Index);
+            }
+            catch (Exception exception) when (done > 0)
+            {
+                throw new PartialChangeException(
+                    $"The groups before {ids[done]} are unpinned. Repeat the request for the rest.",
+                    exception
+                );
+            }
         }
 
         return new { Message = $"The autopilot places {name} again." };

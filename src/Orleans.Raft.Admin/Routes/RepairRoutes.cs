@@ -76,7 +76,16 @@ internal sealed class RepairRoutes : IAdminRoutes
     {
         var id = GroupRoutes.GroupOf(call);
         var (entry, command) = (call.Number("entry", 1, long.MaxValue), (int)call.Number("command", 0, int.MaxValue));
-        await call.Silo.Management.SkipCommandAsync(id.Name, id.Index, entry, command);
+        try
+        {
+            await call.Silo.Management.SkipCommandAsync(id.Name, id.Index, entry, command);
+        }
+        catch (Exception exception) when (exception is RaftUnavailableException or RaftBusyException)
+        {
+            // The skip is stored first, and then waits for the promises of the replicas.
+            throw new PartialChangeException("The skip may be stored, and take effect later.", exception);
+        }
+
         return new { Group = id.ToString(), Message = $"{id} skips command {command} of entry {entry}." };
     }
 }

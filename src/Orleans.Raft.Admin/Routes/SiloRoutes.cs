@@ -71,7 +71,8 @@ internal sealed class SiloRoutes : IAdminRoutes
         var (successor, address) = (call.Optional("successor"), call.Optional("address"));
 
         // Read anew, because the silo's view falls back on older answers.
-        var isVoter = (await VoterRoutes.ReadAsync(admin)).Any(voter => VoterRoutes.IsNamed(voter, silo.Name));
+        var voters = await VoterRoutes.ReadAsync(admin);
+        var isVoter = voters.Any(voter => VoterRoutes.IsNamed(voter, silo.Name));
         if (isVoter && (successor is null || successor == silo.Name))
         {
             throw new AdminException(
@@ -84,8 +85,8 @@ internal sealed class SiloRoutes : IAdminRoutes
 
         if (isVoter)
         {
-            await call.Silo.Status.ReadSiloAsync(successor!, call.Aborted);
             VoterRoutes.RequireAddress(address);
+            VoterRoutes.RequireSuccessor(await admin.Status.ReadSiloAsync(successor!, call.Aborted), voters);
         }
 
         admin.Jobs.RequireRoom();

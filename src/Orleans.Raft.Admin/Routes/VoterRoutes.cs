@@ -25,6 +25,27 @@ internal sealed class VoterRoutes : IAdminRoutes
         }
     }
 
+    /// <exception cref="AdminException">The silo cannot take the vote of another one.</exception>
+    public static void RequireSuccessor(SiloView silo, IReadOnlyList<RaftClusteringVoter> voters)
+    {
+        if (voters.Any(voter => IsNamed(voter, silo.Name)))
+        {
+            throw new AdminException(
+                409,
+                $"{silo.Name} is a voter already. Name a successor that has no vote. If an earlier request is passing "
+                    + "this vote to it, wait until 'orleans-raft voter list' no longer shows the old voter."
+            );
+        }
+
+        if (silo.State is not SiloState.Live)
+        {
+            throw new AdminException(
+                409,
+                $"{silo.Name} is not live, so it cannot take a vote. Start it, and wait until it has joined."
+            );
+        }
+    }
+
     public static Task ReplaceAsync(AdminSilo admin, string name, string successor, string? address, Job job)
     {
         job.Conclude($"Waiting for {successor} to run as a voter and to take the vote of {name}.");
@@ -47,6 +68,12 @@ internal sealed class VoterRoutes : IAdminRoutes
                     ? "There are no voters, because this cluster does not use UseRaftClustering."
                     : $"'{name}' is not a voter. The voters are {string.Join(", ", voters.Select(one => one.Name))}."
             );
+        }
+
+        // A voter that has lost its directory succeeds itself, and may be unable to join until it has.
+        if (!successor.Equals(name, StringComparison.OrdinalIgnoreCase))
+        {
+            RequireSuccessor(await admin.Status.ReadSiloAsync(successor, call.Aborted), voters);
         }
 
         admin.Jobs.RequireRoom();

@@ -5,7 +5,8 @@ internal static class DrainForecast
 {
     public static string Describe(SiloView silo, IReadOnlyList<SiloView> silos, IReadOnlyList<GroupView> groups)
     {
-        var held = groups.Where(group => group.On(silo.Name) is not null).ToArray();
+        var held = groups.Where(group => group.On(silo.Name) is { IsLeaving: false }).ToArray();
+        var leaving = groups.Count(group => group.On(silo.Name) is { IsLeaving: true });
         var others = silos.Where(other => other != silo && other.State is SiloState.Live).ToArray();
         var homeless = held.Where(group => !others.Any(other => other.IsHolder && group.On(other.Name) is null))
             .ToArray();
@@ -15,7 +16,8 @@ internal static class DrainForecast
         [
             silo.IsHolder
                 ? $"{silo.Name} stops being a holder."
-                : $"{silo.Name} has {Words.Count(held.Length, "replica")}.",
+                : $"{silo.Name} has {Words.Count(held.Length + leaving, "replica")}.",
+            leaving == 0 ? null : $"It is already giving up {Words.Count(leaving, "replica")}.",
             moved == 0 ? null : $"{Words.Count(moved, "replica")} will move to other holders.",
             homeless.Length == 0 ? null
             : hasSpare

@@ -38,6 +38,7 @@ internal static class JsonFields
             ? time.UtcDateTime.ToString("s", CultureInfo.InvariantCulture) + "Z"
             : "-";
 
-    /// <summary>Indented JSON, in which control characters are escaped.</summary>
-    public static string Print(this JsonNode node) => node.ToJsonString(Indented);
+    /// <summary>Indented JSON, in which control and format characters are escaped.</summary>
+    public static string Print(this JsonNode node) =>
+        string.Join(Indented.NewLine, node.ToJsonString(Indented).Split(Indented.NewLine).Select(Terminal.Printable));
 }

@@ -1,5 +1,7 @@
+using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Raft.Admin;
+using Orleans.Raft.Tool;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Admin;
@@ -101,6 +103,53 @@ public sealed class JudgementTests
             all => all.All(job => job is { State: JobState.Failed, Message: "Broken." })
         );
         Assert.Equal(JobBoard.MaxKept, board.List().Length);
+    }
+
+    [Fact]
+    public async Task A_change_that_may_have_happened_is_not_reported_as_failed()
+    {
+        var cause = new RaftUnavailableException("No leader.");
+        Assert.Equal("failed", AdminProblem.Of(cause, isChange: true).Outcome);
+        Assert.Equal(
+            new AdminProblem(503, "Half is done. The cause: No leader.", "unknown"),
+            AdminProblem.Of(new PartialChangeException("Half is done.", cause), isChange: true)
+        );
+
+        var hour = TimeSpan.FromHours(1);
+        var board = new JobBoard("s1", hour, TimeProvider.System, NullLogger.Instance, CancellationToken.None);
+        var job = board.Start("move", "Move", "test", _ => throw new OutcomeUnknownException("No answer."));
+        await Until.AsyncTrue(() => Task.FromResult(job.View), view => view.State != JobState.Running);
+        Assert.Equal(JobState.Unknown, job.View.State);
+    }
+
+    [Fact]
+    public void Only_a_live_silo_can_take_a_vote()
+    {
+        var live = new SiloView("s4", SiloState.Live, null, 0, 0, "");
+        VoterRoutes.RequireSuccessor(live, []);
+        var dead = live with { State = SiloState.Dead };
+        Assert.Equal(409, Assert.Throws<AdminException>(() => VoterRoutes.RequireSuccessor(dead, [])).Status);
+    }
+
+    [Fact]
+    public void The_forecast_of_a_drain_does_not_warn_of_a_replica_that_is_leaving_already()
+    {
+        var silo = new SiloView("s0", SiloState.Live, null, 0, 1, "");
+        var replica = new RaftReplicaStatus("s0", 0, RaftReplicaRole.Leader, "", 0, 0, 0, true);
+        var status = new RaftGroupStatus("g", 0, "s0", 1, 0, 0, [replica]);
+        Assert.Contains("Warning", Describe([]), StringComparison.Ordinal);
+        Assert.Equal("s0 has 1 replica. It is already giving up 1 replica.", Describe([0]));
+
+        string Describe(long[] leaving) => DrainForecast.Describe(silo, [silo], [GroupView.Of(status, leaving, false)]);
+    }
+
+    [Fact]
+    public void Printed_JSON_has_no_format_characters_and_the_same_value()
+    {
+        const string Key = "a\u202eb\n";
+        var text = new JsonObject { ["key"] = Key }.Print();
+        Assert.DoesNotContain("\u202e", text, StringComparison.Ordinal);
+        Assert.Equal(Key, JsonNode.Parse(text)!.Text("key"));
     }
 
     private static RaftReplicaRole RoleOf(char letter) =>
