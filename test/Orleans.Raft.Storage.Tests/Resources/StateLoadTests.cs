@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Microsoft.Extensions.Time.Testing;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Storage.Engine;
@@ -52,13 +53,27 @@ public sealed class StateLoadTests : IDisposable
     [InlineData(10, true)]
     public void Reads_count_as_slow_from_a_notable_share_on(int oneIn, bool isSlow)
     {
-        var speed = new ReadSpeed();
+        var time = new FakeTimeProvider();
+        var speed = new ReadSpeed(time);
         for (var read = 1; read < 10_000; read++)
         {
+            time.Advance(TimeSpan.FromMilliseconds(1));
             speed.Add(TimeSpan.FromMilliseconds(read > 1000 && read % oneIn == 0 ? 2 : 0.01));
         }
 
         Assert.Equal(isSlow, speed.IsSlow);
+    }
+
+    [Fact]
+    public void A_large_batch_that_reads_its_loaded_rows_does_not_make_the_disk_seem_quick()
+    {
+        var speed = new ReadSpeed(new FakeTimeProvider());
+        foreach (var milliseconds in Enumerable.Repeat(2.0, 5000).Concat(Enumerable.Repeat(0.01, 5000)))
+        {
+            speed.Add(TimeSpan.FromMilliseconds(milliseconds));
+        }
+
+        Assert.True(speed.IsSlow);
     }
 
     [Fact]

@@ -44,7 +44,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
 
     private readonly ReadOptions _cached = new ReadOptions().SetReadTier(CacheTier);
     private readonly RowReaders _readers = new();
-    private readonly ReadSpeed _speed = new();
+    private readonly ReadSpeed _speed = new(TimeProvider.System);
     private volatile float _debt;
 
     // When the debt is to be measured again; long.MaxValue during a measurement.

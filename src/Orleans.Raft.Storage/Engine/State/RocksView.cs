@@ -56,6 +56,7 @@ internal sealed partial class RocksStateStore
             store._speed.OnRead(began);
             for (; iterator.Valid(); iterator.Next())
             {
+                store._reclaimer.OnRead();
                 yield return new StateRow(iterator.GetKeySpan()[StateKeys.PrefixSize..].ToArray(), iterator.Value());
             }
 

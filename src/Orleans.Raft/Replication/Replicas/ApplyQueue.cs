@@ -6,12 +6,13 @@ namespace Orleans.Raft.Replication;
 internal sealed class ApplyQueue
 {
     private readonly Queue<(Message Entries, Task Rows)> _batches = new();
+    private volatile bool _waitsForRows;
 
     /// <summary>True when no batch waits.</summary>
     public bool IsEmpty => _batches.Count == 0;
 
     /// <summary>True while the next batch waits for its rows (<see cref="ColdRows"/>). Read from any thread.</summary>
-    public bool WaitsForRows { get; private set; }
+    public bool WaitsForRows => _waitsForRows;
 
     /// <summary>The usual size of the recent entries. Read from any thread.</summary>
     public int EntryBytes { get; private set; }
@@ -30,7 +31,7 @@ internal sealed class ApplyQueue
     public Message? TryTake()
     {
         var isThere = _batches.TryPeek(out var next);
-        WaitsForRows = isThere && !next.Rows.IsCompleted;
+        _waitsForRows = isThere && !next.Rows.IsCompleted;
         return isThere && !WaitsForRows ? _batches.Dequeue().Entries : null;
     }
 }
