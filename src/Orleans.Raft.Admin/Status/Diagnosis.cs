@@ -57,7 +57,8 @@ internal static class Diagnosis
                 _ => new(
                     Verdict.Degraded,
                     $"The silo {silo.Name} {(silo.State is SiloState.Dead ? "is down" : "does not answer")}.",
-                    $"Start it again. If it is gone for good, run 'orleans-raft silo remove {silo.Name}'."
+                    $"Start it again. If it is gone for good, run 'orleans-raft silo remove {silo.Name}"
+                        + (silo.IsVoter ? " --successor SILO --address HOST:PORT'." : "'.")
                 ),
             };
         }

@@ -68,7 +68,7 @@ internal sealed class SiloCommand : IRemoteCommand
             ),
             commands.Make(
                 "can-remove",
-                "Exits with 0 if a silo has no replica and no vote, and otherwise with 1.",
+                "Exits with 0 if a silo has no replica and no vote and is not a holder, and otherwise with 1.",
                 [_silo],
                 session => CheckAsync(session, "canRemove")
             ),
