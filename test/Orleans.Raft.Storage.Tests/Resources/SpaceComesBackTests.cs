@@ -36,7 +36,10 @@ public sealed class SpaceComesBackTests : IDisposable
         await silos.ClearAsync(1000);
         await Until.TrueAsync(() => SizeOf("state") < 33 * MiB, "100 MB of rows are gone");
         await Until.TrueAsync(() => SizeOf("log") < 50 * MiB, "100 MB of entries are cut");
-        await Until.TrueAsync(() => SizeOf("log") < 17 * MiB, "spare files are deleted");
+
+        // The entries since the last sweep stay if they are few, and how many that are depends on when it came.
+        var log = silos[0].Opened.Shared.Store;
+        await Until.TrueAsync(() => SizeOf("log") < log.GetStatus().LiveBytes + (17 * MiB), "spare files are deleted");
 
         long SizeOf(string folder) => StoringSilos.SizeOf(Path.Combine(_directory.Path, folder));
     }
