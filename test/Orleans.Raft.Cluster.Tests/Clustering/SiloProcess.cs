@@ -28,7 +28,7 @@ internal sealed class SiloProcess : IAsyncDisposable
         Name = name;
         _process = new Process
         {
-            StartInfo = new ProcessStartInfo("dotnet", $"\"{typeof(SiloHost).Assembly.Location}\" {arguments}")
+            StartInfo = new ProcessStartInfo("dotnet", $"\"{SiloPrograms.Clustering}\" {arguments}")
             {
                 RedirectStandardInput = true,
                 RedirectStandardOutput = true,

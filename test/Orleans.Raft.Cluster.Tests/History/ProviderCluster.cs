@@ -41,7 +41,7 @@ internal sealed class ProviderCluster : IAsyncDisposable
     }
 
     /// <summary>The silo's assembly of this build.</summary>
-    public static string ThisBuild => typeof(SiloHost).Assembly.Location;
+    public static string ThisBuild => SiloPrograms.Clustering;
 
     public int Seed { get; } = Setting("ORLEANS_RAFT_CHAOS_SEED", Random.Shared.Next());
 

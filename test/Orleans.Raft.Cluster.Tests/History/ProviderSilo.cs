@@ -26,7 +26,7 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     public string Options { get; init; } = "";
 
     /// <summary>What its next process runs.</summary>
-    public string Assembly { get; set; } = typeof(SiloHost).Assembly.Location;
+    public string Assembly { get; set; } = SiloPrograms.Clustering;
 
     public string Name => _arguments.Name;
 

@@ -20,8 +20,7 @@ internal sealed class BackedSiloProcess : IAsyncDisposable
         {
             StartInfo = new ProcessStartInfo(
                 "dotnet",
-                $"\"{typeof(global::BackedSilo.Databases).Assembly.Location}\" {directory} {server.Kind} "
-                    + $"\"{server.Connection}\" 4 {keys}"
+                $"\"{SiloPrograms.Backed}\" {directory} {server.Kind} " + $"\"{server.Connection}\" 4 {keys}"
             )
             {
                 RedirectStandardOutput = true,
