@@ -24,7 +24,7 @@ internal enum SnapshotUrgency
 /// <param name="limit">Transfers at once.</param>
 internal sealed class SnapshotQueue(int limit)
 {
-    // A ticket that has waited this long goes before new ones of the next urgency, so that none waits for ever.
+    // After this time in the queue, a transfer ranks with the next higher urgency, which prevents starvation.
     private static readonly TimeSpan HeadStart = TimeSpan.FromMinutes(5);
 
     // A transfer without a sign of life for this long no longer counts: its replica hangs, or its sender is gone.
