@@ -43,8 +43,11 @@ internal static class FeatureLevels
     /// </summary>
     public const int Autopilot = 7;
 
+    /// <summary>Replicas are compared on a schedule, and the catalog records which of them are damaged.</summary>
+    public const int Audits = 8;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = Autopilot;
+    public const int Known = Audits;
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>
