@@ -13,7 +13,7 @@ namespace Orleans.Raft.Admin;
 /// Any silo answers a request for the whole cluster. Most of what it needs comes from the management interface. The
 /// rest is known only to each silo itself: its version and disk, its recent history, and the jobs that it runs. For
 /// those, the answering silo asks the <see cref="AdminSilo"/> of all others, in JSON over Raft's own endpoint. A silo
-/// that does not answer in time, or does not have this package, is left out.
+/// that does not have this package is left out. So is one that does not answer in time, which the verdict reports.
 /// </para>
 /// </summary>
 internal sealed partial class AdminSilo : ISiloExtension
@@ -91,20 +91,23 @@ internal sealed partial class AdminSilo : ISiloExtension
 
     /// <summary>Asks this silo and all others that run; returns the answers that are not null, by silo.</summary>
     public async Task<Dictionary<string, T>> AskAllAsync<T>(SiloTopic topic, string argument = "")
+        where T : class => (await PollAsync<T>(topic, argument)).Answers;
+
+    /// <summary>Like <see cref="AskAllAsync"/>, and also names the silos that failed or did not answer in time.</summary>
+    public async Task<(Dictionary<string, T> Answers, string[] Silent)> PollAsync<T>(
+        SiloTopic topic,
+        string argument = ""
+    )
         where T : class
     {
         var question = $"{topic} {argument}";
-        var answers = await Task.WhenAll(
-            _others
-                .Others.Select(async silo => (Silo: silo, Text: await TryAskAsync(silo, question)))
-                .Append(AskSelfAsync(question))
+        var replies = await Task.WhenAll(
+            _others.Others.Select(silo => TryAskAsync(silo, question)).Append(AskSelfAsync(question))
         );
-        return answers
-            .Where(answer => answer.Text is not null)
-            .ToDictionary(
-                answer => answer.Silo,
-                answer => JsonSerializer.Deserialize<T>(answer.Text!, AdminJson.Options)!
-            );
+        var answers = replies
+            .Where(reply => reply.Text is not null)
+            .ToDictionary(reply => reply.Silo, reply => JsonSerializer.Deserialize<T>(reply.Text!, AdminJson.Options)!);
+        return (answers, [.. replies.Where(reply => reply.IsSilent).Select(reply => reply.Silo)]);
     }
 
     /// <inheritdoc/>
@@ -126,33 +129,33 @@ internal sealed partial class AdminSilo : ISiloExtension
         return answer is null ? null : JsonSerializer.Serialize(answer, AdminJson.Options);
     }
 
-    private async Task<(string Silo, string? Text)> AskSelfAsync(string question)
+    private async Task<Reply> AskSelfAsync(string question)
     {
         try
         {
             var asking = Task.Run(() => Answer(question));
             asking.Ignore();
-            return (Host.Silo, await asking.WaitAsync(AnswerTimeout, Time));
+            return new(Host.Silo, await asking.WaitAsync(AnswerTimeout, Time));
         }
         catch (TimeoutException exception)
         {
             LogSilent(Logger, exception, Host.Silo);
-            return (Host.Silo, null);
+            return new(Host.Silo, null, IsSilent: true);
         }
     }
 
-    private async Task<string?> TryAskAsync(string silo, string question)
+    private async Task<Reply> TryAskAsync(string silo, string question)
     {
         try
         {
             var asking = _others.AskAsync(silo, question);
             asking.Ignore();
-            return await asking.WaitAsync(AnswerTimeout, Time);
+            return new(silo, await asking.WaitAsync(AnswerTimeout, Time));
         }
         catch (Exception exception)
         {
             LogSilent(Logger, exception, silo);
-            return null;
+            return new(silo, null, IsSilent: true);
         }
     }
 
@@ -162,6 +165,9 @@ internal sealed partial class AdminSilo : ISiloExtension
         Message = "The silo {Silo} did not answer the console"
     )]
     private static partial void LogSilent(ILogger logger, Exception exception, string silo);
+
+    // A silo without this package is not silent: it replies without a text.
+    private sealed record Reply(string Silo, string? Text, bool IsSilent = false);
 }
 
 /// <summary>What one <see cref="AdminSilo"/> asks another. The names are sent between silos and must not change.</summary>

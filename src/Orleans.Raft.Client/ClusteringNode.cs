@@ -8,25 +8,28 @@ namespace Orleans.Raft.Storage.Clustering;
 /// In a silo the node runs from before the first read of the membership table until after the silo's row is dead
 /// (docs/safety.md#last-silo).
 /// </summary>
-internal sealed class ClusteringNode : IAsyncDisposable
+internal sealed partial class ClusteringNode : IAsyncDisposable
 {
     private const string ListHint =
         "A list of addresses in a settings file names the voters by their places: write name=host:port in each item. ";
 
     private static readonly TimeSpan BetweenReads = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan BetweenRenewals = TimeSpan.FromSeconds(5);
 
     private readonly ClusteringNodeSettings _settings;
     private readonly VoterOpener? _opener;
+    private readonly ILogger _logger;
     private readonly CancellationTokenSource _stopping = new();
     private readonly SemaphoreSlim _changing = new(1);
     private volatile TableView? _last;
     private volatile ILocalVoter? _voter;
+    private volatile bool _isResuming;
     private bool _isStarted;
     private bool _isDisposed;
 
     /// <summary>Creates a node that does nothing yet.</summary>
     /// <param name="settings">Names, addresses and secrets.</param>
-    /// <param name="opener">Opens this process's voter; null in a process that does not vote.</param>
+    /// <param name="opener">Opens this process's voter; null in a process that is not listed and never had a vote.</param>
     /// <param name="time">For all waits.</param>
     /// <param name="loggers">For the links' logs.</param>
     public ClusteringNode(
@@ -38,6 +41,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
     {
         _settings = settings;
         _opener = opener;
+        _logger = loggers.CreateLogger<ClusteringNode>();
         Time = time;
         Handshake = new Handshake(
             ClusterId,
@@ -83,6 +87,9 @@ internal sealed class ClusteringNode : IAsyncDisposable
     /// <summary>Whether the table has been read since the start of this process.</summary>
     public bool HasTable => _last is not null;
 
+    /// <summary>The table as it was last read.</summary>
+    public TableView? LastRead => _last;
+
     /// <summary>The table as this process's voter has applied it, or else as it was last read.</summary>
     public TableView? Table => _voter?.Table ?? _last;
 
@@ -100,16 +107,22 @@ internal sealed class ClusteringNode : IAsyncDisposable
             }
 
             _isStarted = true;
-            if (_opener is not null)
+            if (_opener is not null && _settings.Voters.ContainsKey(Name))
             {
                 await OpenVoterAsync(_opener, cancellationToken).ConfigureAwait(false);
             }
 
+            // Connections that were made while the voter's directory was renewed have another identity.
+            Links.Reconnect();
             Links.Start();
             if (_voter is { } voter)
             {
-                voter.Start();
-                _ = FollowUntilVotesAsync(voter);
+                StartVoter(voter);
+            }
+            else if (_opener is not null)
+            {
+                _isResuming = true;
+                _ = KeepVoteAsync(_opener);
             }
         }
         finally
@@ -161,7 +174,8 @@ internal sealed class ClusteringNode : IAsyncDisposable
     /// earlier silos may look alive.
     /// </summary>
     public bool KnowsAllStarts(TableView view) =>
-        view.Voters.Values.All(bound =>
+        !_isResuming
+        && view.Voters.Values.All(bound =>
             (
                 string.Equals(bound.Name, Name, StringComparison.OrdinalIgnoreCase)
                     ? _voter?.Self
@@ -215,7 +229,7 @@ internal sealed class ClusteringNode : IAsyncDisposable
         {
             own +=
                 $"These voters have lost their folder clustering: {string.Join(", ", emptied)}. If the others are "
-                + "not a majority, stop all silos, empty the folder clustering of every voter, and start "
+                + "not a majority, stop all silos, empty the folder clustering of every silo, and start "
                 + "the voters together. That folder holds no grain state. ";
         }
 
@@ -288,27 +302,38 @@ internal sealed class ClusteringNode : IAsyncDisposable
     }
 
     /// <summary>
-    /// Reads the table from other voters until this voter votes and knows a leader. The table has their addresses, and
-    /// shows whether another silo of the same name runs.
+    /// Reads the table from other voters whenever this voter has no vote or knows no leader. The table has their
+    /// addresses, and shows whether another silo of the same name runs.
     /// </summary>
-    private async Task FollowUntilVotesAsync(ILocalVoter voter)
+    private async Task FollowAsync(ILocalVoter voter, Func<bool> goesOn)
     {
-        while (!IsStopping && !voter.HasLeader)
+        while (!IsStopping && goesOn())
         {
-            try
+            if (!voter.HasLeader)
             {
-                // Uses a new client, which is not tied to a group yet: all voters may have been created anew meanwhile.
-                var client = new TableClient(Servers, Time);
-                Learn(await client.ReadAsync(isLinearizable: true, _stopping.Token).ConfigureAwait(false));
-            }
-            catch (Exception failure) when (failure is TableUnavailableException or WireFormatException)
-            {
-                // The next round reads again. Meanwhile the voter reports that it waits for the table.
+                await RefreshAsync(_stopping.Token).ConfigureAwait(false);
             }
 
             // Ends early, and without an exception, when the node stops.
             await Task.Delay(BetweenReads, Time, _stopping.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    // Null if the table has not answered.
+    private async Task<TableView?> RefreshAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            // Uses a new client, which is not tied to a group yet: all voters may have been created anew meanwhile.
+            var client = new TableClient(Servers, Time);
+            var table = await client.ReadAsync(isLinearizable: true, cancellationToken).ConfigureAwait(false);
+            Learn(table);
+            return table;
+        }
+        catch (Exception failure) when (failure is TableUnavailableException or WireFormatException)
+        {
+            return null;
         }
     }
 
@@ -324,16 +349,20 @@ internal sealed class ClusteringNode : IAsyncDisposable
     }
 
     // The local voter comes first: it answers without a connection. A voter that is frozen or has no power would use up
-    // a whole attempt, so voters that don't answer heartbeats are asked only if there is no other.
+    // a whole attempt, so voters that don't answer heartbeats are asked only if there is no other. A spare only passes
+    // requests on, so it comes after the voters.
     private List<ITableServer> Servers()
     {
         var servers = new List<ITableServer>();
-        if (_voter is { Trouble.Length: 0 } voter)
+        if (_voter is { IsSpare: false, Trouble.Length: 0 } voter)
         {
             servers.Add(voter);
         }
 
-        servers.AddRange(Links.All.Where(static link => link.IsHeard));
+        var table = Table;
+        servers.AddRange(
+            Links.All.Where(static link => link.IsHeard).OrderBy(link => table?.HasVoter(link.Name) is false)
+        );
         if (servers.Count == 0)
         {
             servers.AddRange(Links.All);

@@ -9,8 +9,11 @@ internal interface ILocalVoter : ITableServer, IAsyncDisposable
     /// <summary>The identity that the handshake sends to other processes.</summary>
     PeerIdentity Self { get; }
 
-    /// <summary>Why the voter takes no part in the group; empty while it does.</summary>
+    /// <summary>Why the voter takes no part in the group; empty while it does, or is a spare.</summary>
     string Trouble { get; }
+
+    /// <summary>What is wrong with the files of its directory; null while nothing is known to be.</summary>
+    string? Damage { get; }
 
     /// <summary>
     /// The error if the voter's directory belongs to another cluster id; null unless that was detected.
@@ -20,8 +23,17 @@ internal interface ILocalVoter : ITableServer, IAsyncDisposable
     /// <summary>Whether the voter has a replica of the table and knows a leader.</summary>
     bool HasLeader { get; }
 
+    /// <summary>Whether it is a candidate that the group knows, and has no replica.</summary>
+    bool IsSpare { get; }
+
     /// <summary>The table as applied here; null while this process has no replica of it.</summary>
     TableView? Table { get; }
+
+    /// <summary>
+    /// Completes if the voter's directory is damaged, and the other voters can do without it. The result empties the
+    /// directory and opens a new voter, once this one is disposed. It can be called again after a failure.
+    /// </summary>
+    Task<VoterOpener> Successor { get; }
 
     /// <summary>Accepts connections from now on.</summary>
     /// <exception cref="InvalidOperationException">The address can't be listened on.</exception>

@@ -21,14 +21,23 @@ public sealed class RaftClusteringOptions
     public string? SiloName { get; set; }
 
     /// <summary>
-    /// The voters: name → <c>host:port</c>. One, three or five; the port is for clustering alone, in addition to the
-    /// silo and gateway ports. All silos must list the same names. The list decides the voters when the cluster is
-    /// bootstrapped; later it is only one source of their addresses. Names that differ in letter case only are the same
-    /// voter, since configuration keys are case-insensitive.
+    /// The silos that may vote: name → <c>host:port</c>. One to nine; <see cref="VoterCount"/> of them vote, and the
+    /// others are spares, which take the votes of dead voters. The port is for clustering alone, in addition to the silo
+    /// and gateway ports. The cluster's first start needs all of them, with the same list. Change the list later with a
+    /// rolling restart, and keep at least one current voter in it: while <see cref="RaftOptions.Autopilot"/> is on, the
+    /// votes follow once the listed silos and the voters agree. Names that differ in letter case only are the same silo,
+    /// since configuration keys are case-insensitive.
     /// </summary>
     /// <value>Default: empty, which is refused.</value>
     public IDictionary<string, string> Voters { get; set; } =
         new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>
+    /// How many of the <see cref="Voters"/> vote: 1, 3 or 5, and no more than are listed. At the cluster's first start,
+    /// these are the first by name. Clients do not use it.
+    /// </summary>
+    /// <value>Default: null, which means the largest of 1, 3 and 5 that the list allows.</value>
+    public int? VoterCount { get; set; }
 
     /// <summary>
     /// Where a voter keeps its data, in the sub-folder <c>clustering</c>: this silo's alone, and kept across restarts.

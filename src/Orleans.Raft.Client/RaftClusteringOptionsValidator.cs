@@ -12,11 +12,36 @@ internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions optio
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
+        ValidateVoters();
+        ValidateTimes();
         Require(
-            options.Voters.Count is 1 or 3 or 5,
+            options.BindAddress is null || VoterAddress.TryParseBind(options.BindAddress, 1, out _),
+            nameof(options.BindAddress),
+            $"'{options.BindAddress}'",
+            "an IP address, with a port if it differs from the one in Voters"
+        );
+        ValidateTlsHalves();
+        if (isSilo)
+        {
+            ValidateSilo();
+        }
+    }
+
+    private void ValidateVoters()
+    {
+        Require(
+            options.Voters.Count is >= 1 and <= 9,
             nameof(options.Voters),
             $"{options.Voters.Count} voters",
-            "one, three or five, the same on every silo; further silos and clients join through them"
+            "one to nine, the same on every silo; further silos and clients join through them"
+        );
+
+        // A client's list may be incomplete.
+        Require(
+            options.VoterCount is null or 1 or 3 or 5 && !(isSilo && options.VoterCount > options.Voters.Count),
+            nameof(options.VoterCount),
+            $"{options.VoterCount} with {options.Voters.Count} silos in Voters",
+            "1, 3 or 5, and no more than Voters names"
         );
         foreach (var (name, address) in options.Voters)
         {
@@ -46,6 +71,10 @@ internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions optio
             "one address for two voters",
             "an address of its own for each"
         );
+    }
+
+    private void ValidateTimes()
+    {
         Require(
             options.HeartbeatInterval >= TimeSpan.FromMilliseconds(10),
             nameof(options.HeartbeatInterval),
@@ -65,17 +94,6 @@ internal sealed class RaftClusteringOptionsValidator(RaftClusteringOptions optio
             options.OperationTimeout,
             $"ElectionTimeout ({options.ElectionTimeout}) to one hour"
         );
-        Require(
-            options.BindAddress is null || VoterAddress.TryParseBind(options.BindAddress, 1, out _),
-            nameof(options.BindAddress),
-            $"'{options.BindAddress}'",
-            "an IP address, with a port if it differs from the one in Voters"
-        );
-        ValidateTlsHalves();
-        if (isSilo)
-        {
-            ValidateSilo();
-        }
     }
 
     private void ValidateTlsHalves() =>

@@ -11,8 +11,8 @@ internal static class RaftClusteringSection
     /// Sets the options that the section names. .NET's binder does not fit: TLS options cannot come from text, and the
     /// error about a misspelled time must name its key.
     /// </summary>
-    /// <exception cref="OrleansConfigurationException">A time can't be parsed, or a voter is an object instead of a
-    /// string.</exception>
+    /// <exception cref="OrleansConfigurationException">A time or a number can't be parsed, or a voter is an object
+    /// instead of a string.</exception>
     public static void Bind(IConfigurationSection section, RaftClusteringOptions options)
     {
         options.SiloName = section[nameof(options.SiloName)] ?? options.SiloName;
@@ -22,6 +22,7 @@ internal static class RaftClusteringSection
         options.HeartbeatInterval = Time(section, nameof(options.HeartbeatInterval), options.HeartbeatInterval);
         options.ElectionTimeout = Time(section, nameof(options.ElectionTimeout), options.ElectionTimeout);
         options.OperationTimeout = Time(section, nameof(options.OperationTimeout), options.OperationTimeout);
+        options.VoterCount = Number(section, nameof(options.VoterCount)) ?? options.VoterCount;
         var voters = section.GetSection(nameof(options.Voters));
         var listed = new HashSet<string>(StringComparer.OrdinalIgnoreCase);
         foreach (var voter in voters.GetChildren())
@@ -65,6 +66,11 @@ internal static class RaftClusteringSection
             options.Voters[voter[..Math.Max(sign, 0)]] = voter[(sign + 1)..];
         }
     }
+
+    private static int? Number(IConfigurationSection section, string key) =>
+        section[key] is not { Length: > 0 } text ? null
+        : int.TryParse(text, CultureInfo.InvariantCulture, out var number) ? number
+        : throw new OrleansConfigurationException($"{section.Path}:{key} is '{text}'; expected a whole number.");
 
     private static TimeSpan Time(IConfigurationSection section, string key, TimeSpan otherwise) =>
         section[key] is not { } text ? otherwise

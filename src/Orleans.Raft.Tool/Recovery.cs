@@ -29,7 +29,7 @@ internal static class Recovery
           1. Stop all silos, and make a copy of each surviving directory.
           2. Run this command with all surviving directories, and type the phrase.
           3. With UseRaftClustering, empty the folder 'clustering' in each surviving directory.
-          4. Empty the data directories of all other silos, and start all silos.
+          4. Move the data directories of all other silos aside, and start all silos.
 
         It exits with 0 when the new cluster was made, 1 when not, 64 when the command line is wrong.
         """;

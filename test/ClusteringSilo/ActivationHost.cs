@@ -1,7 +1,5 @@
 using System.Globalization;
 using System.Net;
-using System.Text;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -46,7 +44,12 @@ internal static class ActivationHost
             clustering => clustering.BindAddress = $"127.0.0.1:{arguments[2]}",
             orleans =>
             {
-                ListenBehindCable(orleans, silo.Name, known);
+                orleans.Configure<EndpointOptions>(endpoints =>
+                {
+                    endpoints.SiloListeningEndpoint = new IPEndPoint(IPAddress.Loopback, endpoints.SiloPort);
+                    endpoints.SiloPort = known;
+                });
+                SiloHost.SayNameToCables(orleans, silo.Name);
                 orleans.Configure<SiloMessagingOptions>(static messaging =>
                     messaging.ResponseTimeout = TimeSpan.FromSeconds(2)
                 );
@@ -84,24 +87,6 @@ internal static class ActivationHost
         await Task.WhenAll(calling);
         await host.StopAsync();
     }
-
-    private static void ListenBehindCable(ISiloBuilder silo, string name, int known) =>
-        silo.Configure<EndpointOptions>(endpoints =>
-            {
-                endpoints.SiloListeningEndpoint = new IPEndPoint(IPAddress.Loopback, endpoints.SiloPort);
-                endpoints.SiloPort = known;
-            })
-            .Configure<SiloConnectionOptions>(connections =>
-                connections.ConfigureSiloOutboundConnection(connection =>
-                    connection.Use(next =>
-                        async context =>
-                        {
-                            await context.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes($"{name}\n"));
-                            await next(context);
-                        }
-                    )
-                )
-            );
 
     private static async Task CallAsync(IGrainFactory grains, int caller, CancellationToken stopping)
     {

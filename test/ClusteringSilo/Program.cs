@@ -21,6 +21,8 @@ internal static class Program
             "activation" => ActivationHost.RunAsync(arguments),
             "golden" => GoldenCluster.RunAsync(arguments[1]),
             "lone" => LoneHost.RunAsync(arguments),
+            "settings" => SettingsHost.RunAsync(arguments[1]),
+            "soak" => SoakHost.RunAsync(arguments[1]),
             _ => null,
         };
         if (other is not null)

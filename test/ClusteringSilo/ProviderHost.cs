@@ -1,10 +1,14 @@
+using System.Globalization;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Wire;
 using Orleans.Storage;
 
 namespace ClusteringSilo;
@@ -15,8 +19,10 @@ namespace ClusteringSilo;
 /// <see cref="ProviderAnswer"/>); a dash is nothing. What comes while something else runs runs beside it. Ends with its
 /// input. <c>ID whole - - -</c> is done when every group has three replicas that work and have all there is,
 /// <c>ID votes - - -</c> when the silo's voter takes part, and <c>ID level - - -</c> tells the cluster's feature level.
+/// <c>ID backup NAME - DIRECTORY</c> backs the cluster up. <c>ID configure N - -</c> reloads the number of groups, and
+/// <c>ID splits N - -</c> tells whether there are N or more, and their splits are <c>copying</c> or <c>complete</c>.
 /// Behind these may stand <c>initial=name,…</c>, where the groups' founders are not the voters, <c>groups=N</c>,
-/// <c>budget=SECONDS</c> for a request, and <c>reminders=N</c> for reminders in N groups, see
+/// <c>budget=SECONDS</c> for a request, <c>settle=SECONDS</c>, and <c>reminders=N</c> for reminders in N groups, see
 /// <see cref="ReminderCaller"/>.
 /// </summary>
 internal static class ProviderHost
@@ -29,7 +35,9 @@ internal static class ProviderHost
         var more = arguments
             .Skip(7)
             .Select(static option => option.Split('='))
-            .ToDictionary(static pair => pair[0], static pair => pair[1]);
+            .GroupBy(static pair => pair[0])
+            .ToDictionary(static same => same.Key, static same => same.Last()[1]);
+        var reloaded = new ConfigurationBuilder().AddInMemoryCollection().Build();
         using var host = SiloHost.Build(
             silo,
             static logging =>
@@ -54,41 +62,47 @@ internal static class ProviderHost
                             : [.. silo.Voters.Keys.Order(StringComparer.Ordinal)];
                         raft.ReplacementDelay = TimeSpan.FromSeconds(1);
                         raft.RequestTimeout = TimeSpan.FromSeconds(Number("budget", raft.RequestTimeout.TotalSeconds));
+                        raft.SettleTime = TimeSpan.FromSeconds(Number("settle", raft.SettleTime.TotalSeconds));
                         raft.DataDirectory = Path.Combine(silo.Data, "raft");
                         (raft.CompactionEntries, raft.CompactionTailEntries) = (200, 20);
                     })
                     .AddRaftGrainStorage("raft", options =>
                         (options.Groups, options.DeleteStateOnClear) = ((int)Number("groups", 2), true)
-                    );
+                    )
+                    .Services.Configure<RaftGrainStorageOptions>("raft", reloaded)
+                    .Configure<RaftReminderOptions>(reloaded);
             }
         );
         await host.StartAsync();
-        var storage = host.Services.GetRequiredKeyedService<IGrainStorage>("raft");
-        var reminders = host.Services.GetService<IReminderTable>();
+        await ServeAsync(host.Services, words => words[1] switch
+            {
+                "whole" => AreWholeAsync(host.Services),
+                "votes" => Task.FromResult(Votes(host.Services)),
+                "introduced" => Task.FromResult(IsIntroduced(host.Services)),
+                "backup" => BackUpAsync(host.Services, words[2], words[4]),
+                "level" => Task.FromResult($"done {Nothing} {Level(host.Services)}"),
+                "configure" => Task.FromResult(Configure(reloaded, words[2])),
+                "splits" => DescribeSplitsAsync(host.Services, int.Parse(words[2], CultureInfo.InvariantCulture)),
+                _ => null,
+            });
+
+        double Number(string option, double otherwise) =>
+            more.TryGetValue(option, out var text) ? double.Parse(text, CultureInfo.InvariantCulture) : otherwise;
+    }
+
+    /// <summary>Answers the lines of the input until it ends.</summary>
+    /// <param name="services">The services of a silo that has started.</param>
+    /// <param name="ask">Answers further verbs, and returns null for those of states and reminders.</param>
+    public static async Task ServeAsync(IServiceProvider services, Func<string[], Task<string>?> ask)
+    {
+        var storage = services.GetRequiredKeyedService<IGrainStorage>("raft");
+        var reminders = services.GetService<IReminderTable>();
         Print("active");
         while (await Console.In.ReadLineAsync() is { } line)
         {
             var words = line.Split(' ');
-            _ = Task.Run(async () =>
-            {
-                var answer = await (
-                    words[1] switch
-                    {
-                        "whole" => AreWholeAsync(host.Services),
-                        "votes" => Task.FromResult(Votes(host.Services)),
-                        "introduced" => Task.FromResult(IsIntroduced(host.Services)),
-                        "level" => Task.FromResult($"done {Nothing} {Level(host.Services)}"),
-                        _ => DoAsync(storage, reminders, words),
-                    }
-                );
-                Print($"{words[0]} {answer}");
-            });
+            _ = Task.Run(async () => Print($"{words[0]} {await (ask(words) ?? DoAsync(storage, reminders, words))}"));
         }
-
-        double Number(string option, double otherwise) =>
-            more.TryGetValue(option, out var text)
-                ? double.Parse(text, System.Globalization.CultureInfo.InvariantCulture)
-                : otherwise;
     }
 
     private static async Task<string> DoAsync(IGrainStorage storage, IReminderTable? reminders, string[] words)
@@ -120,6 +134,54 @@ internal static class ProviderHost
             // A grain call may fail while silos come and go. The test asks again, and shows the last answer.
             return $"failed {Nothing} {exception.GetType().Name}";
         }
+    }
+
+    private static async Task<string> BackUpAsync(IServiceProvider services, string name, string directory)
+    {
+        try
+        {
+            await services.GetRequiredService<IRaftBackups>().CreateAsync(name, new RaftBackupDirectory(directory));
+            return $"done {Nothing} {Nothing}";
+        }
+        catch (Exception exception)
+        {
+            await Console.Error.WriteLineAsync(exception.ToString());
+            return $"failed {Nothing} {exception.GetType().Name}";
+        }
+    }
+
+    private static string Configure(IConfigurationRoot configuration, string groups)
+    {
+        configuration["Groups"] = groups;
+        configuration.Reload();
+        return $"done {Nothing} {Nothing}";
+    }
+
+    private static async Task<string> DescribeSplitsAsync(IServiceProvider services, int groups)
+    {
+        var factory = services.GetRequiredService<RaftHost>().Groups;
+        var (states, reminders) = (factory.Find("raft")!, factory.Find("orleans-reminders")!);
+        var stage =
+            Math.Min(states.Count, reminders.Count) >= groups && !states.Unfinished.Concat(reminders.Unfinished).Any()
+                ? "complete"
+                : "waiting";
+        foreach (var (split, _) in states.Count >= groups ? states.Unfinished : [])
+        {
+            var reading = factory
+                .GetGroup("raft", split.Source)
+                .ReadAsync(SplitCodec.Status, RaftReadOptions.Local, default)
+                .AsTask();
+            await Task.WhenAny(reading);
+            if (
+                reading.IsCompletedSuccessfully
+                && SplitCodec.ReadAnswer(await reading).Progress.Stage is not SplitStage.Resting
+            )
+            {
+                stage = "copying";
+            }
+        }
+
+        return $"done {Nothing} {stage}";
     }
 
     private static string Votes(IServiceProvider services) =>

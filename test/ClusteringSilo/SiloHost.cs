@@ -1,4 +1,6 @@
 using System.Net;
+using System.Text;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -57,6 +59,20 @@ public static class SiloHost
         return builder.Build();
     }
 
+    /// <summary>Begins each connection to another silo with this silo's name, by which a test picks its cable.</summary>
+    public static void SayNameToCables(ISiloBuilder silo, string name) =>
+        silo.Configure<SiloConnectionOptions>(connections =>
+            connections.ConfigureSiloOutboundConnection(connection =>
+                connection.Use(next =>
+                    async context =>
+                    {
+                        await context.Transport.Output.WriteAsync(Encoding.UTF8.GetBytes($"{name}\n"));
+                        await next(context);
+                    }
+                )
+            )
+        );
+
     private static void UseMembership(
         ISiloBuilder silo,
         SiloArguments arguments,
@@ -92,7 +108,7 @@ public static class SiloHost
         (options.ClusterId, options.ServiceId) = (ClusterId, ClusterId);
 
     // As docs/failure-detection.md recommends; what each value costs is written there.
-    private static void DetectFailuresQuickly(ClusterMembershipOptions membership)
+    internal static void DetectFailuresQuickly(ClusterMembershipOptions membership)
     {
         membership.ProbeTimeout = TimeSpan.FromMilliseconds(500);
         membership.MinProbeTimeout = TimeSpan.FromMilliseconds(500);

@@ -103,7 +103,9 @@ public sealed partial class ExampleTests
             References,
             new CSharpCompilationOptions(
                 hasStatements ? OutputKind.ConsoleApplication : OutputKind.DynamicallyLinkedLibrary,
-                nullableContextOptions: NullableContextOptions.Enable
+                nullableContextOptions: NullableContextOptions.Enable,
+                // docs/journals.md says to turn this off.
+                specificDiagnosticOptions: [new("ORLEANSEXP005", ReportDiagnostic.Suppress)]
             )
         );
         var errors = compilation.GetDiagnostics().Where(found => found.Severity == DiagnosticSeverity.Error).ToList();

@@ -28,6 +28,8 @@ public sealed class ConfigurationPageTests
             new RaftEngineOptions(),
             new RaftClusteringOptions(),
             new RaftReminderOptions(),
+            new RaftStreamOptions(),
+            new RaftBackupOptions(),
             new RaftSingleActivationOptions(),
         ];
 

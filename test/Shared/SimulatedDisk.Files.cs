@@ -284,6 +284,11 @@ internal sealed partial class SimulatedDisk
 
         public int Read(long offset, Span<byte> into)
         {
+            if (disk.ReadFault?.Invoke(Path) is { } failure)
+            {
+                throw failure;
+            }
+
             lock (disk._lock)
             {
                 if (offset >= content.Current.Length)

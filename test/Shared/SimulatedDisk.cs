@@ -42,6 +42,9 @@ internal sealed partial class SimulatedDisk : IFileSystem
     /// <summary>What to do about an operation, by its number and kind: null to do it, or the error to throw.</summary>
     public Func<int, DiskOperation, string, IOException?>? Fault { get; set; }
 
+    /// <summary>Gets the path of each file that is read, and returns the read's failure, if any.</summary>
+    public Func<string, IOException?>? ReadFault { get; set; }
+
     /// <summary>Bytes that all files may have together.</summary>
     public long Capacity { get; set; } = long.MaxValue;
 

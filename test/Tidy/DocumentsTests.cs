@@ -10,7 +10,7 @@ namespace Orleans.Raft.Tidy;
 public sealed partial class DocumentsTests
 {
     private static IEnumerable<string> Pages =>
-        new[] { "docs", "src", "samples", "test" }
+        new[] { "deploy", "docs", "src", "samples", "test" }
             .SelectMany(folder =>
                 Directory.GetFiles(Path.Combine(Repository.Current.Root, folder), "*.md", SearchOption.AllDirectories)
             )
@@ -150,7 +150,7 @@ public sealed partial class DocumentsTests
             .Select(line => Punctuation().Replace(line.TrimStart('#').Trim(), "").Replace(' ', '-'))
             .Contains(section, StringComparer.OrdinalIgnoreCase);
 
-    [GeneratedRegex(@"`((?:src|test|samples|docs|eng)/[^`*#\s]*)(?:#[a-z-]+)?`")]
+    [GeneratedRegex(@"`((?:src|test|samples|docs|eng|deploy)/[^`*#\s]*)(?:#[a-z-]+)?`")]
     private static partial Regex RepositoryPath();
 
     [GeneratedRegex(@"\]\(([^)\s]+)\)")]

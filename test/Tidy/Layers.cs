@@ -41,16 +41,57 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
             ["Core", "Abstractions", "Wire", "Google.Protobuf", "RocksDbSharp", "Microsoft.Win32.SafeHandles"]
         ),
         new(
+            "Backup",
+            "src/Orleans.Raft.Storage/Backup/",
+            "Orleans.Raft.Storage.Backup",
+            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Hosting", "Engine", "Google.Protobuf", Hosts]
+        ),
+        new(
+            "Rows",
+            "src/Orleans.Raft.Storage/Rows/",
+            "Orleans.Raft.Storage.Rows",
+            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Hosting", "Backup", "Google.Protobuf", Hosts]
+        ),
+        new(
             "Provider",
             "src/Orleans.Raft.Storage/Provider/",
             "Orleans.Raft.Storage.Provider",
-            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Hosting", "Google.Protobuf", Hosts]
+            [
+                "Core",
+                "Abstractions",
+                "Wire",
+                "Replication",
+                "Cluster",
+                "Hosting",
+                "Backup",
+                "Rows",
+                "Google.Protobuf",
+                Hosts,
+            ]
         ),
         new(
             "Reminders",
             "src/Orleans.Raft.Storage/Reminders/",
             "Orleans.Raft.Storage.Reminders",
-            ["Core", "Abstractions", "Replication", "Cluster", "Hosting", "Provider", Hosts]
+            ["Abstractions", "Cluster", "Backup", "Rows", Hosts]
+        ),
+        new(
+            "Streams",
+            "src/Orleans.Raft.Storage/Streams/",
+            "Orleans.Raft.Storage.Streams",
+            ["Abstractions", "Replication", "Cluster", "Hosting", "Backup", "Rows", Hosts]
+        ),
+        new(
+            "Outbox",
+            "src/Orleans.Raft.Storage/Outbox/",
+            "Orleans.Raft.Storage.Outbox",
+            ["Abstractions", "Replication", "Cluster", "Hosting", "Backup", "Rows", "Provider", "Streams", Hosts]
+        ),
+        new(
+            "Journaling",
+            "src/Orleans.Raft.Journaling/",
+            "Orleans.Raft.Journaling",
+            ["Abstractions", "Cluster", "Rows", "Google.Protobuf", Hosts]
         ),
         new(
             "Clustering",
@@ -75,7 +116,19 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
             "Admin",
             "src/Orleans.Raft.Admin/",
             "Orleans.Raft.Admin",
-            ["Abstractions", "Replication", "Cluster", "Hosting", "Provider", "Reminders", "Clustering", Hosts]
+            [
+                "Abstractions",
+                "Replication",
+                "Cluster",
+                "Hosting",
+                "Backup",
+                "Rows",
+                "Provider",
+                "Reminders",
+                "Streams",
+                "Clustering",
+                Hosts,
+            ]
         ),
         new("Tool", "src/Orleans.Raft.Tool/", "Orleans.Raft.Tool", ["Abstractions", "Engine", "Orleans"]),
     ];

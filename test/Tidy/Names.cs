@@ -18,7 +18,6 @@ internal static partial class Names
         ["Fsm"] = "StateMachine",
         ["Lsn"] = "Index",
         ["Epoch"] = "Term",
-        ["Journal"] = "RaftLog, or Wal on disk",
         ["Purge"] = "CompactTo or Reclaim",
         ["Trim"] = "CompactTo or Reclaim",
         ["Rollback"] = "TruncateAfter",

@@ -5,10 +5,10 @@ import { query } from './api.js';
 import { capital, number } from './format.js';
 
 const tones = {
-  good: ['healthy', 'live', 'succeeded', 'leader', 'on'],
+  good: ['healthy', 'live', 'succeeded', 'leader', 'on', 'identical'],
   busy: ['moving', 'running', 'joining', 'learner', 'outside', 'draining'],
   warn: ['degraded', 'under-replicated', 'electing', 'suspect', 'stopping', 'candidate', 'advise'],
-  bad: ['unavailable', 'dead', 'failed', 'faulted', 'down', 'unknown'],
+  bad: ['unavailable', 'dead', 'failed', 'faulted', 'down', 'unknown', 'damaged', 'disputed'],
 };
 
 /** The class that colours a verdict, or the state of a silo, group, replica or job. */
@@ -21,6 +21,9 @@ export const groupLink = id => h('a', { href: href('groups', { id }) }, id);
 export const empty = text => h('p.empty', text);
 export const meter = (share, kind = 'busy') => h(`span.meter.${kind}`, h('span', { style: `width: ${(100 * share).toFixed(1)}%` }));
 export const facts = (...pairs) => h('dl.facts', pairs.filter(Boolean).map(([name, value]) => h('div', h('dt', name), h('dd', value))));
+
+/** A text in which the quoted commands of the tool are set as code. */
+export const withCommands = text => text.split(/'(orleans-raft [^']+)'/).map((part, place) => place % 2 ? h('code', part) : part);
 
 export const heading = (title, subtitle, ...actions) =>
   h('div.heading', h('div', h('h1', title), subtitle && h('p.soft', subtitle)), h('div.actions', actions));

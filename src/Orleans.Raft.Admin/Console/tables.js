@@ -44,6 +44,9 @@ export const groupColumns = [
   { name: 'lag', title: 'Lag', cell: group => number(group.lag), isNumber: true, isMinor: true },
 ];
 
+const aftermath = ({ kind }) => kind === 'restore' ? 'If it has begun to write, grains are rejected until you run it again.'
+  : kind.startsWith('backup-') ? 'Complete backups are not affected.' : 'Moves and splits that it has already requested continue.';
+
 export const jobTable = (view, jobs) => table(jobs, job => job.id, [
   { title: 'Job', cell: job => h('div.wrap', h('b', job.title), h('p.soft', job.message)) },
   { title: 'State', cell: job => badge(job.state) },
@@ -53,7 +56,7 @@ export const jobTable = (view, jobs) => table(jobs, job => job.id, [
     title: 'Actions',
     cell: job => job.state === 'running' && action(view, 'Cancel', () => confirm(view, {
       title: 'Cancel the job?',
-      text: `“${job.title}” stops. Moves that it has already requested continue.`,
+      text: `“${job.title}” stops. ${aftermath(job)}`,
       verb: 'Cancel the job',
       run: async () => { await post(`jobs/${job.id}/cancel`); return {}; },
     })),

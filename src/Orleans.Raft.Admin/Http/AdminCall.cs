@@ -14,6 +14,8 @@ internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo si
 
     public AdminSilo Silo => silo;
 
+    public HttpContext Context => context;
+
     public CancellationToken Aborted => context.RequestAborted;
 
     /// <summary>Reads a request's body, which is empty or a JSON object.</summary>
@@ -54,6 +56,10 @@ internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo si
 
     public string Required(string name) =>
         Optional(name) ?? throw new AdminException(400, $"The argument '{name}' is missing.");
+
+    /// <summary>An optional argument that is a JSON array, or a text with commas.</summary>
+    public string[] Words(string name) =>
+        body[name] is JsonArray array ? [.. array.Select(item => $"{item}")] : Optional(name)?.Split(',') ?? [];
 
     /// <summary>A whole number from <paramref name="least"/> to <paramref name="most"/>.</summary>
     public long Number(string name, long least, long most, long? fallback = null) =>

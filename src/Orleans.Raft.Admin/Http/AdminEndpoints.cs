@@ -140,7 +140,7 @@ internal sealed partial class AdminEndpoints(AdminAccess access, Func<AdminSilo?
                 : new AdminException(404, "There is no such route. This silo serves version 1 of the API, at api/v1.");
         }
 
-        var body = await AdminCall.ReadBodyAsync(request);
+        var body = route.StreamsBody ? [] : await AdminCall.ReadBodyAsync(request);
         var silo = findSilo() ?? throw new AdminException(503, "No silo is running in this process.");
         if (route.Needs != AdminRights.View)
         {

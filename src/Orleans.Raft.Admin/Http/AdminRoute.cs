@@ -32,6 +32,9 @@ internal sealed record AdminRoute(
     Func<AdminCall, Task<object?>> AnswerAsync
 )
 {
+    /// <summary>True if the route reads the body itself, which may then be of any kind and size.</summary>
+    public bool StreamsBody { get; init; }
+
     public static AdminRoute Get(string pattern, Func<AdminCall, Task<object?>> answer) =>
         new("GET", pattern, AdminRights.View, answer);
 

@@ -47,6 +47,7 @@ internal sealed record JobView(
 
 /// <summary>An operation that outlasts its request. Its work reports through this class.</summary>
 internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSource cancellation)
+    : IProgress<RaftBackupProgress>
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
@@ -59,6 +60,14 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
     public CancellationToken Token { get; } = cancellation.Token;
 
     public bool IsCancelledByCaller { get; private set; }
+
+    /// <summary>What remains of the job if it is cancelled.</summary>
+    public string Aftermath { get; set; } = "Changes that it had already requested continue.";
+
+    /// <summary>The files that the job exchanges with its caller; null for most jobs.</summary>
+    public BackupTransfer? Transfer { get; set; }
+
+    public void Report(RaftBackupProgress value) => Report(value.Done, value.Total, value.Message);
 
     public void Report(long done, long total, string message) =>
         _view = _view with { Done = done, Total = total, Message = message };

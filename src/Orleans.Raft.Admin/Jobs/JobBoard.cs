@@ -22,8 +22,6 @@ internal sealed partial class JobBoard(
     public const int MaxRunning = 32;
     public const int MaxKept = 100;
 
-    private const string Continues = "Changes that it had already requested continue.";
-
     private readonly List<Job> _jobs = [];
 
     /// <summary>Call it before a change that a job is to watch, so that a rejection has changed nothing.</summary>
@@ -104,7 +102,7 @@ internal sealed partial class JobBoard(
                 job.IsCancelledByCaller ? "The job was cancelled."
                 : stopping.IsCancellationRequested ? $"The job ended because {silo} is stopping."
                 : $"The job did not finish within RaftAdminOptions.JobTimeout, {timeout}: {job.View.Message}";
-            job.End(JobState.Cancelled, $"{why} {Continues}");
+            job.End(JobState.Cancelled, $"{why} {job.Aftermath}".TrimEnd());
         }
         catch (Exception exception)
         {

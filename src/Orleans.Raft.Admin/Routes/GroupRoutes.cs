@@ -1,6 +1,6 @@
 namespace Orleans.Raft.Admin;
 
-/// <summary>Lists groups, and moves their leaders and replicas.</summary>
+/// <summary>Lists and splits groups, and moves their leaders and replicas.</summary>
 internal sealed class GroupRoutes : IAdminRoutes
 {
     /// <summary>The start of the routes that concern one group.</summary>
@@ -12,6 +12,7 @@ internal sealed class GroupRoutes : IAdminRoutes
             AdminRoute.Get(Group, async call => await call.Silo.Status.ReadGroupAsync(GroupOf(call))),
             AdminRoute.Post($"{Group}/transfer", TransferAsync),
             AdminRoute.Post($"{Group}/move", MoveAsync),
+            AdminRoute.Post($"{Group}/split", SplitAsync),
             AdminRoute.Post($"{Group}/add-replica", call => PlaceAsync(call, isAdding: true)),
             AdminRoute.Post($"{Group}/remove-replica", call => PlaceAsync(call, isAdding: false)),
             AdminRoute.Post("families/{family}/add-replica", call => PlaceAsync(call, isAdding: true)),
@@ -42,7 +43,7 @@ internal sealed class GroupRoutes : IAdminRoutes
             Groups = groups.Where(group =>
                 (family is null || group.Family == family)
                 && (silo is null || group.On(silo) is not null)
-                && (call.Optional("problems") is not "true" || group.Health > GroupHealth.Moving)
+                && (call.Optional("problems") is not "true" || group.HasProblem)
             ),
         };
     }
@@ -65,6 +66,23 @@ internal sealed class GroupRoutes : IAdminRoutes
             await WaitAsync(admin, job, [id], group => group.On(to) is { IsWorking: true } && group.On(from) is null);
             job.Conclude($"{id} has moved from {from} to {to}.");
         });
+    }
+
+    private static async Task<object?> SplitAsync(AdminCall call)
+    {
+        var (admin, id) = (call.Silo, GroupOf(call));
+        admin.Jobs.RequireRoom();
+        var target = new RaftGroupId(id.Name, await admin.Management.SplitGroupAsync(id.Name, id.Index));
+        return call.StartJob("group-split", $"Split {id} into {id} and {target}", async job =>
+        {
+            await job.WaitAsync(() => Task.FromResult((IsDone() ? 0 : 1, $"Moving half of the rows to {target}.")));
+            job.Conclude($"{id} is split, and {target} serves half of its slots.");
+        });
+
+        bool IsDone() =>
+            admin.Host.Groups.Find(id.Name) is { } family
+            && target.Index < family.Count
+            && family.OriginOf(target.Index)!.IsDone;
     }
 
     private static async Task<object?> PlaceAsync(AdminCall call, bool isAdding)

@@ -73,17 +73,11 @@ internal sealed class SiloRoutes : IAdminRoutes
         // Read anew, because the silo's view falls back on older answers.
         var voters = await VoterRoutes.ReadAsync(admin);
         var isVoter = voters.Any(voter => VoterRoutes.IsNamed(voter, silo.Name));
-        if (isVoter && (successor is null || successor == silo.Name))
+        if (isVoter && successor is null)
         {
-            throw new AdminException(
-                409,
-                $"{silo.Name} is a voter of the membership table, so another silo must take its vote. Start a silo that "
-                    + "lists itself in its Voters, and name it as the successor (--successor NAME --address HOST:PORT). "
-                    + "To move only the replicas, drain the silo."
-            );
+            (successor, address) = (VoterRoutes.ChooseSpare(silo.Name, await admin.Status.ReadSparesAsync()), null);
         }
-
-        if (isVoter)
+        else if (isVoter)
         {
             VoterRoutes.RequireAddress(address);
             VoterRoutes.RequireSuccessor(await admin.Status.ReadSiloAsync(successor!, call.Aborted), voters);
@@ -98,7 +92,12 @@ internal sealed class SiloRoutes : IAdminRoutes
         return call.StartJob("silo-remove", $"Remove the silo {silo.Name}", async job =>
         {
             await WaitUntilEmptyAsync(admin, silo.Name, job);
-            if (isVoter)
+
+            // The autopilot may have moved the vote meanwhile.
+            if (
+                isVoter
+                && (await admin.Voters!.GetVotersAsync(job.Token)).Any(one => VoterRoutes.IsNamed(one, silo.Name))
+            )
             {
                 await VoterRoutes.ReplaceAsync(admin, silo.Name, successor!, address, job);
             }
@@ -112,7 +111,11 @@ internal sealed class SiloRoutes : IAdminRoutes
             });
             job.Conclude(
                 $"{silo.Name} has no replicas and no vote, and can be shut down for good."
-                    + (isVoter ? $" Replace it with {successor} in the Voters of all silos and clients." : "")
+                    + (
+                        isVoter
+                            ? " Take it out of the Voters of all silos and clients, and list its successor there."
+                            : ""
+                    )
             );
         });
     }

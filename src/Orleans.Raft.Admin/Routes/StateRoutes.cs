@@ -1,7 +1,7 @@
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;
 

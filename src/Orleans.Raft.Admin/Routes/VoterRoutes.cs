@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Clustering;
 
 namespace Orleans.Raft.Admin;
 
-/// <summary>Lists and replaces the voters of the membership table.</summary>
+/// <summary>Lists the voters of the membership table and their spares, and replaces voters.</summary>
 internal sealed class VoterRoutes : IAdminRoutes
 {
     public IEnumerable<AdminRoute> Routes =>
@@ -46,6 +46,17 @@ internal sealed class VoterRoutes : IAdminRoutes
         }
     }
 
+    /// <summary>The spare that is to take a voter's vote.</summary>
+    /// <exception cref="AdminException">No spare runs.</exception>
+    public static string ChooseSpare(string voter, IEnumerable<RaftClusteringSpare> spares) =>
+        spares.FirstOrDefault(spare => spare.IsRunning)?.Name
+        ?? throw new AdminException(
+            409,
+            $"{voter} is a voter of the membership table, and no spare runs that could take its vote. Start a silo "
+                + "whose Voters setting lists itself, or lower VoterCount. To move only the replicas, drain the silo. "
+                + "Nothing was changed."
+        );
+
     public static Task ReplaceAsync(AdminSilo admin, string name, string successor, string? address, Job job)
     {
         job.Conclude($"Waiting for {successor} to run as a voter and to take the vote of {name}.");
@@ -53,7 +64,11 @@ internal sealed class VoterRoutes : IAdminRoutes
     }
 
     private static async Task<object?> ListAsync(AdminCall call) =>
-        new { Voters = (await ReadAsync(call.Silo)).OrderBy(voter => voter.Name, StringComparer.Ordinal) };
+        new
+        {
+            Voters = (await ReadAsync(call.Silo)).OrderBy(voter => voter.Name, StringComparer.Ordinal),
+            Spares = await call.Silo.Status.ReadSparesAsync(),
+        };
 
     private static async Task<object?> ReplaceAsync(AdminCall call)
     {
@@ -83,7 +98,7 @@ internal sealed class VoterRoutes : IAdminRoutes
             job.Conclude(
                 name == successor
                     ? $"{name} votes again."
-                    : $"{successor} votes instead of {name}. Update the Voters of all silos and clients."
+                    : $"{successor} votes instead of {name}. The Voters of all silos and clients should name it."
             );
         });
     }

@@ -4,7 +4,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;
 

@@ -6,6 +6,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Admin;
@@ -69,10 +70,14 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     {
         // Without the two bytes that give the length of the state name.
         var prefix = type is null ? [] : new StateKind(this, type, "").KeyOf("")[..^2];
-        var found = await InEachGroupAsync(
-            group => FindKindsAsync(group, prefix, cancellationToken),
-            cancellationToken
-        );
+        var (owners, found) = (await _router.OwnersAsync(cancellationToken), new List<List<StateKind>>());
+        foreach (var parts in owners.PartsOf(SlotMap.All).Chunk(ParallelGroups))
+        {
+            found.AddRange(
+                await Task.WhenAll(parts.Select(part => FindKindsAsync(part.Slots, prefix, cancellationToken)))
+            );
+        }
+
         return found
             .SelectMany(kinds => kinds)
             .Distinct()
@@ -80,35 +85,18 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     }
 
     /// <summary>The records whose keys have a prefix and are greater than <paramref name="after"/>, in order.</summary>
-    public async IAsyncEnumerable<(RaftGroupId Group, KeyedRecord Item)> ScanAsync(
+    public IAsyncEnumerable<(RaftGroupId Group, KeyedRecord Item)> ScanAsync(
         byte[] prefix,
         byte[] after,
-        [EnumeratorCancellation] CancellationToken cancellationToken
-    )
-    {
-        var start = KeyOrder.Compare(after, prefix) >= 0 ? after : Before(prefix);
-        var heads = new PriorityQueue<(RaftGroupId, IAsyncEnumerator<KeyedRecord>), ReadOnlyMemory<byte>>(KeyOrder);
-        var firsts = await InEachGroupAsync(
-            async group =>
-            {
-                var cursor = ListAsync(group, prefix, start, PageBytes, cancellationToken).GetAsyncEnumerator();
-                return (group.Id, Cursor: cursor, HasAny: await cursor.MoveNextAsync());
-            },
+        CancellationToken cancellationToken
+    ) =>
+        ListAsync(
+            SlotMap.All,
+            prefix,
+            KeyOrder.Compare(after, prefix) >= 0 ? after : Before(prefix),
+            PageBytes,
             cancellationToken
         );
-        heads.EnqueueRange(
-            firsts.Where(one => one.HasAny).Select(one => ((one.Id, one.Cursor), one.Cursor.Current.Key))
-        );
-        while (heads.TryDequeue(out var head, out _))
-        {
-            var (group, cursor) = head;
-            yield return (group, cursor.Current);
-            if (await cursor.MoveNextAsync())
-            {
-                heads.Enqueue(head, cursor.Current.Key);
-            }
-        }
-    }
 
     public async Task<RaftStateRecord?> ReadAsync(byte[] key, CancellationToken cancellationToken) =>
         RecordKey.TryParse(key, out var grain, out var name)
@@ -135,46 +123,42 @@ internal sealed class StateStore(IServiceProvider services, string provider)
             [.. var rest, var last] => [.. rest, (byte)(last - 1), byte.MaxValue],
         };
 
-    private static async IAsyncEnumerable<KeyedRecord> ListAsync(
-        IRaftGroup group,
+    private async IAsyncEnumerable<(RaftGroupId Group, KeyedRecord Item)> ListAsync(
+        SlotRange slots,
         byte[] prefix,
-        ReadOnlyMemory<byte> after,
+        byte[] after,
         int pageBytes,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        while (!IsBeyond(after))
+        if (IsBeyond(after))
         {
-            var query = GrainQuery.List(after, pageBytes).Encode();
-            var page = GrainPage.Decode(
-                group.Id,
-                await group.ReadAsync(query, RaftReadOptions.Linearizable, cancellationToken)
-            );
-            foreach (var item in page.Records.Where(item => item.Key.Span.StartsWith(prefix)))
-            {
-                yield return item;
-            }
+            yield break;
+        }
 
-            if (page.IsLast)
+        var owners = await _router.OwnersAsync(cancellationToken);
+        var listing = GrainPage.ListingOf(owners, pageBytes, RaftReadOptions.Linearizable, IsBeyond);
+        await foreach (var found in listing.ReadAsync(slots, after, cancellationToken))
+        {
+            if (found.Item.Key.Span.StartsWith(prefix))
             {
-                yield break;
+                yield return found;
             }
-
-            after = page.End;
         }
 
         bool IsBeyond(ReadOnlyMemory<byte> key) => !key.Span.StartsWith(prefix) && KeyOrder.Compare(key, prefix) > 0;
     }
 
     private async Task<List<StateKind>> FindKindsAsync(
-        IRaftGroup group,
+        SlotRange slots,
         byte[] prefix,
         CancellationToken cancellationToken
     )
     {
         var (kinds, after) = (new List<StateKind>(), Before(prefix));
         while (
-            await ListAsync(group, prefix, after, pageBytes: 1, cancellationToken)
+            await ListAsync(slots, prefix, after, pageBytes: 1, cancellationToken)
+                .Select(found => found.Item)
                 .FirstOrDefaultAsync(cancellationToken)
                 is { Key: { IsEmpty: false } key }
             && RecordKey.TryParse(key.Span, out var grain, out var name)
@@ -191,16 +175,5 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         }
 
         return kinds;
-    }
-
-    private async Task<T[]> InEachGroupAsync<T>(Func<IRaftGroup, Task<T>> ask, CancellationToken cancellationToken)
-    {
-        var answers = new List<T>();
-        foreach (var groups in (await _router.GroupsAsync(cancellationToken)).Chunk(ParallelGroups))
-        {
-            answers.AddRange(await Task.WhenAll(groups.Select(ask)));
-        }
-
-        return [.. answers];
     }
 }

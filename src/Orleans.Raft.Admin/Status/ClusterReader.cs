@@ -82,6 +82,21 @@ internal sealed class ClusterReader(AdminSilo silo)
         }
     }
 
+    /// <summary>The spares, best first; empty if the membership table does not answer, and without Raft clustering.</summary>
+    public async Task<IReadOnlyList<RaftClusteringSpare>> ReadSparesAsync()
+    {
+        // A new leader of the voters needs a second to ask the candidates.
+        using var limit = new CancellationTokenSource(VoterTimeout * 2, silo.Time);
+        try
+        {
+            return silo.Voters is { } voters ? await voters.GetSparesAsync(limit.Token) : [];
+        }
+        catch (Exception exception) when (exception is OperationCanceledException or OrleansException)
+        {
+            return [];
+        }
+    }
+
     /// <summary>The groups of a family, in order.</summary>
     /// <exception cref="AdminException">There is no such family.</exception>
     public RaftGroupId[] FindFamily(string name) =>
@@ -115,15 +130,15 @@ internal sealed class ClusterReader(AdminSilo silo)
         var id = new RaftGroupId(group.Name, group.Index);
         var members = silo.Host.TryFind(id, out var runtime) ? runtime.Descriptor.Members : [];
         long[] leaving = [.. members.Where(member => member.IsLeaving).Select(member => member.Replica.Value)];
-        return GroupView.Of(group, leaving, stopped.Contains(id));
+        return GroupView.Of(group, leaving, stopped.Contains(id)) with { CanSplit = silo.Host.HasSlots(id.Name) };
     }
 
     private async Task<ClusterStatus> ReadStartedAsync(string serviceId, CancellationToken cancellationToken)
     {
         var (askGroups, askSilos) = (ReadGroupsAsync(cancellationToken), silo.Management.GetSilosAsync());
-        var (askFigures, askVoters) = (silo.AskAllAsync<SiloFigures>(SiloTopic.Figures), TryReadVotersAsync());
+        var (askFigures, askVoters) = (silo.PollAsync<SiloFigures>(SiloTopic.Figures), TryReadVotersAsync());
         await Task.WhenAll(askGroups, askSilos, askFigures, askVoters);
-        var (groups, figures, voters) = (await askGroups, await askFigures, await askVoters);
+        var (groups, (figures, silent), voters) = (await askGroups, await askFigures, await askVoters);
         var voting = (voters ?? _lastVoters).Select(voter => voter.Name).ToHashSet(StringComparer.OrdinalIgnoreCase);
         var known = await askSilos;
         var absent = voting
@@ -133,22 +148,26 @@ internal sealed class ClusterReader(AdminSilo silo)
             .Concat(absent)
             .Select(one => SiloView.Of(one, voting.Contains(one.Silo), figures.GetValueOrDefault(one.Silo)))
             .ToArray();
+        var nonHolders = silo.Host.Opened.Survey.Judge().NonHolders;
         Finding[] findings =
         [
+            .. Diagnosis.OfDamage(groups, silo.Host.Opened.Survey.Judge().Directories),
             .. silos.SelectMany(Diagnosis.OfSilo),
             .. Diagnosis.OfGroups(groups),
+            .. Diagnosis.OfUnreported(silos.IntersectBy(silent, one => one.Name)),
+            .. BackupRoutes.Diagnose(silo),
             .. voters is null ? [Diagnosis.OfSilentVoters(silos)] : Array.Empty<Finding>(),
             .. figures
                 .Values.SelectMany(one => one.Troubles)
                 .Select(text => new Finding(Verdict.Degraded, text, "See that silo's log.")),
-            .. Diagnosis.OfNonHolders(silo.Host.Opened.Survey.Judge().NonHolders),
+            .. silos.IntersectBy(nonHolders, one => one.Name).Select(Diagnosis.OfNonHolder),
             .. silo.Host.GetHealth().FewCopies is { } few
                 ?
                 [
                     new Finding(
                         Verdict.Degraded,
                         $"{few}.",
-                        "From the command line, that is 'orleans-raft silo add SILO'."
+                        "'orleans-raft autopilot plan' shows whether the autopilot will add the copies."
                     ),
                 ]
                 : Array.Empty<Finding>(),

@@ -44,6 +44,41 @@ internal static class Diagnosis
             $"{start} {Words.Count(ids.Count(), "group")}: {Words.List(ids)}.";
     }
 
+    /// <summary>Reports what audits and the silos' checks of their files have found.</summary>
+    public static IEnumerable<Finding> OfDamage(
+        IReadOnlyList<GroupView> groups,
+        IEnumerable<(string Silo, string Damage)> directories
+    )
+    {
+        const string Repair =
+            "The autopilot rebuilds it while it is On and a majority is intact. Check the silo's disk.";
+        var disputed = groups.Where(group => group.Audit?.Result is RaftAuditResult.Disputed).Select(group => group.Id);
+        if (disputed.ToArray() is [var first, ..] all)
+        {
+            yield return new(
+                Verdict.Degraded,
+                $"The replicas differ, and no majority agrees, in {Words.Count(all.Length, "group")}: {Words.List(all)}.",
+                $"Nothing is repaired. Run 'orleans-raft group show {first}', and decide by the evidence that "
+                    + "'orleans-raft autopilot events' names which replicas to re-create."
+            );
+        }
+
+        var damaged = groups.SelectMany(group => (group.Audit?.Damaged ?? []).Select(silo => (group.Id, Silo: silo)));
+        foreach (var silo in damaged.GroupBy(one => one.Silo, one => one.Id))
+        {
+            yield return new(
+                Verdict.Degraded,
+                $"The silo {silo.Key} has a damaged replica of {Words.List(silo)}.",
+                Repair
+            );
+        }
+
+        foreach (var (silo, damage) in directories)
+        {
+            yield return new(Verdict.Degraded, $"The data directory of {silo} is damaged: {damage}.", Repair);
+        }
+    }
+
     public static IEnumerable<Finding> OfSilo(SiloView silo)
     {
         // The cluster does not depend on a silo without replicas and without a vote.
@@ -57,8 +92,8 @@ internal static class Diagnosis
                 _ => new(
                     Verdict.Degraded,
                     $"The silo {silo.Name} {(silo.State is SiloState.Dead ? "is down" : "does not answer")}.",
-                    $"Start it again. If it is gone for good, run 'orleans-raft silo remove {silo.Name}"
-                        + (silo.IsVoter ? " --successor SILO --address HOST:PORT'." : "'.")
+                    $"Start it again. If it is gone for good, run 'orleans-raft silo remove {silo.Name}'."
+                        + (silo.IsVoter ? " Its vote needs a spare: a running silo listed in its own Voters." : "")
                 ),
             };
         }
@@ -77,13 +112,34 @@ internal static class Diagnosis
         }
     }
 
-    /// <summary>Reports silos that keep replicas without being holders.</summary>
-    public static IEnumerable<Finding> OfNonHolders(IEnumerable<string> silos) =>
-        silos.Select(silo => new Finding(
-            Verdict.Degraded,
-            $"The silo {silo} has replicas and is not a holder.",
-            $"Run 'orleans-raft silo add {silo}' if it has a persistent volume, or else 'orleans-raft silo drain {silo}'."
-        ));
+    /// <summary>
+    /// Reports live silos whose own report is missing, since it is the only source of their faults. Silos in other states
+    /// are judged by <see cref="OfSilo"/>.
+    /// </summary>
+    public static IEnumerable<Finding> OfUnreported(IEnumerable<SiloView> silos) =>
+        silos
+            .Where(silo => silo.State is SiloState.Live)
+            .Select(silo => new Finding(
+                Verdict.Degraded,
+                $"The silo {silo.Name} did not report its condition in time, so it may have faults that are not shown.",
+                "If this persists, check its processor load, its disk and its log."
+            ));
+
+    /// <summary>Reports a silo that keeps replicas without being a holder.</summary>
+    public static Finding OfNonHolder(SiloView silo) =>
+        silo.IsDraining
+            ? new(
+                Verdict.Degraded,
+                $"The silo {silo.Name} is being drained, and still has replicas.",
+                "Do not stop it yet. 'orleans-raft autopilot plan' shows the moves, or what is in their way. If the "
+                    + $"autopilot is not on, run 'orleans-raft silo drain {silo.Name}'."
+            )
+            : new(
+                Verdict.Degraded,
+                $"The silo {silo.Name} has replicas and is not a holder.",
+                $"Run 'orleans-raft silo add {silo.Name}' if it has a persistent volume, or else "
+                    + $"'orleans-raft silo drain {silo.Name}'."
+            );
 
     /// <summary>Reports a membership table that does not answer.</summary>
     public static Finding OfSilentVoters(IReadOnlyList<SiloView> silos)

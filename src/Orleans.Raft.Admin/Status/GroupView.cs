@@ -69,6 +69,15 @@ internal sealed record GroupView(
     /// <summary>True if a replica was placed by hand, so that the autopilot only repairs and drains the group.</summary>
     public bool IsPinned { get; init; }
 
+    /// <summary>True for groups of grain states, reminders and journals.</summary>
+    public bool CanSplit { get; init; }
+
+    /// <summary>The last comparison of its replicas; null before the first.</summary>
+    public RaftGroupAudit? Audit { get; init; }
+
+    /// <summary>It lacks a copy, a leader or a majority, or its replicas differ.</summary>
+    internal bool HasProblem => Health > GroupHealth.Moving || Audit?.Result is RaftAuditResult.Disputed;
+
     /// <summary>Judges a group.</summary>
     /// <param name="group">What its replicas report.</param>
     /// <param name="leaving">The numbers of its replicas that are being removed.</param>
@@ -91,6 +100,7 @@ internal sealed record GroupView(
         {
             Bytes = group.Bytes,
             IsPinned = group.IsPinned,
+            Audit = group.Audit,
         };
     }
 

@@ -30,6 +30,10 @@ internal sealed record TableView(
     /// <summary>The group that holds the table; empty if unknown.</summary>
     public Guid Group { get; init; }
 
+    /// <summary>Whether a silo has a replica of the group.</summary>
+    public bool HasVoter(string name) =>
+        Voters.Values.Any(voter => string.Equals(voter.Name, name, StringComparison.OrdinalIgnoreCase));
+
     public byte[] Encode() => ToSchema().ToByteArray();
 
     /// <exception cref="WireFormatException">The bytes are not a table, or have a later format.</exception>

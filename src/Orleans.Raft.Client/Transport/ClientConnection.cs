@@ -11,10 +11,14 @@ internal sealed class ClientConnection(FrameStream stream, PeerIdentity peer, Ti
     private readonly ConcurrentDictionary<long, TaskCompletionSource<Answer>> _waiting = new();
     private long _lastId;
     private long _heard = time.GetTimestamp();
+    private ReadOnlyMemory<byte> _addresses;
     private volatile bool _hasEnded;
 
     /// <summary>Identity of the voter at the other end.</summary>
     public PeerIdentity Peer { get; } = peer;
+
+    /// <summary>Takes the body of a heartbeat's answer when it differs from the last.</summary>
+    public Action<ReadOnlyMemory<byte>>? OnAddresses { get; init; }
 
     /// <summary>False while the answer to a heartbeat is overdue.</summary>
     public bool IsHeard => time.GetElapsedTime(Volatile.Read(ref _heard)) < TransportLimits.HeartbeatOverdue;
@@ -76,6 +80,11 @@ internal sealed class ClientConnection(FrameStream stream, PeerIdentity peer, Ti
         if (frame.Kind is FrameKind.Answer && _waiting.TryGetValue(frame.Id, out var waiting))
         {
             waiting.TrySetResult(Answer.Decode(frame.Body));
+        }
+        else if (frame.Kind is FrameKind.HeartbeatAnswer && !frame.Body.Span.SequenceEqual(_addresses.Span))
+        {
+            _addresses = frame.Body;
+            OnAddresses?.Invoke(frame.Body);
         }
     }
 }

@@ -10,7 +10,7 @@ internal enum FrameKind
     /// <summary>A heartbeat of the side that dialed.</summary>
     Heartbeat = 1,
 
-    /// <summary>The answer to a heartbeat.</summary>
+    /// <summary>The answer to a heartbeat; its body has the addresses of the voters.</summary>
     HeartbeatAnswer = 2,
 
     /// <summary>A batch of the group's channel, for the voter at the other end.</summary>

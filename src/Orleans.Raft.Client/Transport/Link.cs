@@ -41,6 +41,9 @@ internal sealed partial class Link(
     /// <summary>Whether the link dials again; asked after each pause. <see cref="DialNow"/> dials in any case.</summary>
     public Func<bool> IsNeeded { get; init; } = static () => true;
 
+    /// <inheritdoc cref="ClientConnection.OnAddresses"/>
+    public Action<ReadOnlyMemory<byte>>? OnAddresses { get; init; }
+
     /// <summary>Identity of the voter while the link is connected; else null.</summary>
     public PeerIdentity? Peer => Current?.Peer;
 
@@ -73,6 +76,13 @@ internal sealed partial class Link(
 
     /// <summary>Dials at once unless the link is connected.</summary>
     public void DialNow() => _dialNow.TrySetResult();
+
+    /// <summary>Ends the current connection, and dials again at once.</summary>
+    public void Reconnect()
+    {
+        DialNow();
+        Current?.Close();
+    }
 
     /// <summary>Ends the current connection; the next attempt tries this address first.</summary>
     public void MoveTo(string address)
@@ -232,7 +242,7 @@ internal sealed partial class Link(
         var peer = await Within(TransportLimits.HandshakeTime, Hint)
             .RunAsync(token => handshake.ConnectAsync(frames, Name, token))
             .ConfigureAwait(false);
-        var connection = new ClientConnection(frames, peer, time);
+        var connection = new ClientConnection(frames, peer, time) { OnAddresses = OnAddresses };
         (Trouble, _failures) = ("", []);
         _connecting.TrySetResult(connection);
         _startLogs.End();

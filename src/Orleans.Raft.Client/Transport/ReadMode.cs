@@ -20,4 +20,7 @@ internal enum ReadMode : byte
     /// has a fresh one.
     /// </summary>
     LocalAlone = 3,
+
+    /// <summary>Instead of the table, the candidates without a vote, as the leader knows them.</summary>
+    Spares = 30,
 }

@@ -1,14 +1,18 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Net.Security;
+using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Orleans.Raft.Wire;
+using Schema = Orleans.Raft.Wire.TableSchema;
 
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
 /// This process's links, one to each voter that it has known. Addresses come from the configuration, from the voters
-/// themselves, and from the table. Names are case-insensitive.
+/// themselves, and from the table. Voters also answer each heartbeat with them, so a process knows of a new voter before
+/// it next reads the table, when all voters that it has known may be gone. Names are case-insensitive.
 /// </summary>
 /// <remarks>
 /// A link to a name that the table does not have rests, since that voter was replaced. But the table at hand may be old,
@@ -39,6 +43,8 @@ internal sealed class VoterDirectory(
     private readonly ConcurrentDictionary<string, Link> _links = new(StringComparer.OrdinalIgnoreCase);
     private readonly ConcurrentDictionary<string, string> _recorded = new(StringComparer.OrdinalIgnoreCase);
     private readonly ConcurrentDictionary<string, string> _announced = new(StringComparer.OrdinalIgnoreCase);
+    private readonly Lock _gate = new();
+    private bool _isClosed;
 
     /// <summary>All links.</summary>
     public IEnumerable<Link> All => _links.Values;
@@ -86,6 +92,17 @@ internal sealed class VoterDirectory(
         }
     }
 
+    /// <summary>What a voter answers to a heartbeat: the addresses of the voters, and of the spares that it reaches.</summary>
+    public byte[] EncodeAddresses(TableView known)
+    {
+        var connected = All.Select(static link => link.Peer).OfType<PeerIdentity>();
+        var addresses = known
+            .Voters.Values.Select(static voter => new Schema.Voter { Name = voter.Name, Address = voter.Address })
+            .Concat(connected.Select(static peer => new Schema.Voter { Name = peer.Silo, Address = peer.Address }))
+            .DistinctBy(static voter => voter.Name, StringComparer.OrdinalIgnoreCase);
+        return new Schema.Addresses { Voters = { addresses } }.ToByteArray();
+    }
+
     /// <summary>A voter has sent something, or is to get a vote: its link dials for a while, whatever the table says.</summary>
     public void OnHeard(string name) => _heardAt[name] = time.GetTimestamp();
 
@@ -102,9 +119,23 @@ internal sealed class VoterDirectory(
         LinkTo(voter.Silo)?.DialNow();
     }
 
+    /// <summary>Makes all connections anew, since this process has another identity.</summary>
+    public void Reconnect()
+    {
+        foreach (var link in _links.Values)
+        {
+            link.Reconnect();
+        }
+    }
+
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        lock (_gate)
+        {
+            _isClosed = true;
+        }
+
         foreach (var link in _links.Values)
         {
             await link.DisposeAsync().ConfigureAwait(false);
@@ -123,15 +154,19 @@ internal sealed class VoterDirectory(
 
     private void Ensure(string name)
     {
-        if (AreSame(name, self) || _links.ContainsKey(name))
+        lock (_gate)
         {
-            return;
-        }
+            if (_isClosed || AreSame(name, self) || _links.ContainsKey(name))
+            {
+                return;
+            }
 
-        var link = new Link(name, handshake, Addresses, tls, time, logger) { IsNeeded = () => IsNeeded(name) };
-        if (_links.TryAdd(name, link))
-        {
-            link.Start();
+            _links[name] = new Link(name, handshake, Addresses, tls, time, logger)
+            {
+                IsNeeded = () => IsNeeded(name),
+                OnAddresses = body => Learn(SchemaBytes.Read<Schema.Addresses>(body).Voters.Select(VoterBinding.Of)),
+            };
+            _links[name].Start();
         }
     }
 

@@ -15,9 +15,30 @@ internal sealed class ClusteringHealthCheck(ClusteringNode node) : IHealthCheck
     )
     {
         ArgumentNullException.ThrowIfNull(context);
+        if ((node.Vacancy ?? node.Voter?.Damage) is { } damage)
+        {
+            return Task.FromResult(
+                HealthCheckResult.Degraded($"The clustering voter {node.Name} is damaged: {damage}")
+            );
+        }
+
         if (node.Voter is not { } voter)
         {
-            return Task.FromResult(HealthCheckResult.Healthy($"{node.Name} is not a clustering voter."));
+            return Task.FromResult(
+                node.Table?.HasVoter(node.Name) is true
+                    ? new HealthCheckResult(
+                        context.Registration.FailureStatus,
+                        $"The clustering voter {node.Name} does not vote: Voters does not name it, and it has not "
+                            + "opened its folder clustering. Name it in Voters again until its vote has moved"
+                    )
+                    : HealthCheckResult.Healthy($"{node.Name} is not a clustering voter.")
+            );
+        }
+
+        // Also if the spare waits for a vote: that needs the rolling restart to go on, which may wait for this check.
+        if (voter is { IsSpare: true, Trouble.Length: 0 })
+        {
+            return Task.FromResult(HealthCheckResult.Healthy($"{node.Name} is a spare for the clustering voters."));
         }
 
         var trouble =

@@ -7,11 +7,18 @@ namespace Orleans.Raft.Storage.Clustering;
 internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote
 {
     /// <inheritdoc/>
-    public VoteReport Report() =>
-        new()
+    public VoteReport Report()
+    {
+        var report = new VoteReport
         {
             Name = node.Name,
             Voters = { node.Table?.Voters.Values.Select(static voter => voter.Name) ?? [] },
-            IsWorking = node.Voter is { HasLeader: true, Trouble.Length: 0 },
+            IsWorking = node.Voter is { HasLeader: true, Trouble.Length: 0, Damage: null },
         };
+        (node.Voter as Voter)?.Pilot.Complete(report);
+        return report;
+    }
+
+    /// <inheritdoc/>
+    public IEnumerable<string> TakeMoves() => (node.Voter as Voter)?.Pilot.TakeMoves() ?? [];
 }

@@ -7,12 +7,46 @@ namespace Orleans.Raft;
 /// <param name="Store">Identity of its data directory.</param>
 public sealed record RaftClusteringVoter(string Name, string Address, long Replica, Guid Store);
 
+/// <summary>A silo that is named in <c>Voters</c> and has no vote.</summary>
+public sealed class RaftClusteringSpare
+{
+    /// <summary>The silo's name.</summary>
+    public required string Name { get; init; }
+
+    /// <summary>Its <c>host:port</c> for clustering.</summary>
+    public required string Address { get; init; }
+
+    /// <summary>Whether it answers the voters, and could take a vote now.</summary>
+    public required bool IsRunning { get; init; }
+}
+
 /// <summary>Lists and replaces the voters of <c>UseRaftClustering</c>; a singleton in every silo's services.</summary>
+/// <example>
+/// <code>
+/// using Microsoft.Extensions.DependencyInjection;
+/// using Orleans.Raft;
+///
+/// var clustering = services.GetRequiredService&lt;IRaftClusteringManagement&gt;();
+/// foreach (var voter in await clustering.GetVotersAsync(cancellationToken))
+/// {
+///     Console.WriteLine($"{voter.Name} at {voter.Address}");
+/// }
+/// </code>
+/// </example>
 public interface IRaftClusteringManagement
 {
     /// <summary>The voters now.</summary>
     /// <param name="cancellationToken">Ends the wait.</param>
     Task<IReadOnlyList<RaftClusteringVoter>> GetVotersAsync(CancellationToken cancellationToken);
+
+    /// <summary>
+    /// The spares, as the leading voter saw them within the last seconds. Those that run come first, beginning with the
+    /// best successor of a voter. The call waits for a majority of the voters.
+    /// </summary>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="Runtime.OrleansException">The wait was cancelled.</exception>
+    Task<IReadOnlyList<RaftClusteringSpare>> GetSparesAsync(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<RaftClusteringSpare>>([]);
 
     /// <summary>
     /// Replaces a voter. A voter that lost its data directory is replaced under the same name; a voter that is to leave

@@ -64,13 +64,17 @@ public static class RaftClusteringHostingExtensions
             services.TryAddSingleton(TimeProvider.System);
             services.AddRaftEngine();
             services.AddPortGuard();
+            services.AddPlacementSource();
             services.AddSingleton(static services => new ClusteringVoters(
                 [.. Options(services).Voters.Keys],
                 Options(services).SiloName
-            ));
+            )
+            {
+                Count = Options(services).VoterCount ?? VoterList.LargestCount(Options(services).Voters.Count),
+            });
             services.AddSingleton(static services => new VoterPort(
                 ClusteringNodeSettings.OwnKey(Options(services), NameOfSilo(services)) is { } own
-                    ? VoterSettings.Bind(Options(services), Options(services).Voters[own])
+                    ? VoterSettings.Bind(Options(services).BindAddress, Options(services).Voters[own])
                     : null
             ));
             services.AddSingleton(NewNode);
@@ -121,14 +125,21 @@ public static class RaftClusteringHostingExtensions
             isSilo: true,
             services.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString()
         );
+        var voter = VoterSettings.From(
+            Options(services),
+            settings,
+            cluster.ServiceId,
+            raft.DataDirectory,
+            raft.ReplacementDelay
+        );
         var opener = Voter.Opener(
-            VoterSettings.From(
-                Options(services),
-                settings,
-                cluster.ServiceId,
-                raft.DataDirectory,
-                raft.ReplacementDelay
-            ),
+            voter is null
+                ? null
+                : voter with
+                {
+                    List = new VoterListReloader(Options(services), settings.Name, services).Read,
+                    Placement = services.GetRequiredService<PlacementSource>().Read,
+                },
             services.GetRequiredService<ILogStoreFactory>(),
             services.GetRequiredService<IStateStoreFactory>(),
             loggers

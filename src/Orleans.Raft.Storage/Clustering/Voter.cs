@@ -9,7 +9,8 @@ namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
 /// A voter: this silo's replica of the control group that holds the membership table. It uses TCP and a separate
-/// directory, since it must run before Orleans does. Serves the silos and clients that ask for the table.
+/// directory, since it must run before Orleans does. Serves the silos and clients that ask for the table. A spare runs
+/// the same without a replica, and passes requests on.
 /// </summary>
 internal sealed partial class Voter : ILocalVoter, ITransportHandler
 {
@@ -35,7 +36,11 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     private readonly SerialScheduler _channels;
     private readonly Listener _listener;
     private readonly CancellationTokenSource _stopping = new();
+    private readonly ClusteringNode _node;
     private volatile TableMachine? _machine;
+    private volatile string _address;
+    private volatile string? _unreachable;
+    private Task _planning = Task.CompletedTask;
     private int _queued;
 
     private Voter(
@@ -47,13 +52,14 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     )
     {
         (_settings, _store, _voters, _time) = (settings, store, node.Links, node.Time);
+        (_node, _address) = (node, settings.Process.Voters.GetValueOrDefault(Name, ""));
         _logger = new(loggers.CreateLogger<Voter>(), _time, RepeatingEvents.Subjects, RepeatingEvents.Contains);
         _listener = new Listener(node.Handshake, this, settings.ServerTls, _time, loggers.CreateLogger<Listener>());
         _turns = new WriterTurns(WriterTurn, _time);
         _channels = new SerialScheduler(failure => LogFailed(failure, Name));
-        _siloSettings = NewSettings();
+        _siloSettings = NewSettings(settings, node, _logger) with { ControlMachine = NewMachine };
         var groups = new GroupRegistry(_time, _siloSettings.Errors);
-        var progress = new SiloProgress();
+        var progress = new SiloProgress { Renewal = settings.Renewal };
         var members = new VoterMembers(node);
         _silo = new RaftSilo(
             _siloSettings,
@@ -66,6 +72,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             new GroupFinder(_siloSettings, groups, progress),
             progress
         );
+        Pilot = new VoterPilot(settings, _siloSettings, _silo, node);
     }
 
     /// <inheritdoc/>
@@ -79,22 +86,30 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             _store.Identity.OpenCounter,
             _silo.Record.Genesis?.Incarnation ?? default,
             _siloSettings.Process,
-            _settings.Process.Voters.GetValueOrDefault(Name, "")
+            _address
         );
 
-    /// <summary>Why it takes no part; empty while it does.</summary>
+    /// <summary>Its part in deciding which silos vote.</summary>
+    public VoterPilot Pilot { get; }
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Addresses => HasLeader && Table is { } table ? _voters.EncodeAddresses(table) : default;
+
+    /// <inheritdoc/>
+    public bool IsSpare =>
+        Replica is null && _silo.Progress.IsSettled && Placement?.StayingOn(_siloSettings.Silo) is null;
+
+    /// <summary>Why it takes no part; empty while it does, or is a spare.</summary>
     public string Trouble =>
         _silo.Progress is { Refusal: null, Restoring: { } restoring } ? restoring
         : Replica is { Fault: { } fault } ? $"Voter {Name} of the clustering group has stopped: {fault}"
         : _silo.Progress.Refusal is { } refusal ? refusal
-        : HasLeader ? ""
+        : _unreachable is { } unreachable ? unreachable
+        : HasLeader || IsSpare ? ""
         : _voters.All.Select(static link => link.Refusal).FirstOrDefault(static refusal => refusal is not null)
             ?? (
                 Replica is not null ? ""
-                : _silo.Introduction.IsDone
-                    ? "it is not one of the current voters. To let it replace one, call "
-                        + "IRaftClusteringManagement.ReplaceVoterAsync. To change the number of voters, stop "
-                        + "all silos, empty the folder clustering of each, and start them together"
+                : _silo.Introduction.IsDone ? "it has only just joined the voters' group"
                 : _silo.Progress.WaitsFor
             );
 
@@ -112,11 +127,22 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
     private Replica? Replica => _silo.Groups.ReplicaOf(CatalogGroups.MetaId);
 
+    private GroupPlacement? Placement => _silo.Catalog.Current?.PlacementOf(CatalogGroups.MetaId);
+
     /// <summary>Connections of other processes that are open.</summary>
     public int ConnectionCount => _listener.ConnectionCount;
 
     /// <summary>Ends when the table has judged this start, the directory is refused, or the voter stops.</summary>
     public Task Announcing { get; private set; } = Task.CompletedTask;
+
+    /// <inheritdoc/>
+    public string? Damage => _silo.Progress.Damage;
+
+    /// <inheritdoc cref="DirectoryWatch.Renewable"/>
+    public Task<string> Renewable => _silo.Audit.Directory.Renewable;
+
+    /// <inheritdoc/>
+    public Task<VoterOpener> Successor { get; set; } = new TaskCompletionSource<VoterOpener>().Task;
 
     /// <summary>How a process opens its voter; null where it has none.</summary>
     /// <param name="settings">The voter's settings; null in a silo that does not vote.</param>
@@ -128,11 +154,32 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         ILogStoreFactory stores,
         IStateStoreFactory stateStores,
         ILoggerFactory loggers
-    ) => settings is null ? null : (node, token) => OpenAsync(settings, stores, stateStores, node, loggers, token);
+    )
+    {
+        if (settings is null)
+        {
+            return null;
+        }
+
+        // A voter that the list does not name is about to lose its vote, and needs no new directory.
+        if (settings.Listen is not null && stores is IDataDirectories engine && ReferenceEquals(engine, stateStores))
+        {
+            settings = settings with
+            {
+                Files = engine.At(new(settings.Directory, settings.ServiceId, settings.Process.Name)),
+            };
+        }
+
+        return new VoterRenewal(
+            settings,
+            (own, node, token) => OpenAsync(own, stores, stateStores, node, loggers, token),
+            loggers
+        ).OpenAsync;
+    }
 
     /// <summary>Opens a voter's directory. The voter takes no part before <see cref="Start"/>.</summary>
     /// <exception cref="InvalidOperationException">The directory must not be used.</exception>
-    private static async Task<ILocalVoter> OpenAsync(
+    private static async Task<Voter> OpenAsync(
         VoterSettings settings,
         ILogStoreFactory stores,
         IStateStoreFactory stateStores,
@@ -149,16 +196,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         IStateStore? states = null;
         try
         {
-            // Checks before converting: the earlier release can't read a converted directory, so a cluster that still
-            // runs that release would lose this vote for good.
-            if (
-                store.Groups.Contains(EarlierTable.LogGroup)
-                && await EarlierSilos.FindAsync(settings, node, cancellationToken).ConfigureAwait(false) is { } other
-            )
-            {
-                throw new OrleansConfigurationException($"{other} {settings.Directory} was not converted.");
-            }
-
+            await EarlierDirectory
+                .RequireConvertibleAsync(store, settings, node, cancellationToken)
+                .ConfigureAwait(false);
             states = await stateStores.OpenAsync(directory, store, cancellationToken).ConfigureAwait(false);
             await EarlierTable
                 .ConvertAsync(store, states, settings.Process.Cluster, cancellationToken)
@@ -181,7 +221,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     }
 
     /// <inheritdoc/>
-    public void Listen() => _settings.StartListening(_listener);
+    public void Listen() => _settings.StartListening(_listener, _settings.Listen!);
 
     /// <inheritdoc/>
     public void Start()
@@ -192,13 +232,14 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         _silo.Start();
         _silo.IsInService = true;
         Announcing = Task.Run(AnnounceAsync);
+        _planning = Pilot.RunAsync(_stopping.Token);
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
-        await Announcing.ConfigureAwait(false);
+        await Task.WhenAll(Announcing, _planning).ConfigureAwait(false);
         await _silo.Exit.HandOverAsync(CancellationToken.None).ConfigureAwait(false);
         try
         {
@@ -250,8 +291,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             && last.IsAheadOf(peer.OpenCounter, peer.Process)
         )
         {
-            return $"store {peer.Store:N} was opened as number {last.OpenCounter} before and comes as "
-                + $"{peer.OpenCounter}: its directory was restored or copied. Empty its folder clustering.";
+            return $"store {peer.Store:N} has been started {last.OpenCounter} times, but counts only "
+                + $"{peer.OpenCounter} starts: its directory was restored or copied. Empty its folder clustering.";
         }
 
         _voters.OnConnected(peer);
@@ -312,6 +353,12 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         CancellationToken cancellationToken
     )
     {
+        if (peer.IsVoter)
+        {
+            // A spare sends no batches, but reads the table and the catalog every second.
+            _voters.OnHeard(peer.Silo);
+        }
+
         if (kind is FrameKind.Peer)
         {
             var request = SchemaBytes.Read<PeerRequest>(body);
@@ -357,6 +404,11 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             return mode is ReadMode.LocalAlone || Replica?.WhyNotReady(MaxLag) is null
                 ? Answer.Ok(table.Encode())
                 : Answer.NotReady($"{Name} knows no leader, or has not caught up");
+        }
+
+        if (mode is ReadMode.Spares)
+        {
+            return FindLeader(group) ?? Pilot.ListSpares();
         }
 
         if (body.Length is > 1 and <= SchemaBytes.MaxTextBytes)
@@ -459,9 +511,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             return Answer.Busy($"{request.Name} has not introduced itself yet");
         }
 
-        var command = isSameName
-            ? new MetaCommand { Announce = new SiloBinding(default, newcomer, store, 0, default), Former = old.Store }
-            : new MetaCommand
+        MetaCommand command = isSameName
+            ? new MetaCommand.Announce(new SiloBinding(default, newcomer, store, 0, default), old.Store)
+            : new MetaCommand.Move
             {
                 Changes = [new PlacementChange(CatalogGroups.MetaId, [newcomer], [old.Silo])],
 
@@ -487,7 +539,50 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     // Records this voter's address and silo in the table, which ends the rows of the voter's earlier processes.
     private async Task AnnounceAsync()
     {
-        var start = new TableCommand
+        try
+        {
+            while (
+                !_stopping.IsCancellationRequested && !(TryListen() && await TryAnnounceAsync().ConfigureAwait(false))
+            )
+            {
+                await Task.Delay(BetweenSteps, _time, _stopping.Token).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The voter stopped before the start was recorded; its next start makes up for that.
+        }
+    }
+
+    // A voter that its list no longer names listens at the address that it announced last. True once it listens.
+    private bool TryListen()
+    {
+        if (_address.Length > 0)
+        {
+            return true;
+        }
+
+        var own = new[] { _node.LastRead, Table }
+            .SelectMany(static table => table?.Voters.Values ?? [])
+            .FirstOrDefault(voter => voter.Key == _siloSettings.Silo && voter.Address.Length > 0);
+        try
+        {
+            if (own is not null)
+            {
+                _settings.StartListening(_listener, VoterSettings.Bind(_settings.BindAddress, own.Address));
+                (_address, _unreachable) = (own.Address, null);
+            }
+        }
+        catch (InvalidOperationException failure)
+        {
+            _unreachable = failure.Message;
+        }
+
+        return _address.Length > 0;
+    }
+
+    private TableCommand DescribeStart() =>
+        new()
         {
             Kind = TableCommandKind.VoterStarted,
             Nonce = _siloSettings.Process,
@@ -502,20 +597,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             },
             OwnSilo = _settings.Process.OwnSilo,
         };
-        try
-        {
-            while (!_stopping.IsCancellationRequested && !await TryAnnounceAsync(start).ConfigureAwait(false))
-            {
-                await Task.Delay(BetweenSteps, _time, _stopping.Token).ConfigureAwait(false);
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The voter stopped before the start was recorded; its next start makes up for that.
-        }
-    }
 
-    private async Task<bool> TryAnnounceAsync(TableCommand start)
+    private async Task<bool> TryAnnounceAsync()
     {
         try
         {
@@ -533,7 +616,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             }
 
             // A conflict is final: the name has another store by now, or this store a later opening.
-            await group.Client.ProposeAsync(TableMachine.Wrap(start.Encode()), _stopping.Token).ConfigureAwait(false);
+            var start = TableMachine.Wrap(DescribeStart().Encode());
+            await group.Client.ProposeAsync(start, _stopping.Token).ConfigureAwait(false);
             return true;
         }
         catch (TableUnavailableException)
@@ -543,22 +627,26 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         }
     }
 
-    private RaftSiloSettings NewSettings()
+    /// <summary>The settings of the voters' group in this process, without its state machine.</summary>
+    public static RaftSiloSettings NewSettings(VoterSettings settings, ClusteringNode node, ILogger logger)
     {
-        var name = Name.ToLowerInvariant();
+        var name = settings.Process.Name.ToLowerInvariant();
         return new RaftSiloSettings
         {
             Silo = name,
             Address = name,
-            ServiceId = $"clustering\n{_settings.Process.Cluster}",
-            DataDirectory = _settings.Directory,
-            Voters = [.. _settings.Process.Voters.Keys.Select(static voter => voter.ToLowerInvariant())],
-            ControlMachine = NewMachine,
+            ServiceId = $"clustering\n{settings.Process.Cluster}",
+            DataDirectory = settings.Directory,
+            Files = settings.Files,
+            Voters = [.. settings.Process.Voters.Keys.Select(static voter => voter.ToLowerInvariant())],
+            FounderCount = settings.ReadList().Count,
+            Placement = settings.Placement,
+            Vote = new ClusteringVote(node),
             Errors = new TableErrors(),
             Node = _ => new RaftConfig
             {
                 Id = default,
-                ElectionTicks = _settings.ElectionTicks,
+                ElectionTicks = settings.ElectionTicks,
                 HeartbeatTicks = VoterSettings.HeartbeatTicks,
                 PreVote = true,
                 CheckQuorum = true,
@@ -567,25 +655,25 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
                 MaxInflightMessages = 64,
                 MaxUncommittedSize = 16 << 20,
             },
-            TickInterval = _settings.Tick,
-            ElectionTicks = _settings.ElectionTicks,
-            RequestTimeout = _settings.RequestTimeout,
-            ReplacementDelay = _settings.ReplacementDelay,
+            TickInterval = settings.Tick,
+            ElectionTicks = settings.ElectionTicks,
+            RequestTimeout = settings.RequestTimeout,
+            ReplacementDelay = settings.ReplacementDelay,
             AnyLeadsFirst = true,
             HasFixedSilos = true,
             LastResort =
-                "empty the clustering directories of all voters and start them together: the silos then create a "
+                "empty the clustering directories of all silos and start them together: the silos then create a "
                 + "new membership table",
             MaxWaiting = 2048,
             MaxRequestBytes = TransportLimits.MaxFrameBytes / 4,
             MaxFrameBytes = TransportLimits.MaxFrameBytes / 2,
             MaxEntryBytes = 1 << 20,
             WindowBytes = (int)TransportLimits.MaxQueuedBytes / 2,
-            CompactionEntries = _settings.SnapshotEntries,
-            TailEntries = _settings.TailEntries,
-            Time = _time,
+            CompactionEntries = settings.SnapshotEntries,
+            TailEntries = settings.TailEntries,
+            Time = node.Time,
             Metrics = RaftMetrics.Unobserved,
-            Logger = _logger,
+            Logger = logger,
         };
     }
 

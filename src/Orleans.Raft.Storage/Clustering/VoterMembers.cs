@@ -19,7 +19,12 @@ internal sealed class VoterMembers(ClusteringNode node) : IClusterMembers, IChan
                 + "have their directories must run";
 
     /// <inheritdoc/>
-    public IReadOnlyCollection<string> Others => [];
+    public IReadOnlyCollection<string> Others =>
+        [
+            .. node
+                .Links.All.Where(static link => link.Peer is not null)
+                .Select(static link => link.Name.ToLowerInvariant()),
+        ];
 
     /// <inheritdoc/>
     public string? Duplicate => node.FindDuplicate();

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Storage.Clustering;
 
@@ -14,11 +15,26 @@ internal sealed record VoterSettings
     /// <summary>The process that the voter runs in.</summary>
     public required ClusteringNodeSettings Process { get; init; }
 
-    /// <summary>Address that the voter listens on.</summary>
-    public required IPEndPoint Listen { get; init; }
+    /// <summary>Address that the voter listens on; null if the list does not name it, and only the table has it.</summary>
+    public required IPEndPoint? Listen { get; init; }
+
+    /// <inheritdoc cref="RaftClusteringOptions.BindAddress"/>
+    public string? BindAddress { get; init; }
+
+    /// <summary>Returns the list of voters as of now; null for that of <see cref="Process"/>.</summary>
+    public Func<VoterList>? List { get; init; }
+
+    /// <summary>The settings of the autopilot, as of now.</summary>
+    public Func<PlacementSettings> Placement { get; init; } = static () => PlacementSettings.Default;
 
     /// <summary>Where the voter's data is.</summary>
     public string Directory { get; init; } = "";
+
+    /// <inheritdoc cref="RaftSiloSettings.Files"/>
+    public IDataDirectory? Files { get; init; }
+
+    /// <inheritdoc cref="SiloProgress.Renewal"/>
+    public string? Renewal { get; init; }
 
     /// <summary>The service that the data belongs to.</summary>
     public string ServiceId { get; init; } = "";
@@ -49,7 +65,7 @@ internal sealed record VoterSettings
     /// </summary>
     public TimeSpan EarlierSilosTime { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>The settings of a silo's voter; null if the options don't list the silo as a voter.</summary>
+    /// <summary>The settings of a silo's voter; null if the options don't list the silo, and it has no voter's data.</summary>
     /// <param name="options">Validated options.</param>
     /// <param name="process">Settings of the silo's process.</param>
     /// <param name="serviceId">The service that the data belongs to.</param>
@@ -63,7 +79,10 @@ internal sealed record VoterSettings
         TimeSpan replacementDelay
     )
     {
-        if (ClusteringNodeSettings.OwnKey(options, process.Name) is not { } own)
+        var own = ClusteringNodeSettings.OwnKey(options, process.Name);
+        var root = options.DataDirectory ?? dataDirectory ?? Path.Combine("raft-data", process.Name);
+        var directory = Path.Combine(root, "clustering");
+        if (own is null && !System.IO.Directory.Exists(Path.Combine(directory, "log")))
         {
             return null;
         }
@@ -72,11 +91,9 @@ internal sealed record VoterSettings
         return new VoterSettings
         {
             Process = process,
-            Listen = Bind(options, options.Voters[own]),
-            Directory = Path.Combine(
-                options.DataDirectory ?? dataDirectory ?? Path.Combine("raft-data", process.Name),
-                "clustering"
-            ),
+            Listen = own is null ? null : Bind(options.BindAddress, options.Voters[own]),
+            BindAddress = options.BindAddress,
+            Directory = directory,
             ServiceId = serviceId,
             ServerTls = options.ServerTls,
             Tick = tick,
@@ -86,18 +103,21 @@ internal sealed record VoterSettings
         };
     }
 
-    /// <summary>Starts a listener at the voter's address.</summary>
+    /// <summary>The list of voters as of now.</summary>
+    public VoterList ReadList() => List?.Invoke() ?? VoterList.Of(Process.Voters, count: null);
+
+    /// <summary>Starts a listener for the voter.</summary>
     /// <exception cref="InvalidOperationException">The address can't be bound.</exception>
-    public void StartListening(Listener listener)
+    public void StartListening(Listener listener, IPEndPoint address)
     {
         try
         {
-            listener.Start(Listen);
+            listener.Start(address);
         }
         catch (SocketException failure)
         {
             throw new InvalidOperationException(
-                $"Clustering voter {Process.Name} cannot listen on {Listen}: {failure.Message}. It needs a dedicated "
+                $"Clustering voter {Process.Name} cannot listen on {address}: {failure.Message}. It needs a dedicated "
                     + "port, not the silo or gateway port; see RaftClusteringOptions.Voters and BindAddress.",
                 failure
             );
@@ -107,10 +127,10 @@ internal sealed record VoterSettings
     /// <summary>
     /// The address to listen on, for a voter whose address in the list of voters is <paramref name="own"/>.
     /// </summary>
-    public static IPEndPoint Bind(RaftClusteringOptions options, string own)
+    public static IPEndPoint Bind(string? bindAddress, string own)
     {
         VoterAddress.TryParse(own, out var host, out var port);
-        if (options.BindAddress is not null && VoterAddress.TryParseBind(options.BindAddress, port, out var bind))
+        if (bindAddress is not null && VoterAddress.TryParseBind(bindAddress, port, out var bind))
         {
             return bind;
         }

@@ -4,7 +4,7 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>The engine: opens the durable log of a silo and the state store beside it.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
+public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory, IDataDirectories
 {
     private readonly RaftEngineOptions _options;
     private readonly TimeProvider _time;
@@ -59,6 +59,10 @@ public sealed class StorageEngine : ILogStoreFactory, IStateStoreFactory
                 OptionsFor(settings)
             );
     }
+
+    /// <inheritdoc/>
+    IDataDirectory IDataDirectories.At(LogStoreSettings settings) =>
+        new EngineDirectory(new WalPaths(settings.Directory), _options.AcceptMissingLocks, _time);
 
     private RaftEngineOptions OptionsFor(LogStoreSettings settings)
     {

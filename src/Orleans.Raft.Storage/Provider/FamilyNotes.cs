@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -37,10 +38,7 @@ internal sealed class FamilyNotes(GroupRouter router)
             return chosen;
         }
 
-        var groups = await router.GroupsAsync(cancellationToken);
-        var states = await Task.WhenAll(groups.Select(group => FindStateAsync(group, cancellationToken)));
-        var marks = states
-            .OfType<GrainRecord>()
+        var marks = (await FindStatesAsync(router, cancellationToken))
             .Select(state => state.Operation.Serializer is { IsNone: false } mark ? mark : markOf(state.Payload))
             .ToArray();
         var choice = marks.Length == 0 || marks.Contains(preferred) ? preferred : marks[0];
@@ -58,7 +56,8 @@ internal sealed class FamilyNotes(GroupRouter router)
     public Task NoteUnmarkedAsync(StateLocation state, SerializerMark serializer) =>
         DecideAsync(state with { Key = UnmarkedKey }, serializer, CancellationToken.None);
 
-    private static byte[] UnmarkedKey { get; } =
+    /// <summary>The key of that note, which is the same in every group, whatever its slots.</summary>
+    public static byte[] UnmarkedKey { get; } =
         RecordKey.Create(GrainId.Create(Type, IdSpan.Create(Unmarked)), Unmarked);
 
     private async Task<SerializerMark?> ReadAsync(
@@ -88,13 +87,22 @@ internal sealed class FamilyNotes(GroupRouter router)
                 );
     }
 
-    // The first state of a group that is no note; null where there is none.
-    private static async Task<GrainRecord?> FindStateAsync(IRaftGroup group, CancellationToken cancellationToken) =>
-        await GrainPage
-            .ListAsync(group, pageBytes: 1, RaftReadOptions.Linearizable, cancellationToken)
-            .Where(item => !IsNote(item.Key))
-            .Select(item => (GrainRecord?)item.Record)
-            .FirstOrDefaultAsync(cancellationToken);
+    /// <summary>The first state that is no note of each group that has one.</summary>
+    public static async Task<GrainRecord[]> FindStatesAsync(GroupRouter router, CancellationToken cancellationToken)
+    {
+        var owners = await router.OwnersAsync(cancellationToken);
+        var listing = GrainPage.ListingOf(owners, pageBytes: 1, RaftReadOptions.Linearizable);
+        var firsts = owners
+            .PartsOf(SlotMap.All)
+            .Select(async part =>
+                await listing
+                    .ReadAsync(part.Slots, default, cancellationToken)
+                    .Where(static found => !IsNote(found.Item.Key))
+                    .Select(static found => (GrainRecord?)found.Item.Record)
+                    .FirstOrDefaultAsync(cancellationToken)
+            );
+        return [.. (await Task.WhenAll(firsts)).OfType<GrainRecord>()];
+    }
 
     private static bool IsNote(ReadOnlyMemory<byte> key) =>
         RecordKey.TryParse(key.Span, out var grain, out _) && IsNote(grain);

@@ -1,31 +1,27 @@
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Where a grain state lives.</summary>
 /// <param name="Slot">Its slot.</param>
-/// <param name="Groups">The provider's number of groups; 0 if commands omit it (<see cref="GrainCommand"/>).</param>
+/// <param name="Groups">The provider's first number of groups; 0 if commands omit it (<see cref="GrainCommand"/>).</param>
 /// <param name="Key">Its key within the group.</param>
 /// <param name="Group">The group that owns the slot.</param>
 internal readonly record struct StateLocation(ushort Slot, ushort Groups, byte[] Key, IRaftGroup Group);
 
 /// <summary>
 /// Finds the group of a grain state. The provider's family is read from the catalog once, and is the same on every
-/// silo. Each group stores which slots it owns; when a group refuses a slot, the router searches for the owner.
+/// silo. Each group stores which slots it owns; when a group refuses a slot, the router follows its split.
 /// </summary>
 internal sealed class GroupRouter(string serviceId, string providerName, IRaftGroupFactory factory)
 {
-    /// <summary>How often one operation follows a slot to another group before it fails.</summary>
-    public const int MaxMoves = 3;
-
-    private const int Parallelism = 16;
-
     private volatile Family? _family;
 
-    /// <summary>All groups of the provider.</summary>
-    public async ValueTask<IReadOnlyList<IRaftGroup>> GroupsAsync(CancellationToken cancellationToken) =>
-        (_family ?? await AskAsync(cancellationToken)).Groups;
+    /// <summary>The groups that own the provider's slots.</summary>
+    public async ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
+        (_family ?? await AskAsync(cancellationToken)).Owners;
 
     /// <summary>Locates a state.</summary>
     /// <exception cref="RaftException">The catalog's family was not there in time. Nothing was done with the
@@ -65,7 +61,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     )
     {
         var query = GrainQuery.Get(location.Slot, location.Groups, location.Key).Encode();
-        for (var moves = 0; ; moves++)
+        for (SlotWait? wait = null; ; )
         {
             var bytes = await location.Group.ReadAsync(query, options, cancellationToken);
             var answer = GrainAnswer.Decode(location.Group.Id, bytes);
@@ -74,7 +70,9 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
                 return answer.Record;
             }
 
-            location = await FollowAsync(location, answer.Verdict, moves, cancellationToken);
+            // The local replica may be behind a split.
+            options = RaftReadOptions.Linearizable;
+            (location, wait) = await FollowAsync(location, answer.Verdict, wait, cancellationToken);
         }
     }
 
@@ -87,7 +85,7 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         CancellationToken cancellationToken
     )
     {
-        for (var moves = 0; ; moves++)
+        for (SlotWait? wait = null; ; )
         {
             var bytes = await location.Group.ProposeAsync(command.Encode(), cancellationToken);
             var answer = GrainAnswer.Decode(location.Group.Id, bytes);
@@ -96,17 +94,17 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
                 return answer;
             }
 
-            location = await FollowAsync(location, answer.Verdict, moves, cancellationToken);
+            (location, wait) = await FollowAsync(location, answer.Verdict, wait, cancellationToken);
         }
     }
 
-    /// <summary>After a group has refused: the location in the group that owns the slot by now.</summary>
-    /// <exception cref="RaftException">The refusal had another reason, or the slot has no owner or keeps moving. The
+    /// <summary>After a group has refused: the location to try next, and the wait to pass in after another refusal.</summary>
+    /// <exception cref="RaftException">The refusal had another reason, or no group has taken the slot over in time. The
     /// state is unchanged.</exception>
-    public async ValueTask<StateLocation> FollowAsync(
+    public async ValueTask<(StateLocation Location, SlotWait Wait)> FollowAsync(
         StateLocation location,
         GrainVerdict refusal,
-        int moves,
+        SlotWait? wait,
         CancellationToken cancellationToken
     )
     {
@@ -118,38 +116,9 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
             );
         }
 
-        var owner = moves < MaxMoves ? await FindOwnerAsync(location, cancellationToken) : null;
-        return owner is null
-            ? throw new RaftException(
-                $"Group {location.Group.Id} does not own slot {location.Slot} of provider {providerName}, and "
-                    + (moves < MaxMoves ? "no other group does" : $"the slot has moved {moves} times meanwhile")
-                    + ". Nothing was done. Try again; if that does not help, export the provider's states and report this."
-            )
-            : location with
-            {
-                Group = owner,
-            };
-    }
-
-    // A group that answers a read of the slot owns it.
-    private async Task<IRaftGroup?> FindOwnerAsync(StateLocation location, CancellationToken cancellationToken)
-    {
-        var family = _family ?? await AskAsync(cancellationToken);
-        var query = GrainQuery.Get(location.Slot, location.Groups, location.Key).Encode();
-        IRaftGroup? owner = null;
-        await Parallel.ForEachAsync(
-            family.Groups,
-            new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = cancellationToken },
-            async (group, stopping) =>
-            {
-                var bytes = await group.ReadAsync(query, RaftReadOptions.Linearizable, stopping);
-                if (GrainAnswer.Decode(group.Id, bytes).Verdict is GrainVerdict.Read)
-                {
-                    family.Owners[location.Slot] = owner = group;
-                }
-            }
-        );
-        return owner;
+        var owners = await OwnersAsync(cancellationToken);
+        await owners.FollowAsync(location.Group.Id, location.Slot, wait ??= owners.BeginWait(), cancellationToken);
+        return (location with { Group = owners[location.Slot] }, wait);
     }
 
     private async Task<Family> AskAsync(CancellationToken cancellationToken)
@@ -157,13 +126,12 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         var found = await GroupFamily.FindAsync(factory, providerName, cancellationToken);
         var hasParts = factory is IFamilyCatalog { FeatureLevel: >= FeatureLevels.SlotsOfGrains };
         var namedGroups = (ushort)(hasParts ? 0 : found.Groups.Length);
-        return _family = new Family(found.Groups, found.FirstOwners(), found.Rule, namedGroups);
+        return _family = new Family(new SlotOwners(found), found.Rule, namedGroups);
     }
 
     /// <summary>The provider's groups.</summary>
-    /// <param name="Groups">All of them.</param>
     /// <param name="Owners">The owner of each slot, as last known.</param>
     /// <param name="Rule">How slots follow from grains.</param>
     /// <param name="NamedGroups">The number of groups that commands carry; 0 if they omit it.</param>
-    private sealed record Family(IRaftGroup[] Groups, IRaftGroup[] Owners, SlotRule Rule, ushort NamedGroups);
+    private sealed record Family(SlotOwners Owners, SlotRule Rule, ushort NamedGroups);
 }

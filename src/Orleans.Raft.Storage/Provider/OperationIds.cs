@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 

@@ -1,6 +1,8 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Serialization;
 using Orleans.Serialization.Serializers;
 using Orleans.Storage;
@@ -18,6 +20,7 @@ internal sealed partial class RaftGrainStorage(
     GroupRouter router,
     StateSerializers serializers,
     IActivatorProvider activators,
+    ProviderOutbox outbox,
     ILogger logger
 ) : IGrainStorage
 {
@@ -25,6 +28,12 @@ internal sealed partial class RaftGrainStorage(
 
     // States whose last operation was lost, and that were not read since.
     private readonly ConditionalWeakTable<object, object> _doubtful = [];
+
+    /// <summary>Keeps grains away during a restore; null where there is no catalog.</summary>
+    public BackupLedger? Ledger { get; init; }
+
+    /// <summary>Has the events that commit with its states.</summary>
+    public ProviderOutbox Outbox => outbox;
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -76,14 +85,21 @@ internal sealed partial class RaftGrainStorage(
     )
     {
         var id = new StateId(stateName, grainId);
+        using var events = outbox.BeginRead(grainId, stateName);
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
+        Ledger?.RequireOpen();
         var expectation = Expectation.Parse(grainState.ETag);
         var found = await router.ReadAsync(location, options.ReadMode, cancellationToken);
-        if (expectation.Operations.IsEmpty && _doubtful.TryGetValue(grainState, out _))
+        if (
+            events is { FollowsLostEvents: true }
+            || (expectation.Operations.IsEmpty && _doubtful.TryGetValue(grainState, out _))
+        )
         {
             found = await SettleAsync(found, location, id, cancellationToken);
         }
 
+        // A restore may have begun during the read.
+        Ledger?.RequireOpen();
         T state;
         try
         {
@@ -102,6 +118,7 @@ internal sealed partial class RaftGrainStorage(
         grainState.RecordExists = found is { Exists: true };
         grainState.ETag = expectation.AfterReading(found).ToETag();
         _doubtful.Remove(grainState);
+        events?.OnReplaced();
     }
 
     private async Task WriteAsync<T>(
@@ -112,6 +129,7 @@ internal sealed partial class RaftGrainStorage(
     )
     {
         var id = new StateId(stateName, grainId);
+        using var events = outbox.BeginWrite(grainId, stateName);
         BinaryData data;
         StateSerializer writer;
         try
@@ -137,9 +155,12 @@ internal sealed partial class RaftGrainStorage(
         var payload = Limited(data, id);
         var expectation = Expectation.Parse(grainState.ETag);
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
+        Ledger?.RequireOpen();
         var command = GrainCommand.Write(location, OperationIds.Next(writer.Mark), expectation, payload);
-        var answer = await DecideAsync(command, location, id, grainState, cancellationToken);
+        await (events?.PrepareAsync(command, cancellationToken) ?? default);
+        var answer = await DecideAsync(command, location, id, grainState, events, cancellationToken);
         RequireVerdict(answer is { Verdict: GrainVerdict.Written, Record: not null }, answer, location, id);
+        events?.OnWritten();
         grainState.ETag = answer.Record?.Version.ToString();
         grainState.RecordExists = true;
     }
@@ -155,23 +176,60 @@ internal sealed partial class RaftGrainStorage(
 
         // Created first, so that a failing constructor throws before the stored state is cleared.
         var cleared = CreateState<T>();
+        using var events = outbox.BeginWrite(grainId, stateName);
         var expectation = Expectation.Parse(grainState.ETag);
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
-        var kind = options.DeleteStateOnClear ? GrainCommandKind.Delete : GrainCommandKind.Clear;
+        Ledger?.RequireOpen();
+
+        // After an unknown outcome, only a tombstone can tell whether the events were stored.
+        var deletes = options.DeleteStateOnClear && events is not { HasAdded: true };
+        var kind = deletes ? GrainCommandKind.Delete : GrainCommandKind.Clear;
         var command = new GrainCommand(kind, location, OperationIds.Next(), expectation);
-        var answer = await DecideAsync(command, location, id, grainState, cancellationToken);
+        await (events?.PrepareAsync(command, cancellationToken) ?? default);
+        var answer = await DecideAsync(command, location, id, grainState, events, cancellationToken);
         RequireVerdict(answer.Verdict is GrainVerdict.Cleared, answer, location, id);
-        grainState.State = cleared;
 
         // If the clear left no record, a lost first write may still land; the next write must accept that record too.
         grainState.ETag = expectation.AfterReading(answer.Record).ToETag();
+        if (options.DeleteStateOnClear && !deletes)
+        {
+            await DeleteTombstoneAsync(location, id, grainState, cancellationToken);
+        }
+
+        grainState.State = cleared;
         grainState.RecordExists = false;
+        events?.OnReplaced();
+    }
+
+    private async Task DeleteTombstoneAsync<T>(
+        StateLocation location,
+        StateId id,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            var command = new GrainCommand(
+                GrainCommandKind.Delete,
+                location,
+                OperationIds.Next(),
+                Expectation.Parse(grainState.ETag)
+            );
+            var answer = await DecideAsync(command, location, id, grainState, events: null, cancellationToken);
+            grainState.ETag = answer.Verdict is GrainVerdict.Cleared ? null : grainState.ETag;
+        }
+        catch (Exception exception) when (exception is OrleansException or OperationCanceledException)
+        {
+            // The clear is done and must be reported so. The ETag is right whether the tombstone stays or not.
+        }
     }
 
     /// <summary>
     /// Makes a read final after an operation with unknown outcome. A caller that has restored the earlier ETag, as
     /// Orleans' transactions do, treats this read as the outcome and may report that the operation did not happen. So
-    /// the record is rewritten under a new version, to which the lost operation can no longer apply.
+    /// the record is rewritten under a new version, to which the lost operation can no longer apply. A lost operation with
+    /// events needs the same, or they could be published for a change that the grain has given up.
     /// </summary>
     private async Task<GrainRecord?> SettleAsync(
         GrainRecord? found,
@@ -207,8 +265,9 @@ internal sealed partial class RaftGrainStorage(
         StateLocation location,
         StateId id,
         IGrainState<T> grainState,
+        EventOperation? events,
         CancellationToken cancellationToken,
-        int moves = 0
+        SlotWait? wait = null
     )
     {
         // From here on a cancellation leaves the outcome open.
@@ -217,7 +276,10 @@ internal sealed partial class RaftGrainStorage(
         var isAnswered = false;
         try
         {
-            var bytes = await location.Group.ProposeAsync(command.Encode(), cancellationToken);
+            var bytes = await location.Group.ProposeAsync(
+                events?.Encode(command) ?? command.Encode(),
+                cancellationToken
+            );
             isAnswered = true;
             answer = GrainAnswer.Decode(location.Group.Id, bytes);
         }
@@ -226,6 +288,7 @@ internal sealed partial class RaftGrainStorage(
             // Only a definite refusal proves that the command was not applied; a cancelled wait or an unreadable answer
             // does not. The state's next write must accept both the old record and this command's, or the grain would
             // conflict with its own write (docs/safety.md#unknown-outcome).
+            events?.OnUnknown(command.Operation);
             _doubtful.AddOrUpdate(grainState, grainState);
             grainState.ETag = command
                 .Expectation.OrWrittenBy(command.Operation, command.Kind is GrainCommandKind.Delete)
@@ -244,8 +307,13 @@ internal sealed partial class RaftGrainStorage(
 
         if (answer.Verdict is GrainVerdict.NotOwned)
         {
-            var owner = await router.FollowAsync(location, answer.Verdict, moves, cancellationToken);
-            return await DecideAsync(command, owner, id, grainState, cancellationToken, moves + 1);
+            (var owner, wait) = await router.FollowAsync(location, answer.Verdict, wait, cancellationToken);
+            return await DecideAsync(command, owner, id, grainState, events, cancellationToken, wait);
+        }
+
+        if (answer.Verdict is GrainVerdict.OutboxFull)
+        {
+            throw events!.Full(location.Group.Id);
         }
 
         _doubtful.Remove(grainState);

@@ -3,6 +3,8 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Serialization.Serializers;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -16,7 +18,11 @@ internal static class RaftGrainStorageFactory
         var (options, router, serializers) = PartsOf(services, name);
         var activators = services.GetRequiredService<IActivatorProvider>();
         var logger = services.GetSummarizedLog<RaftGrainStorage>();
-        return new RaftGrainStorage(name, options, router, serializers, activators, logger);
+        var outbox = new ProviderOutbox(name, options, services);
+        return new RaftGrainStorage(name, options, router, serializers, activators, outbox, logger)
+        {
+            Ledger = BackupLedger.Of(services),
+        };
     }
 
     /// <summary>Creates what enumerates the provider's states.</summary>
@@ -26,6 +32,24 @@ internal static class RaftGrainStorageFactory
         var texts = new GrainIdTexts(services.GetService<IClusterManifestProvider>());
         var time = services.GetRequiredService<TimeProvider>();
         return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time);
+    }
+
+    /// <summary>Creates what reads the states in the provider's change feed.</summary>
+    public static IMarkedSerializers CreateSerializers(IServiceProvider services, string name)
+    {
+        var (_, _, serializers) = PartsOf(services, name);
+        return serializers;
+    }
+
+    /// <summary>Creates the provider's part in backups of the whole cluster.</summary>
+    public static IBackupFamily CreateBackupFamily(IServiceProvider services, string name)
+    {
+        var (options, router, _) = PartsOf(services, name);
+        var (catalog, time) = (
+            (RaftStorageCatalog)CreateCatalog(services, name),
+            services.GetRequiredService<TimeProvider>()
+        );
+        return new StateBackupFamily(name, catalog, router, options.MaxStateSize, time);
     }
 
     private static (RaftGrainStorageOptions, GroupRouter, StateSerializers) PartsOf(

@@ -16,8 +16,9 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
     public const int DefaultMaxStateSize = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Number of Raft groups over which the states are spread, 1 to 4,096. Used only when the provider's groups are
-    /// created; a silo with a different value later logs a warning, and nothing moves.
+    /// Number of Raft groups over which the states are spread, 1 to 4,096. If it is raised later on all holders, the
+    /// autopilot splits groups until there are as many, unless the provider has a backing storage. A lower value is
+    /// reported and ignored. Reloaded with the configuration.
     /// </summary>
     /// <value>16 by default.</value>
     public int Groups { get; set; } = DefaultGroups;
@@ -73,6 +74,27 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
     /// </summary>
     /// <value><see cref="RaftReadOptions.Linearizable"/> by default.</value>
     public RaftReadOptions ReadMode { get; set; } = RaftReadOptions.Linearizable;
+
+    /// <summary>
+    /// The name of a stream provider that <c>AddRaftStreams</c> has added. If it is set, each write and clear publishes
+    /// a <see cref="RaftStateChange"/> there, in the same Raft command. Set it on all silos.
+    /// </summary>
+    /// <value>Null by default: no change feed.</value>
+    public string? ChangeFeedProvider { get; set; }
+
+    /// <summary>
+    /// Chooses the stream for the changes of a state, from the grain's id and the state's name, or returns null to
+    /// leave the state out of the change feed. It must always give the same result for a state, on all silos.
+    /// </summary>
+    /// <value>Null by default, which means <see cref="RaftStateChange.StreamOf"/>: one stream for each grain type.</value>
+    public Func<GrainId, string, StreamId?>? ChangeFeedStream { get; set; }
+
+    /// <summary>
+    /// How many bytes of committed events may wait in one group for one queue of a stream provider. From then on,
+    /// writes with events for that queue get a <see cref="RaftBusyException"/>.
+    /// </summary>
+    /// <value>8 MiB by default; 1 KiB to 256 MiB.</value>
+    public int MaxOutboxBytes { get; set; } = 8 << 20;
 
     /// <summary>
     /// Serializes states. It may be changed at any time: each state records its serializer and is read with that

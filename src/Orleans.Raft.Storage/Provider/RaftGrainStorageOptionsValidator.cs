@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -31,7 +32,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
             Refuse($"the name names Raft groups: 1 to {MaxNameLength} characters, no slash and no control characters");
         }
 
-        Check(nameof(options.Groups), options.Groups, 1, GrainSlot.Count);
+        Check(nameof(options.Groups), options.Groups, 1, SlotMap.Count);
         Check(nameof(options.ReplicationFactor), options.ReplicationFactor, 1, 9);
         Check(nameof(options.MaxStateSize), options.MaxStateSize, 1, 64 * 1024 * 1024);
         Check(nameof(options.MaxBackedStateSize), options.MaxBackedStateSize ?? 0, 0, int.MaxValue);
@@ -52,6 +53,31 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         }
 
         ValidateBacking();
+        ValidateEvents();
+    }
+
+    private void ValidateEvents()
+    {
+        Check(nameof(options.MaxOutboxBytes), options.MaxOutboxBytes, 1 << 10, 256 << 20);
+        if (options is { ChangeFeedProvider: null, ChangeFeedStream: not null })
+        {
+            Refuse(
+                $"{nameof(options.ChangeFeedStream)} is set, and has no effect without {nameof(options.ChangeFeedProvider)}"
+            );
+        }
+
+        if (
+            options.ChangeFeedProvider is { } streams
+            && !services
+                .GetRequiredService<IServiceProviderIsKeyedService>()
+                .IsKeyedService(typeof(IEventQueues), streams)
+        )
+        {
+            Refuse(
+                $"{nameof(options.ChangeFeedProvider)} is '{streams}', and this silo has no Raft stream provider of that "
+                    + $"name. Call AddRaftStreams(\"{streams}\")"
+            );
+        }
     }
 
     private void ValidateTime()

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Providers;
 using Orleans.Raft;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
@@ -45,6 +46,11 @@ public static class RaftGrainStorageServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(name);
         configureOptions?.Invoke(services.AddOptions<RaftGrainStorageOptions>(name));
+        if (services.FirstOrDefault(service => new Implied(name).Equals(service.ImplementationInstance)) is { } implied)
+        {
+            services.Remove(implied);
+            return services;
+        }
 
         // Runs before the groups' validator, whose errors would name options that the user has not set.
         services.Insert(
@@ -63,9 +69,16 @@ public static class RaftGrainStorageServiceCollectionExtensions
         );
         services.ConfigureNamedOptionForLogging<RaftGrainStorageOptions>(name);
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
+        services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSerializers(provider, name));
+        services.AddOutboxes();
         services.AddRaftGroups(name);
+        services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));
         return services.AddGrainStorage(name, RaftGrainStorageFactory.Create);
     }
+
+    /// <summary>Adds a storage that another feature needs. The application may still add it, to set its options.</summary>
+    internal static void AddImpliedRaftGrainStorage(this IServiceCollection services, string name) =>
+        services.AddRaftGrainStorage(name).AddSingleton(new Implied(name));
 
     /// <summary>
     /// The provider's groups. Their number is an option that is known only when the silo starts, so the family is built
@@ -97,7 +110,8 @@ public static class RaftGrainStorageServiceCollectionExtensions
 
         services.AddSingleton(provider =>
         {
-            var options = provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
+            var monitor = provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>();
+            var options = monitor.Get(name);
             return new RaftGroupFamily(
                 name,
                 new RaftGroupOptions
@@ -107,7 +121,17 @@ public static class RaftGrainStorageServiceCollectionExtensions
                     RequestTimeout = options.RequestTimeout,
                 },
                 (silo, origin) => BackingFactory.CreateMachine(silo, name, options, origin)
-            );
+            )
+            {
+                Splitting = new FamilySplitting(
+                    () => monitor.Get(name).Groups,
+                    options.BackingStorageName is null
+                        ? null
+                        : $"the provider has a backing storage ({nameof(options.BackingStorageName)}), which rules out splits"
+                ),
+            };
         });
     }
+
+    private sealed record Implied(string Name);
 }

@@ -3,6 +3,7 @@ using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Serialization;
 using Orleans.Serialization.Buffers;
 using Orleans.Serialization.Codecs;
@@ -24,7 +25,7 @@ internal sealed record StateSerializer(SerializerMark Mark, IGrainStorageSeriali
 /// follows from the options and, for the silo's serializer, from whether the provider already had states when that was
 /// chosen. The reader follows from the mark stored with the state.
 /// </summary>
-internal sealed partial class StateSerializers
+internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSerializers
 {
     private readonly string _provider;
     private readonly IServiceProvider _services;
@@ -113,6 +114,12 @@ internal sealed partial class StateSerializers
             return writer.Mark;
         }
     }
+
+    /// <inheritdoc/>
+    public IGrainStorageSerializer SerializerOf(SerializerMark mark) => Of(mark).Serializer;
+
+    /// <inheritdoc/>
+    public IGrainStorageSerializer SerializerOf(uint mark) => SerializerOf(new SerializerMark(mark));
 
     /// <summary>The serializer that wrote a state.</summary>
     /// <exception cref="RaftException">It is not registered in this silo.</exception>

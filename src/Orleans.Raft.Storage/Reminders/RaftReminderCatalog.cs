@@ -1,8 +1,7 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
-using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Reminders;
@@ -11,8 +10,11 @@ namespace Orleans.Raft.Storage.Reminders;
 /// Backups store reminders in the same records as grain states: the reminder's name is the state name, and its row is
 /// the payload. The provider name in the backup tells the two kinds apart.
 /// </summary>
-internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider time, IServiceProvider services)
-    : IRaftReminderCatalog
+internal sealed class RaftReminderCatalog(
+    [FromKeyedServices(RaftReminderTable.Family)] RowFamily rows,
+    TimeProvider time,
+    IServiceProvider services
+) : IRaftReminderCatalog
 {
     /// <summary>An import reads another table in this many parts, holding one part in memory at a time.</summary>
     private const uint SourceParts = 256;
@@ -27,12 +29,7 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
         {
             foreach (var record in page.Records)
             {
-                yield return RangeReading.ToEntry(
-                    page.Progress.Group,
-                    record.GrainId,
-                    record.StateName,
-                    record.Payload
-                );
+                yield return RaftReminderTable.ToEntry(record.GrainId, record.StateName, record.Payload);
             }
 
             progress?.Report(page.Progress);
@@ -47,7 +44,7 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
     )
     {
         ArgumentNullException.ThrowIfNull(destination);
-        var groups = await table.GroupsAsync(cancellationToken);
+        var groups = (await rows.OwnersAsync(cancellationToken)).Family.Groups;
         var backup = new BackupWriter(destination, RaftReminderTable.Family, groups.Length, time);
         return await backup.RunAsync(ReadPagesAsync, progress, cancellationToken);
     }
@@ -64,7 +61,7 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
         ImportRun.RequireDefined(mode);
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
-        var reminders = backup.ReadAsync(areReminders: true, cancellationToken);
+        var reminders = backup.ReadAsync(RaftReminderTable.Family, cancellationToken);
         return await ImportRun.RunAsync(
             reminders,
             (record, stopping) => WriteAsync(record.GrainId, record.StateName, record.Payload, mode, stopping),
@@ -101,7 +98,7 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
     )
     {
         ArgumentNullException.ThrowIfNull(source);
-        if (ReferenceEquals(source, table))
+        if (ReferenceEquals(source, services.GetRequiredService<RaftReminderTable>()))
         {
             throw new ArgumentException(
                 "The reminders' source is the table that they would be copied to.",
@@ -124,8 +121,15 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
         );
     }
 
+    /// <summary>A reminder as a backup has it.</summary>
+    internal static RaftStateRecord RecordOf(Row row)
+    {
+        var (grain, name) = ReminderKey.Parse(row.Key);
+        return new RaftStateRecord(grain, name, default(SerializerMark), row.Value);
+    }
+
     // Every attempt sends the same command, so a retry recognizes an earlier attempt's write by its ETag.
-    private async Task<ImportOutcome> WriteAsync(
+    internal async Task<ImportOutcome> WriteAsync(
         GrainId grain,
         string name,
         ReadOnlyMemory<byte> row,
@@ -133,8 +137,8 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
         CancellationToken cancellationToken
     )
     {
-        var command = new ReminderCommand(
-            mode is RaftImportMode.Replace ? ReminderCommandKind.Upsert : ReminderCommandKind.Add,
+        var command = new RowCommand(
+            mode is RaftImportMode.Replace ? ReminderMachine.Upsert : ReminderMachine.Add,
             ReminderKey.Create(grain, name),
             ReminderRow.WithETag(row, Guid.NewGuid())
         );
@@ -142,8 +146,8 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
         {
             try
             {
-                var verdict = await table.DecideAsync(grain, command, cancellationToken);
-                return verdict is ReminderVerdict.Done ? ImportOutcome.Written : ImportOutcome.Kept;
+                var verdict = (await rows.ProposeAsync(command, cancellationToken)).Verdict;
+                return verdict is RowVerdict.Done ? ImportOutcome.Written : ImportOutcome.Kept;
             }
             catch (OutcomeUnknownException) when (attempt < ImportRun.MaxAttempts)
             {
@@ -173,40 +177,6 @@ internal sealed class RaftReminderCatalog(RaftReminderTable table, TimeProvider 
         }
     }
 
-    // Reads the groups in order, skipping those that are done. Each group is read as of one log index.
-    private async IAsyncEnumerable<RecordsPage> ReadPagesAsync(
-        RaftExportProgress before,
-        [EnumeratorCancellation] CancellationToken cancellationToken
-    )
-    {
-        var groups = await table.GroupsAsync(cancellationToken);
-        var (done, reminders, bytes) = (before.GroupsDone, before.States, before.Bytes);
-        foreach (var group in groups.Skip(done))
-        {
-            var pages = RangeReading.ReadPagesAsync(
-                (IReplicaReads)group,
-                KeyRange.Of(0, 0),
-                isExport: true,
-                cancellationToken
-            );
-            await foreach (var page in pages.OneAheadAsync())
-            {
-                var records = new List<RaftStateRecord>(page.Rows.Count);
-                foreach (var (key, row) in page.Rows)
-                {
-                    var (grain, name) = ReminderKey.Parse(key);
-                    records.Add(new RaftStateRecord(grain, name, default(SerializerMark), row));
-                    bytes += row.Length;
-                }
-
-                reminders += records.Count;
-                done += page.IsLast ? 1 : 0;
-                yield return new RecordsPage(
-                    records,
-                    page.IsLast,
-                    new RaftExportProgress(group.Id, page.Index, done, groups.Length, reminders, bytes)
-                );
-            }
-        }
-    }
+    private IAsyncEnumerable<RecordsPage> ReadPagesAsync(ExportPosition before, CancellationToken cancellationToken) =>
+        rows.ExportAsync(before, RecordOf, cancellationToken);
 }

@@ -2,9 +2,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
-using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Reminders;
-using Orleans.Runtime;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Hosting;
 
@@ -42,53 +41,30 @@ public static class RaftReminderHostingExtensions
             services.Configure(configureOptions);
         }
 
-        if (services.Any(service => service.ServiceType == typeof(RaftReminderTable)))
+        if (services.HasRowFamily(RaftReminderTable.Family))
         {
             return services;
         }
 
         services.AddReminders();
-        services.AddRaft();
-        services.AddRaftEngine();
-
-        // Runs before the groups' validator, whose errors would name options that the user has not set.
-        services.Insert(0, ServiceDescriptor.Transient<IConfigurationValidator, RaftReminderOptionsValidator>());
-        services.AddSingleton(provider => new RaftReminderTable(
+        services.AddRowFamily(RaftReminderTable.Family, new ReminderMachine(), OptionsOf, static provider =>
+            ActivatorUtilities.CreateInstance<ReminderBackupFamily>(provider)
+        );
+        services.AddSingleton(static provider => new RaftReminderTable(
             provider.GetRequiredService<IOptions<RaftReminderOptions>>().Value,
-            provider.GetRequiredService<IRaftGroupFactory>(),
+            provider.GetRequiredKeyedService<RowFamily>(RaftReminderTable.Family),
             provider.GetRequiredService<TimeProvider>()
         ));
         services.AddSingleton<IReminderTable>(provider => provider.GetRequiredService<RaftReminderTable>());
-        services.AddSingleton<IRaftReminderCatalog, RaftReminderCatalog>();
-
-        // Created by a factory, because the number of groups is an option that is known only when the silo starts.
-        return services.AddSingleton(provider =>
-        {
-            RefuseStorageOfSameName(provider);
-            var options = provider.GetRequiredService<IOptions<RaftReminderOptions>>().Value;
-            return new RaftGroupFamily(
-                RaftReminderTable.Family,
-                new RaftGroupOptions
-                {
-                    Groups = options.Groups,
-                    ReplicationFactor = options.ReplicationFactor,
-                    RequestTimeout = options.RequestTimeout,
-                },
-                static (_, origin) => new ReminderStateMachine(origin)
-            );
-        });
+        return services.AddSingleton<IRaftReminderCatalog, RaftReminderCatalog>();
     }
 
-    // Checked here because groups are created before options are validated, and two families can't share a name.
-    private static void RefuseStorageOfSameName(IServiceProvider services)
+    private static RowFamilyOptions OptionsOf(IServiceProvider services)
     {
-        var keyed = services.GetRequiredService<IServiceProviderIsKeyedService>();
-        if (keyed.IsKeyedService(typeof(IRaftStorageCatalog), RaftReminderTable.Family))
-        {
-            throw new OrleansConfigurationException(
-                $"The Raft grain storage '{RaftReminderTable.Family}' has the name of the reminders' groups. Give it "
-                    + "another name."
-            );
-        }
+        const string Source = nameof(RaftReminderOptions);
+        var options = services.GetRequiredService<IOptionsMonitor<RaftReminderOptions>>().CurrentValue;
+        var (refresh, longest) = (options.RefreshTimeout, TimeSpan.FromMinutes(5));
+        RowFamilyRegistration.Check(Source, nameof(options.RefreshTimeout), refresh, TimeSpan.Zero, longest);
+        return new(Source, options.Groups, options.ReplicationFactor, options.RequestTimeout);
     }
 }

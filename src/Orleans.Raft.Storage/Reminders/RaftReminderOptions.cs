@@ -12,8 +12,9 @@ public sealed class RaftReminderOptions
     public const int DefaultReplicationFactor = 3;
 
     /// <summary>
-    /// Number of Raft groups over which the reminders are spread, 1 to 4,096. Used only once, when the groups are
-    /// created; a silo that later has a different value logs a warning, and no reminders move.
+    /// Number of Raft groups over which the reminders are spread, 1 to 4,096. If it is raised later on all holders, the
+    /// autopilot splits groups until there are as many. A lower value is reported and ignored. Reloaded with the
+    /// configuration.
     /// </summary>
     /// <value>4 by default: reminders seldom change, and with few groups simultaneous changes share log writes.</value>
     public int Groups { get; set; } = DefaultGroups;

@@ -1,6 +1,6 @@
 using Orleans.Configuration;
-using Orleans.Raft.Replication;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Reminders;
@@ -9,15 +9,12 @@ namespace Orleans.Raft.Storage.Reminders;
 /// Orleans' reminder table in the Raft groups of the silos themselves. A reminder is on the disks of a majority when
 /// its upsert returns; a read sees every change acknowledged before it.
 /// </summary>
-internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupFactory factory, TimeProvider time)
-    : IReminderTable
+internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily rows, TimeProvider time) : IReminderTable
 {
     /// <summary>Name of the family of groups. Must never change, since stored data is found by it.</summary>
-    public const string Family = BackupFormat.Reminders;
+    public const string Family = FamilySettings.Reminders;
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(200);
-
-    private volatile ReminderRing? _ring;
 
     /// <summary>
     /// Does nothing. All silos start their tables in the same stage, so waiting here for a majority would make the
@@ -34,7 +31,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
 
     /// <inheritdoc/>
     public async Task<ReminderTableData> ReadRows(GrainId grainId, CancellationToken cancellationToken) =>
-        new(await ReadAsync(grainId, KeyRange.Of(grainId), cancellationToken));
+        new(await ReadAsync(grainId, KeyRange.OfPrefix(ReminderKey.OfGrain(grainId)), cancellationToken));
 
     /// <inheritdoc/>
     public Task<ReminderTableData> ReadRows(uint begin, uint end) => ReadRows(begin, end, CancellationToken.None);
@@ -43,17 +40,19 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
-        var parts = await RetryAsync(began, token => FollowAsync(ReadAsync, token), cancellationToken);
-        return new ReminderTableData(parts.SelectMany(part => part));
+        var parts = await RetryAsync(began, token => rows.FollowAsync(ReadAsync, token), cancellationToken);
+
+        // No reminder fires during a restore. An error would make Orleans give up on this silo's reminders.
+        return new ReminderTableData(rows.IsOpen ? parts.SelectMany(static part => part).Select(ToEntry) : []);
 
         // Each group's read is retried separately, so groups that have answered are not read again.
-        Task<List<ReminderEntry>[]> ReadAsync(ReminderRing ring, CancellationToken stopping) =>
+        Task<List<Row>[]> ReadAsync(HashRing ring, CancellationToken stopping) =>
             Task.WhenAll(
                 ring.PartsOf(begin, end)
                     .Select(part =>
                         RetryAsync(
                             began,
-                            token => RangeReading.ReadAsync((IReplicaReads)part.Group, part.Ranges, token),
+                            token => RangeReading.ReadAsync(SeriesReads.Of(part.Group), part.Ranges, token),
                             stopping
                         )
                     )
@@ -71,7 +70,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
         CancellationToken cancellationToken
     ) =>
         (
-            await ReadAsync(grainId, KeyRange.Of(ReminderKey.Create(grainId, reminderName)), cancellationToken)
+            await ReadAsync(grainId, KeyRange.OfKey(ReminderKey.Create(grainId, reminderName)), cancellationToken)
         ).SingleOrDefault();
 
     /// <inheritdoc/>
@@ -83,8 +82,9 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
         ArgumentNullException.ThrowIfNull(entry);
         var key = ReminderKey.Create(entry.GrainId, entry.ReminderName);
         var row = new ReminderRow(Guid.NewGuid(), entry.StartAt, entry.Period);
-        var command = new ReminderCommand(ReminderCommandKind.Upsert, key, row.Encode());
-        await DecideAsync(entry.GrainId, command, cancellationToken);
+        var command = new RowCommand(ReminderMachine.Upsert, key, row.Encode());
+        await rows.RequireOpenAsync(cancellationToken);
+        await rows.ProposeAsync(command, cancellationToken);
         return ReminderRow.TextOf(row.ETag);
     }
 
@@ -101,12 +101,14 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
     )
     {
         var key = ReminderKey.Create(grainId, reminderName);
-        return ReminderRow.TryParse(eTag, out var tag)
-            && await DecideAsync(
-                grainId,
-                new ReminderCommand(ReminderCommandKind.Remove, key, tag.ToByteArray()),
-                cancellationToken
-            ) is ReminderVerdict.Done;
+        await rows.RequireOpenAsync(cancellationToken);
+        if (!ReminderRow.TryParse(eTag, out var tag))
+        {
+            return false;
+        }
+
+        var command = new RowCommand(ReminderMachine.Remove, key, tag.ToByteArray());
+        return (await rows.ProposeAsync(command, cancellationToken)).Verdict is RowVerdict.Done;
     }
 
     /// <inheritdoc/>
@@ -124,79 +126,43 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, IRaftGroupF
         }
     }
 
-    private Task<List<ReminderEntry>> ReadAsync(
-        GrainId grain,
-        KeyRange[] ranges,
-        CancellationToken cancellationToken
-    ) =>
-        FollowAsync(
-            (ring, token) =>
-                RangeReading.ReadAsync((IReplicaReads)ring.GroupOf(grain.GetUniformHashCode()), ranges, token),
-            cancellationToken
-        );
-
-    /// <summary>Lets a grain's group decide a command.</summary>
-    /// <exception cref="RaftException">Nothing was changed.</exception>
-    public Task<ReminderVerdict> DecideAsync(
-        GrainId grain,
-        ReminderCommand command,
-        CancellationToken cancellationToken
-    ) =>
-        FollowAsync(
-            (ring, token) => DecideAsync(ring.GroupOf(grain.GetUniformHashCode()), grain, command, token),
-            cancellationToken
-        );
-
-    private static async Task<ReminderVerdict> DecideAsync(
-        IRaftGroup group,
-        GrainId grain,
-        ReminderCommand command,
-        CancellationToken cancellationToken
-    )
-    {
-        var bytes = await group.ProposeAsync(command.Encode(), cancellationToken);
-        if (!ReminderAnswer.TryDecode(bytes, out var answer))
-        {
-            throw new OutcomeUnknownException(
-                $"{command.Kind} of a reminder of grain {grain} was decided by group {group.Id}, and its answer of "
-                    + $"{bytes.Length} bytes can't be read. Do all silos run the same release?"
-            );
-        }
-
-        return answer.Verdict is ReminderVerdict.Done or ReminderVerdict.NoMatch ? answer.Verdict
-            : answer.Verdict is ReminderVerdict.NotOwned ? throw new SlotElsewhereException(group.Id)
+    /// <summary>A row as Orleans gets it.</summary>
+    /// <exception cref="RaftException">A later release wrote it.</exception>
+    public static ReminderEntry ToEntry(GrainId grain, string name, ReadOnlyMemory<byte> bytes) =>
+        ReminderRow.TryDecode(bytes, out var row)
+            ? new ReminderEntry
+            {
+                GrainId = grain,
+                ReminderName = name,
+                ETag = ReminderRow.TextOf(row.ETag),
+                StartAt = row.StartAt,
+                Period = row.Period,
+            }
             : throw new RaftException(
-                $"{command.Kind} of a reminder of grain {grain}: group {group.Id} answered {answer.Verdict}; nothing was "
-                    + "changed. Do all silos run the same release?"
+                $"Reminder '{name}' of grain {grain} has {bytes.Length} bytes of format "
+                    + $"{(bytes.IsEmpty ? 0 : bytes.Span[0])}; this release reads format {ReminderRow.Format}. Upgrade "
+                    + "this silo."
             );
+
+    private static ReminderEntry ToEntry(Row row)
+    {
+        var (grain, name) = ReminderKey.Parse(row.Key);
+        return ToEntry(grain, name, row.Value);
     }
 
-    // If a group refuses a slot that it no longer owns, asks all groups for their slots and retries.
-    private async Task<T> FollowAsync<T>(
-        Func<ReminderRing, CancellationToken, Task<T>> call,
+    private async Task<List<ReminderEntry>> ReadAsync(
+        GrainId grain,
+        KeyRange range,
         CancellationToken cancellationToken
     )
     {
-        var ring = await RingAsync(cancellationToken);
-        for (var moves = 0; ; moves++)
-        {
-            try
-            {
-                return await call(ring, cancellationToken);
-            }
-            catch (SlotElsewhereException) when (moves < GroupRouter.MaxMoves)
-            {
-                await ring.FindOwnersAsync(cancellationToken);
-            }
-        }
+        await rows.RequireOpenAsync(cancellationToken);
+        var found = await rows.ReadAsync(grain.GetUniformHashCode(), [range], cancellationToken);
+
+        // A restore may have begun meanwhile.
+        await rows.RequireOpenAsync(cancellationToken);
+        return found.ConvertAll(ToEntry);
     }
-
-    /// <summary>All groups, in the order of the ring.</summary>
-    public async ValueTask<IRaftGroup[]> GroupsAsync(CancellationToken cancellationToken) =>
-        (await RingAsync(cancellationToken)).Groups;
-
-    private async ValueTask<ReminderRing> RingAsync(CancellationToken cancellationToken) =>
-        _ring ??= new ReminderRing(await GroupFamily.FindAsync(factory, Family, cancellationToken));
 
     // After a failed read Orleans waits half a minute before it reads a silo's reminders again, and gives up after a
     // few failures. Retrying here loads the reminders as soon as the group has a leader.

@@ -1,22 +1,16 @@
-using System.Buffers.Binary;
 using System.Text;
-using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>
-/// The key under which a reminder is stored: a prefix byte for the kind of row, the grain's uniform hash (4,
+/// The key under which a reminder is stored: the table's number, the grain's uniform hash (4,
 /// big-endian), grain type and grain key, each after a two-byte length, then the reminder's name. So rows sort in the
 /// order of Orleans' ring, and a grain's rows are adjacent. The format is on disk and must never change.
 /// </summary>
 internal static class ReminderKey
 {
-    private const byte Prefix = 1;
-
-    /// <summary>Length of a key up to the end of its hash.</summary>
-    public const int HashEnd = 1 + sizeof(uint);
-
     // Throws on unpaired surrogates, which have no UTF-8 form: a replacement character would give two names the same
     // key.
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
@@ -76,58 +70,19 @@ internal static class ReminderKey
             );
         }
 
-        var bytes = new byte[HashEnd + (2 * sizeof(ushort)) + type.Length + key.Length];
-        WriteHash(bytes, grain.GetUniformHashCode());
-        RecordKey.WritePart(RecordKey.WritePart(bytes.AsSpan(HashEnd), type), key);
-        return bytes;
+        var name = new byte[(2 * sizeof(ushort)) + type.Length + key.Length];
+        RecordKey.WritePart(RecordKey.WritePart(name, type), key);
+        return RowKey.Create(RowKey.RingTable, grain.GetUniformHashCode(), name);
     }
-
-    /// <summary>The first key after all those of a hash.</summary>
-    public static byte[] AfterHash(uint hash)
-    {
-        if (hash == uint.MaxValue)
-        {
-            return [Prefix + 1];
-        }
-
-        var bytes = new byte[HashEnd];
-        WriteHash(bytes, hash + 1);
-        return bytes;
-    }
-
-    /// <summary>Number of hashes whose keys all sort before the given key or key prefix.</summary>
-    public static ulong HashesBefore(ReadOnlySpan<byte> key)
-    {
-        if (key.IsEmpty || key[0] != Prefix)
-        {
-            return key.IsEmpty || key[0] < Prefix ? 0 : 1ul << 32;
-        }
-
-        Span<byte> hash = stackalloc byte[sizeof(uint)];
-        hash.Clear();
-        key[1..Math.Min(key.Length, HashEnd)].CopyTo(hash);
-        return BinaryPrimitives.ReadUInt32BigEndian(hash);
-    }
-
-    /// <summary>The slot of a reminder's key; false if the bytes are not such a key.</summary>
-    public static bool TryGetSlot(ReadOnlySpan<byte> key, out ushort slot)
-    {
-        var isKey = key.Length > HashEnd && key[0] == Prefix;
-        slot = isKey ? (ushort)(HashesBefore(key) >> ReminderRing.SlotShift) : (ushort)0;
-        return isKey;
-    }
-
-    /// <summary>The first key of all.</summary>
-    public static byte[] First => [Prefix];
 
     /// <summary>Takes a key apart.</summary>
     /// <exception cref="InvalidDataException">The bytes are not a reminder's key.</exception>
     public static (GrainId Grain, string Name) Parse(ReadOnlyMemory<byte> key)
     {
         var rest = key.Span;
-        if (rest.Length > HashEnd && rest[0] == Prefix)
+        if (rest.Length > RowKey.HashEnd && rest[0] == RowKey.RingTable)
         {
-            rest = rest[HashEnd..];
+            rest = RowKey.NameOf(rest);
             if (RecordKey.TryReadPart(ref rest, out var type) && RecordKey.TryReadPart(ref rest, out var grain))
             {
                 return (
@@ -138,11 +93,5 @@ internal static class ReminderKey
         }
 
         throw new InvalidDataException($"The key {Convert.ToHexString(key.Span)} is not that of a reminder.");
-    }
-
-    private static void WriteHash(Span<byte> key, uint hash)
-    {
-        key[0] = Prefix;
-        BinaryPrimitives.WriteUInt32BigEndian(key[1..], hash);
     }
 }

@@ -25,7 +25,7 @@ internal sealed class GroupCommand : IRemoteCommand
     private readonly Option<string> _on = Text("--silo", "Only the groups that have a replica on this silo.");
     private readonly Option<bool> _problems = Flag(
         "--problems",
-        "Only the groups that lack a copy, a leader or a majority."
+        "Only the groups that lack a copy, a leader or a majority, or whose replicas differ."
     );
     private readonly Option<string> _from = Text("--from", "The silo that gives the replica away.", isRequired: true);
     private readonly Option<string> _to = Text(
@@ -47,7 +47,7 @@ internal sealed class GroupCommand : IRemoteCommand
     public int Order => 30;
 
     public Command Create(RemoteCommands commands) =>
-        new("group", "Shows, moves, verifies and recovers Raft groups.")
+        new("group", "Shows, moves, splits, verifies and recovers Raft groups.")
         {
             commands.Make("list", "Lists the groups.", [_family, _on, _problems], ListAsync),
             commands.Make("show", "Shows a group and its replicas.", [_group], async session =>
@@ -61,6 +61,12 @@ internal sealed class GroupCommand : IRemoteCommand
                         ("to", session.Get(_to))
                     )
                 )
+            ),
+            commands.Make(
+                "split",
+                "Moves half of a group's data to a new group while it serves. This can't be undone.",
+                [_group, commands.NoWait],
+                session => session.RunJobAsync(session.Client.PostAsync($"{Route(session.Get(_group)!)}/split"))
             ),
             commands.Make("transfer", "Makes the replica on a silo the leader.", [_group, _to], TransferAsync),
             commands.Make("add-replica", "Adds a copy on a silo.", [_groups, _silo, commands.NoWait], session =>
@@ -135,7 +141,12 @@ internal sealed class GroupCommand : IRemoteCommand
             ("lag", replica => Figure.Of(replica.Number("lag"))),
             ("state", replica => replica.Text("state"))
         );
+        session.Line(group["audit"] is { } audit ? DescribeAudit(audit) : "Last audit: none yet");
     }
+
+    private static string DescribeAudit(JsonNode audit) =>
+        $"Last audit: {audit.Time("time")}, {audit.Text("result")}"
+        + (audit.Text("detail") is { Length: > 0 } detail ? $": {detail}" : "");
 
     private static string Describe(JsonNode replica) =>
         replica.Text("silo")

@@ -10,7 +10,7 @@ internal sealed class SiloCommand : IRemoteCommand
     private readonly Argument<string> _silo = Word("silo", "The silo's name.");
     private readonly Option<string> _successor = Text(
         "--successor",
-        "If the silo is a voter: the silo that takes its vote."
+        "If the silo is a voter: the silo that takes its vote. By default, a spare."
     );
     private readonly Option<string> _address = Text("--address", VoterCommand.AddressHelp);
 
@@ -85,18 +85,8 @@ internal sealed class SiloCommand : IRemoteCommand
     private async Task<int> RemoveAsync(Session session)
     {
         var (silo, successor) = (await session.Client.GetAsync(Route(session)), session.Get(_successor));
-        if (silo.Is("isVoter") && successor is null)
-        {
-            throw new CommandException(
-                ExitCode.Failed,
-                $"{silo.Text("name")} is a voter of the membership table, so another silo must take its vote. Start a silo "
-                    + "that lists itself in its Voters, and add --successor NAME --address HOST:PORT. To move only the "
-                    + "replicas, use 'silo drain'. Nothing was changed."
-            );
-        }
-
         await session.ConfirmAsync(
-            silo.Text("drainEffect") + (silo.Is("isVoter") ? $" Its vote will pass to {successor}." : "")
+            silo.Text("drainEffect") + (silo.Is("isVoter") ? $" Its vote will pass to {successor ?? "a spare"}." : "")
         );
         return await session.RunJobAsync(
             session.Client.PostAsync(

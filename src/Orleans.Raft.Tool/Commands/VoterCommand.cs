@@ -21,7 +21,7 @@ internal sealed class VoterCommand : IRemoteCommand
     public Command Create(RemoteCommands commands) =>
         new("voter", "Lists and replaces the silos that store the membership table.")
         {
-            commands.Make("list", "Lists the voters.", [], ListAsync),
+            commands.Make("list", "Lists the voters and the spares.", [], ListAsync),
             commands.Make(
                 "replace",
                 "Passes a voter's vote to a running silo.",
@@ -33,12 +33,15 @@ internal sealed class VoterCommand : IRemoteCommand
     private static async Task<int> ListAsync(Session session) =>
         session.Show(await session.Client.GetAsync("voters"), all =>
             session.Rows(
-                all.Items("voters"),
+                [.. all.Items("voters"), .. all.Items("spares")],
                 "There are no voters, because this cluster does not use UseRaftClustering.",
                 ("voter", voter => voter.Text("name")),
+                ("role", voter => voter["store"] is not null ? "voter"
+                    : voter.Is("isRunning") ? "spare"
+                    : "spare (down)"),
                 ("address", voter => voter.Text("address")),
                 ("replica", voter => Figure.Of(voter.Number("replica"))),
-                ("store", voter => voter.Text("store"))
+                ("store", voter => voter.Text("store", "-"))
             )
         );
 

@@ -59,6 +59,17 @@ internal sealed class AdminClient : IDisposable
     public Task<JsonNode> PostAsync(string route, params (string Name, string? Value)[] arguments) =>
         SendAsync(HttpMethod.Post, route, arguments.Where(one => one.Value is not null).ToDictionary());
 
+    /// <summary>Sends or receives a file, without a time limit, at the silo that has answered last.</summary>
+    /// <exception cref="HttpRequestException">It has failed.</exception>
+    public async Task<HttpResponseMessage> TransferAsync(string route, Stream? content, CancellationToken stopping)
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(_consoles[_current], $"api/v1/{route}"));
+        request.Content = content is null ? null : new StreamContent(content);
+        var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, stopping);
+        using var failed = response.IsSuccessStatusCode ? null : response;
+        return response.EnsureSuccessStatusCode();
+    }
+
     public void Dispose() => _http.Dispose();
 
     private static Uri Parse(string url) =>

@@ -14,6 +14,9 @@ internal sealed class JobWatch(Session session, JsonNode first)
 
     private readonly string _id = first.Text("id");
 
+    /// <summary>True for a job that cannot continue without this process.</summary>
+    public bool EndsWithCommand { get; init; }
+
     /// <returns>The exit code.</returns>
     public async Task<int> RunAsync(Action<JsonNode>? showResult)
     {
@@ -23,7 +26,7 @@ internal sealed class JobWatch(Session session, JsonNode first)
         {
             job = await (session.Screen is { } screen ? WithBarAsync(screen) : WithLinesAsync());
         }
-        catch (OperationCanceledException)
+        catch (OperationCanceledException) when (!EndsWithCommand)
         {
             session.Note($"The job continues. See 'orleans-raft job watch {_id}' and 'orleans-raft job cancel {_id}'.");
             throw;

@@ -84,24 +84,38 @@ internal sealed class RemoteCommands(Terminal terminal)
     /// <param name="description">One sentence for the help.</param>
     /// <param name="symbols">Its arguments and options.</param>
     /// <param name="run">Does it, and returns the exit code.</param>
-    public Command Make(string name, string description, Symbol[] symbols, Func<Session, Task<int>> run)
+    /// <param name="isLocal">Tells the command lines that need no cluster.</param>
+    public Command Make(
+        string name,
+        string description,
+        Symbol[] symbols,
+        Func<Session, Task<int>> run,
+        Func<ParseResult, bool>? isLocal = null
+    )
     {
         var command = new Command(name, description);
         symbols.OfType<Argument>().ToList().ForEach(command.Arguments.Add);
         symbols.OfType<Option>().ToList().ForEach(command.Options.Add);
-        command.SetAction((parsed, interrupted) => RunAsync(parsed, run, interrupted));
+        command.SetAction((parsed, interrupted) => RunAsync(parsed, run, isLocal?.Invoke(parsed) is true, interrupted));
         return command;
     }
 
-    private async Task<int> RunAsync(ParseResult parsed, Func<Session, Task<int>> run, CancellationToken interrupted)
+    private async Task<int> RunAsync(
+        ParseResult parsed,
+        Func<Session, Task<int>> run,
+        bool isLocal,
+        CancellationToken interrupted
+    )
     {
         try
         {
-            using var client = new AdminClient(
-                parsed.GetValue(_url) ?? Environment.GetEnvironmentVariable(UrlVariable),
-                parsed.GetValue(_token) ?? Environment.GetEnvironmentVariable(TokenVariable),
-                interrupted
-            );
+            using var client = isLocal
+                ? null
+                : new AdminClient(
+                    parsed.GetValue(_url) ?? Environment.GetEnvironmentVariable(UrlVariable),
+                    parsed.GetValue(_token) ?? Environment.GetEnvironmentVariable(TokenVariable),
+                    interrupted
+                );
             return await run(new Session(this, parsed, client, terminal, parsed.GetValue(_json), interrupted));
         }
         catch (CommandException exception) when (exception.ExitCode == ExitCode.Misused)

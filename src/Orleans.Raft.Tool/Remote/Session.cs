@@ -11,13 +11,13 @@ namespace Orleans.Raft.Tool;
 internal sealed class Session(
     RemoteCommands commands,
     ParseResult parsed,
-    AdminClient client,
+    AdminClient? client,
     Terminal terminal,
     bool isJson,
     CancellationToken interrupted
 )
 {
-    public AdminClient Client => client;
+    public AdminClient Client => client ?? throw new InvalidOperationException("This command runs without a cluster.");
 
     public Terminal Terminal => terminal;
 
@@ -133,7 +133,7 @@ internal sealed class Session(
         do
         {
             var size = limit == 0 ? PageSize : Math.Min(PageSize, limit - items.Count);
-            var page = await client.GetAsync(route, [.. arguments, ("limit", $"{size}"), ("after", next)]);
+            var page = await Client.GetAsync(route, [.. arguments, ("limit", $"{size}"), ("after", next)]);
             items.AddRange(page.Items(route).Select(item => item.DeepClone()));
             next = page["next"]?.ToString();
         } while (next is not null && (limit == 0 || items.Count < limit));

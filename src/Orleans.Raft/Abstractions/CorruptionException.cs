@@ -25,4 +25,7 @@ public sealed class CorruptionException(string file, long offset, string expecte
 
     /// <summary>What is there.</summary>
     public string Found { get; } = found;
+
+    /// <summary>The file is intact and belongs to another store, as after a wrong mount. No repair may delete it.</summary>
+    internal bool IsForeign { get; init; }
 }

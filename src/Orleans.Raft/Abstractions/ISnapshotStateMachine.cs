@@ -9,7 +9,10 @@ namespace Orleans.Raft;
 /// </summary>
 public interface ISnapshotStateMachine : IStateMachine
 {
-    /// <summary>Writes the whole state. Runs between commands, so it should be quick.</summary>
+    /// <summary>
+    /// Writes the whole state. Runs between commands, so it should be quick. Equal states must give equal bytes, because
+    /// audits compare them.
+    /// </summary>
     void Snapshot(IBufferWriter<byte> output);
 
     /// <summary>

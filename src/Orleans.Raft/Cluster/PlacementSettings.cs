@@ -23,10 +23,20 @@ internal sealed record PlacementSettings
     /// <summary>How long a silo runs before it is given replicas.</summary>
     public TimeSpan SettleTime { get; init; } = TimeSpan.FromMinutes(1);
 
+    /// <summary>The time between two audits of a group, and between two scrubs of a silo's files.</summary>
+    public TimeSpan AuditInterval { get; init; } = TimeSpan.FromDays(1);
+
     /// <summary>Moves in which one silo takes part at once.</summary>
     public int MovesPerSilo { get; init; } = 2;
+
+    /// <summary>The size of its rows above which a group is split.</summary>
+    public long MaxGroupBytes { get; init; } = 4L << 30;
 
     /// <summary>The mode in a cluster. An upgrade must move nothing, so older clusters only get advice.</summary>
     public AutopilotMode ModeIn(Genesis? genesis) =>
         Mode ?? (genesis?.FeatureLevel >= FeatureLevels.Autopilot ? AutopilotMode.On : AutopilotMode.Advise);
 }
+
+/// <summary>The service that has a silo's <see cref="PlacementSettings"/>.</summary>
+/// <param name="Read">Returns them as of now.</param>
+internal sealed record PlacementSource(Func<PlacementSettings> Read);

@@ -89,12 +89,15 @@ internal sealed partial class RaftSilo
         _restored = new RestoredDirectory(settings, store, Record, Catalog, Control, groups, progress);
         _marks = new MarkKeeper(settings, Record, Catalog, Channels, progress);
         _keeper = new ReplicaKeeper(settings, store, states, Record, Catalog, groups, finder, Replicas, progress);
-        _follower = NewFollower();
 
         Exit = new SiloExit(settings, groups, Channels, members, Successors);
         Disk = new DiskWatch(settings, store, groups, Successors);
         _gauge = new SiloGauge(settings, store, states, groups, Record, Disk, progress);
-        _requests = new ReplicaRequests(settings, groups, Channels, progress, _gauge);
+        Splits = new SiloSplits(settings, this, _gauge.Rows);
+        _follower = NewFollower();
+        Audit = new SiloAudit(settings, this, members);
+        _requests = new ReplicaRequests(settings, groups, Channels, progress, _gauge, Audit);
+        Backups = new BackupRequests(settings, groups);
         Compactor = new LogCompactor(settings, Shared, groups);
         _placement = new PlacementController(settings, Catalog, groups, Control, Peers, progress);
         _balancer = settings.LeaderBalancingInterval is { } interval ? NewBalancer(interval) : null;
@@ -127,6 +130,12 @@ internal sealed partial class RaftSilo
 
     /// <summary>Plans where replicas go.</summary>
     public Autopilot Autopilot { get; }
+
+    /// <summary>Splits groups.</summary>
+    public SiloSplits Splits { get; }
+
+    /// <summary>Finds damaged replicas and files.</summary>
+    public SiloAudit Audit { get; }
 
     /// <summary>Finds out whether a silo can be stopped or removed.</summary>
     public DepartureChecks Departures => new(_settings, Control, Roster, _members, Peers);
@@ -167,8 +176,14 @@ internal sealed partial class RaftSilo
     /// <summary>Slows callers down in an overload.</summary>
     public Admission Admission { get; }
 
+    /// <summary>Takes part in backups.</summary>
+    public BackupRequests Backups { get; }
+
     /// <summary>Cuts logs.</summary>
     public LogCompactor Compactor { get; }
+
+    /// <inheritdoc cref="SiloGauge.ReadVolume"/>
+    public (long Free, long Size)? Volume => _gauge.ReadVolume();
 
     /// <summary>Whether the silo is in full service: from then on it requests the leadership of its groups.</summary>
     public bool IsInService
@@ -186,7 +201,7 @@ internal sealed partial class RaftSilo
     /// </summary>
     public async Task<string?> OpenAsync(CancellationToken cancellationToken)
     {
-        await Record.OpenAsync(cancellationToken);
+        await Join.OpenAsync(cancellationToken);
         if (Record.Genesis is not null)
         {
             if (Record.Value.IsRecovering)
@@ -240,6 +255,7 @@ internal sealed partial class RaftSilo
             FollowAsync(),
             _settings.Compacts ? Compactor.RunAsync(_stopping.Token) : Task.CompletedTask,
             _placement.RunAsync(_stopping.Token),
+            Audit.RunAsync(_stopping.Token),
             _settings.HasFixedSilos ? Task.CompletedTask : Survey.RunAsync(_stopping.Token),
             _settings.HasFixedSilos ? Task.CompletedTask : Autopilot.RunAsync(_stopping.Token),
             _balancer is null ? Task.CompletedTask : BalanceAsync(_balancer)
@@ -325,7 +341,13 @@ internal sealed partial class RaftSilo
         var answer = request.QuestionCase switch
         {
             PeerRequest.QuestionOneofCase.Bootstrap => new PeerAnswer { Bootstrap = Join.Answer() },
+            PeerRequest.QuestionOneofCase.Digest or PeerRequest.QuestionOneofCase.Evidence => await Audit.AnswerAsync(
+                request
+            ),
             PeerRequest.QuestionOneofCase.Catalog => new PeerAnswer { Catalog = Catalog.Answer(request.Catalog) },
+            PeerRequest.QuestionOneofCase.Barrier or PeerRequest.QuestionOneofCase.Backup => await Backups.AnswerAsync(
+                request
+            ),
             _ => await _requests.AnswerAsync(request),
         };
         answer.Claim = (uint)Roster.OwnClaim;
@@ -367,6 +389,7 @@ internal sealed partial class RaftSilo
             new CommandSkipper(_settings, _store, Groups, _keeper, Control, Progress),
             _settings.HasFixedSilos ? null : new CatalogUpkeep(_settings, Control, Roster, _members, Channels),
             new FamilyCreator(_settings, Control, Roster, Progress),
+            _settings.HasFixedSilos ? null : Splits,
             Progress
         );
 
@@ -517,7 +540,7 @@ internal sealed partial class RaftSilo
     private LeaderBalancer NewBalancer(TimeSpan interval)
     {
         var preferred = new PreferredGroups(_settings, Catalog, Groups, Channels, Peers, () =>
-            IsInService && Progress.Refusal is null && !Disk.IsStalled && !Load.IsBehind
+            IsInService && Progress is { Refusal: null, Damage: null } && !Disk.IsStalled && !Load.IsBehind
         );
         return new LeaderBalancer(preferred, _settings.Clock, interval);
     }

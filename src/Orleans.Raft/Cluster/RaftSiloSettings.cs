@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
 
@@ -13,14 +14,20 @@ internal sealed record RaftSiloSettings
     /// <summary>Its address, as <see cref="IClusterMembers"/> writes it.</summary>
     public required string Address { get; init; }
 
-    /// <summary>Random number of this process.</summary>
-    public Guid Process { get; } = Guid.NewGuid();
+    /// <summary>Random number of this process; drawn again when the process renews its data directory.</summary>
+    public Guid Process { get; init; } = Guid.NewGuid();
 
     /// <summary>Silos of different services never begin a cluster together.</summary>
     public required string ServiceId { get; init; }
 
     /// <summary>Where the silo's data is, for errors.</summary>
     public required string DataDirectory { get; init; }
+
+    /// <summary>The files in that directory; null where the stores have none.</summary>
+    public IDataDirectory? Files { get; init; }
+
+    /// <summary>Answers for the silo's backup service; null on a silo that stores nothing that is backed up.</summary>
+    public Func<BackupRequest, Task<BackupAnswer>>? BackupService { get; init; }
 
     /// <summary>Silos that hold the control group's first replicas; empty for this silo only.</summary>
     public IReadOnlyList<string> InitialSilos { get; init; } = [];
@@ -29,6 +36,9 @@ internal sealed record RaftSiloSettings
     /// If <see cref="InitialSilos"/> is empty, those of these silos that have Raft storage are the initial silos.
     /// </summary>
     public IReadOnlyCollection<string> Voters { get; init; } = [];
+
+    /// <summary>How many of the initial silos, from the first on, hold the control group's first replicas.</summary>
+    public int FounderCount { get; init; } = int.MaxValue;
 
     /// <summary>The settings that decide where replicas go, as of now.</summary>
     public Func<PlacementSettings> Placement { get; init; } = static () => PlacementSettings.Default;
@@ -40,8 +50,8 @@ internal sealed record RaftSiloSettings
     public bool HasConfiguredDirectory { get; init; }
 
     /// <summary>
-    /// True when only requests change the set of silos, as among the voters of the membership table. Such a cluster has
-    /// no holders, forgets no silo, and does not survey its copies.
+    /// True among the voters of the membership table, where a planner outside of this class moves the replicas. Such a
+    /// cluster has no holders, forgets no silo, and does not survey its copies.
     /// </summary>
     public bool HasFixedSilos { get; init; }
 

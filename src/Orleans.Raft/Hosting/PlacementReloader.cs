@@ -52,6 +52,8 @@ internal sealed partial class PlacementReloader
             DeadAfter = options.DeadAfter,
             SettleTime = options.SettleTime,
             MovesPerSilo = options.MovesPerSilo,
+            AuditInterval = options.AuditInterval,
+            MaxGroupBytes = options.MaxGroupBytes,
         };
 
     private IChangeToken[] Watch() =>
@@ -68,7 +70,9 @@ internal sealed partial class PlacementReloader
         {
             var options = _services.GetRequiredService<IOptionsFactory<RaftOptions>>().Create(Options.DefaultName);
             RaftOptionsValidator.ValidatePlacement(options);
-            RaftSectionValidator.OfRaft(_services).RefuseDays(nameof(options.DeadAfter), nameof(options.SettleTime));
+            RaftSectionValidator
+                .OfRaft(_services)
+                .RefuseDays(nameof(options.DeadAfter), nameof(options.SettleTime), nameof(options.AuditInterval));
             if (Of(options) is var next && next != _settings)
             {
                 _settings = next;
@@ -78,7 +82,9 @@ internal sealed partial class PlacementReloader
                     options.Zone,
                     next.DeadAfter,
                     next.SettleTime,
-                    next.MovesPerSilo
+                    next.MovesPerSilo,
+                    next.AuditInterval,
+                    next.MaxGroupBytes
                 );
             }
         }
@@ -92,7 +98,8 @@ internal sealed partial class PlacementReloader
         EventId = (int)RaftEvent.OptionsReloaded,
         Level = LogLevel.Information,
         Message = "RaftOptions were reloaded: Autopilot = {Autopilot}, HoldsReplicas = {HoldsReplicas}, Zone = {Zone}, "
-            + "DeadAfter = {DeadAfter}, SettleTime = {SettleTime}, MovesPerSilo = {MovesPerSilo}."
+            + "DeadAfter = {DeadAfter}, SettleTime = {SettleTime}, MovesPerSilo = {MovesPerSilo}, "
+            + "AuditInterval = {AuditInterval}, MaxGroupBytes = {MaxGroupBytes}."
     )]
     private partial void LogReloaded(
         RaftAutopilotMode? autopilot,
@@ -100,7 +107,9 @@ internal sealed partial class PlacementReloader
         string? zone,
         TimeSpan deadAfter,
         TimeSpan settleTime,
-        int movesPerSilo
+        int movesPerSilo,
+        TimeSpan auditInterval,
+        long maxGroupBytes
     );
 
     [LoggerMessage(

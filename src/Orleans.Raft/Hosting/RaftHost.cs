@@ -3,6 +3,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Hosting;
 
@@ -11,9 +12,12 @@ namespace Orleans.Raft.Hosting;
 /// since Raft must answer before the silo's first grain and after its last (docs/safety.md#replicas-before-grains,
 /// #stopping).
 /// </summary>
-internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable
+internal sealed partial class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable
 {
-    /// <summary>Before the endpoint answers (8000) and after the silo's services are there.</summary>
+    /// <summary>
+    /// Before the endpoint answers (8000) and after the silo's services are there. The stores of a damaged directory open
+    /// only in <see cref="PeerCheckStage"/>.
+    /// </summary>
     private const int OpenStage = ServiceLifecycleStage.RuntimeGrainServices - 500;
 
     /// <summary>
@@ -34,18 +38,26 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     private readonly RaftOptions _options;
     private readonly SiloDirectory _silos;
     private readonly CallRejections _rejections;
-    private readonly RaftSiloSettings _settings;
-    private readonly GroupRegistry _groups;
-    private readonly SiloProgress _progress = new();
-    private Parts? _parts;
+    private readonly TaskCompletionSource _closing = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // These three are replaced when the data directory is renewed.
+    private volatile RaftSiloSettings _settings;
+    private volatile Lookup _lookup;
+    private volatile Parts? _parts;
+
+    // Why the stores could not be opened, while the start has yet to find out whether the directory may be renewed.
+    private Exception? _damage;
+    private IReplicaScheduler? _endpoint;
+    private Task _renewing = Task.CompletedTask;
+    private volatile string? _renewalFailure;
+    private volatile bool _isInService;
 
     public RaftHost(IServiceProvider services, IOptions<RaftOptions> options, SiloDirectory silos)
     {
         (_services, _options, _silos) = (services, options.Value, silos);
         _rejections = services.GetRequiredService<CallRejections>();
         _settings = RaftSettings.Of(_options, services);
-        _groups = new GroupRegistry(_settings.Time, _settings.Errors);
-        Finder = new GroupFinder(_settings, _groups, _progress);
+        _lookup = new Lookup(_settings);
         Groups = new RaftGroupFactory(this);
     }
 
@@ -59,7 +71,10 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     public RaftGroupFactory Groups { get; }
 
     /// <summary>Finds groups, and waits for those that are not there yet.</summary>
-    public GroupFinder Finder { get; }
+    public GroupFinder Finder => _lookup.Finder;
+
+    /// <summary>False until the stores are open.</summary>
+    public bool IsOpen => _parts is not null;
 
     /// <summary>The part of another package that answers questions from other silos; null if there is none.</summary>
     public ISiloExtension? Extension { get; set; }
@@ -82,15 +97,26 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     /// <summary>How long a request to a family's groups may take.</summary>
     public TimeSpan TimeoutOf(string family) => _settings.TimeoutOf(family);
 
+    /// <summary>The silo's time.</summary>
+    public TimeProvider Time => _settings.Time;
+
+    /// <summary>Whether a family's rows are in slots, which splits move.</summary>
+    public bool HasSlots(string family) => _settings.Families.GetValueOrDefault(family)?.Splitting is not null;
+
     /// <summary>What this silo has of a group, if it knows the group already.</summary>
-    public bool TryFind(RaftGroupId id, out GroupRuntime runtime) => _groups.TryFind(id, out runtime!);
+    public bool TryFind(RaftGroupId id, out GroupRuntime runtime) => _lookup.Groups.TryFind(id, out runtime!);
 
     /// <summary>What is wrong in this silo now.</summary>
-    public RaftHealth GetHealth() =>
-        (_parts?.Health.Report() ?? new RaftHealth { Silo = Silo, Waits = _progress.Waiting }) with
+    public RaftHealth GetHealth()
+    {
+        var health = _parts?.Health.Report() ?? new RaftHealth { Silo = Silo };
+        return health with
         {
+            Waits = _lookup.Progress.Waiting,
+            StoreFailure = _renewalFailure ?? health.StoreFailure,
             Rejection = _rejections.Current,
         };
+    }
 
     /// <summary>What is wrong in this silo, and what the groups of the whole cluster lack.</summary>
     public async Task<RaftHealth> GetHealthWithClusterAsync(CancellationToken cancellationToken)
@@ -111,19 +137,60 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
         observer.Subscribe(nameof(RaftHost), HandOverStage, static _ => Task.CompletedTask, HandOverAsync);
     }
 
+    /// <summary>Names the silo's backup service, also for the stores after a renewal. Call it before the start.</summary>
+    public void AnswerBackupsWith(Func<BackupRequest, Task<BackupAnswer>> service) =>
+        _settings = _settings with { BackupService = service };
+
     /// <summary>The endpoint answers from now on. The replicas run beside it, and have no channels yet.</summary>
-    public void StartOn(IReplicaScheduler endpoint) => Opened.StartReplicas(endpoint);
+    public void StartOn(IReplicaScheduler endpoint)
+    {
+        _endpoint = endpoint;
+        _parts?.Opened.StartReplicas(endpoint);
+    }
 
     /// <summary>
     /// Closes the silo's Raft. Also after a start that failed, since Orleans does not stop what that leaves behind: the
     /// replicas would go on, and the directory would stay in use.
     /// </summary>
-    public ValueTask DisposeAsync() => _parts is { } parts ? new(parts.Opened.CloseAsync()) : default;
+    public async ValueTask DisposeAsync()
+    {
+        _closing.TrySetResult();
+        await _renewing;
+        await (_parts?.Opened.CloseAsync() ?? Task.CompletedTask);
+    }
+
+    private LogStoreSettings StoreSettings => new(_settings.DataDirectory, _settings.ServiceId, Silo);
 
     private async Task OpenAsync(CancellationToken cancellationToken)
     {
         FilterWrapping.Apply(_services, _rejections, _settings.Logger);
-        var directory = new LogStoreSettings(_settings.DataDirectory, _settings.ServiceId, Silo);
+        if (
+            !_options.InMemory
+            && _services.GetRequiredService<ILogStoreFactory>() is IDataDirectories engine
+            && ReferenceEquals(engine, _services.GetService<IStateStoreFactory>())
+        )
+        {
+            _settings = _settings with { Files = engine.At(StoreSettings) };
+        }
+
+        try
+        {
+            await OpenStoresAsync(cancellationToken);
+        }
+        catch (Exception exception) when (_settings.Files?.IsDamage(exception) is true)
+        {
+            // The other silos can't be asked before the endpoint is there.
+            _damage = exception;
+            if (_lookup.Groups.Count > 0)
+            {
+                ForgetGroups();
+            }
+        }
+    }
+
+    private async Task OpenStoresAsync(CancellationToken cancellationToken)
+    {
+        var directory = StoreSettings;
         var logs = _options.InMemory ? new MemoryLogStoreFactory() : _services.GetRequiredService<ILogStoreFactory>();
         var states = _options.InMemory ? new MemoryStateStoreFactory() : _services.GetService<IStateStoreFactory>();
         var store = await logs.OpenAsync(directory, cancellationToken);
@@ -138,25 +205,48 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
             throw;
         }
 
-        var endpoints = new EndpointPeers(_services.GetRequiredService<RaftEndpointClient>(), _silos, _rejections);
-        var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, _groups, Finder, _progress);
+        var (endpoints, groups, progress, former) = (NewPeers(), _lookup.Groups, _lookup.Progress, _parts);
+        var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, groups, Finder, progress);
         var grains = new Lazy<IGrainFactory>(_services.GetRequiredService<IGrainFactory>);
         _parts = new Parts(
             raft,
-            new RaftManagement(_settings, raft, Finder, _silos, _progress),
-            new RaftHealthReporter(Silo, raft, store, _silos, _progress),
+            new RaftManagement(_settings, raft, Finder, _silos, progress),
+            new RaftHealthReporter(Silo, raft, store, _silos, progress),
             new GrainAdoption(raft, Silo, grains, _settings.Time, _settings.Logger)
         );
         raft.Ticked += _parts.Adoption.OnTick;
         raft.Replicas.Started += _parts.Adoption.Request;
-        RaftFigures.Show(_settings.Metrics, raft, store);
-        await RefuseAsync(await raft.OpenAsync(cancellationToken));
+        try
+        {
+            if (await raft.OpenAsync(cancellationToken) is { } reason)
+            {
+                throw new OrleansConfigurationException(reason);
+            }
+        }
+        catch
+        {
+            _parts = former;
+            await TryAsync(raft.CloseAsync);
+            throw;
+        }
+
+        if (former is null)
+        {
+            RaftFigures.Show(_settings.Metrics, () => Opened);
+        }
     }
+
+    private EndpointPeers NewPeers() => new(_services.GetRequiredService<RaftEndpointClient>(), _silos, _rejections);
 
     // A copied directory is detected before its replicas send anything: they lack votes and entries that the original
     // has acknowledged (docs/safety.md#openings).
     private async Task CheckPeersAsync(CancellationToken cancellationToken)
     {
+        if (_damage is { } damage)
+        {
+            await RenewAtStartAsync(damage, cancellationToken);
+        }
+
         await RefuseAsync(await Opened.Join.FindDuplicateAsync());
         await RefuseAsync(await Opened.Join.FindOtherProtocolAsync());
         Opened.Start();
@@ -176,14 +266,15 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
 
     private Task OnActiveAsync(CancellationToken cancellationToken)
     {
-        Opened.IsInService = true;
+        Opened.IsInService = _isInService = true;
         Adoption.Request();
+        _renewing = Task.Run(RenewWhenDueAsync, CancellationToken.None);
         return Task.CompletedTask;
     }
 
     private Task HandOverAsync(CancellationToken cancellationToken)
     {
-        Opened.IsInService = false;
+        Opened.IsInService = _isInService = false;
         return Opened.Exit.HandOverAsync(cancellationToken);
     }
 
@@ -194,6 +285,22 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
             await DisposeAsync();
             throw new OrleansConfigurationException(reason);
         }
+    }
+
+    /// <summary>What callers use before the stores are open, to wait for their groups.</summary>
+    private sealed class Lookup
+    {
+        public Lookup(RaftSiloSettings settings)
+        {
+            Groups = new GroupRegistry(settings.Time, settings.Errors);
+            Finder = new GroupFinder(settings, Groups, Progress);
+        }
+
+        public SiloProgress Progress { get; } = new();
+
+        public GroupRegistry Groups { get; }
+
+        public GroupFinder Finder { get; }
     }
 
     /// <summary>What there is once the stores are open.</summary>

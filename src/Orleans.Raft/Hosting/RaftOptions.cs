@@ -131,6 +131,22 @@ public sealed class RaftOptions
     /// <value>2; 1 to 64.</value>
     public int MovesPerSilo { get; set; } = 2;
 
+    /// <summary>
+    /// The autopilot splits a group of grain states, reminders or journals whose keys and values take more bytes than
+    /// this. Groups never merge again. If silos differ, the highest applies. Reloaded with the configuration.
+    /// </summary>
+    /// <value>4 GiB; at least 64 KiB.</value>
+    public long MaxGroupBytes { get; set; } = 4L << 30;
+
+    /// <summary>
+    /// How often the replicas of each group are compared, and each silo checks its files. A silo reads at most 16 MiB per
+    /// second for both. The value of the silo that leads <c>$meta/0</c> applies to the comparisons. Nothing is checked
+    /// while <see cref="Autopilot"/> is <c>Off</c>, and damage is repaired only while it is <c>On</c>. Reloaded with the
+    /// configuration.
+    /// </summary>
+    /// <value>1 day; 1 s to 365 days.</value>
+    public TimeSpan AuditInterval { get; set; } = TimeSpan.FromDays(1);
+
     /// <summary>Keeps everything in memory. Danger: a silo that stops has lost its replicas.</summary>
     /// <value>False.</value>
     public bool InMemory { get; set; }

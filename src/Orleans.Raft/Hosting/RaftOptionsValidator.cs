@@ -58,6 +58,8 @@ internal sealed class RaftOptionsValidator(
         Range(value.DeadAfter, TimeSpan.FromSeconds(1), TimeSpan.FromDays(365));
         Range(value.SettleTime, TimeSpan.Zero, TimeSpan.FromDays(1));
         Range(value.MovesPerSilo, 1, 64);
+        Range(value.MaxGroupBytes, 64L << 10, long.MaxValue);
+        Range(value.AuditInterval, TimeSpan.FromSeconds(1), TimeSpan.FromDays(365));
         if (value.Zone is { } zone && (zone.Length > 100 || zone.Trim() != zone || zone.Any(char.IsControl)))
         {
             throw new OrleansConfigurationException(

@@ -27,7 +27,13 @@ internal sealed partial class RaftSectionValidator(
 
     /// <summary>Checks the section of <see cref="RaftOptions"/>, if the silo has a configuration.</summary>
     public static RaftSectionValidator OfRaft(IServiceProvider services) =>
-        new(services, services.GetService<IConfiguration>()?.GetSection(RaftSection), typeof(RaftOptions), "Admin");
+        new(
+            services,
+            services.GetService<IConfiguration>()?.GetSection(RaftSection),
+            typeof(RaftOptions),
+            "Admin",
+            "Backup"
+        );
 
     /// <summary>Adds the check of a provider's section, which has Orleans' own keys beside the options.</summary>
     public static void AddFor<TOptions>(

@@ -49,6 +49,7 @@ public static class RaftServiceCollectionExtensions
             provider.GetRequiredService<RaftHost>()
         );
         services.AddPortGuard();
+        services.AddPlacementSource();
         services.AddSingleton<IConfigureOptions<SiloConnectionOptions>, SilentConnections>();
         services.AddSingleton<SiloDirectory>();
         services.AddSingleton<ClientGuard>();

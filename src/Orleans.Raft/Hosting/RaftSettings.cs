@@ -34,26 +34,22 @@ internal static class RaftSettings
         var maxRequestBytes = messaging.MaxMessageBodySize - EnvelopeBytes;
         var (usualBytes, leastBytes) = options.InMemory ? (512L << 20, 4L << 20) : (4L << 30, 16L << 20);
         var logger = services.GetSummarizedLog<RaftHost>();
+        var voters = services.GetService<ClusteringVoters>();
         return new RaftSiloSettings
         {
             Silo = silo.Name,
             Address = silo.SiloAddress.ToParsableString(),
             ServiceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
             DataDirectory = options.DataDirectory ?? Path.Combine(DataRoot, silo.Name),
-            Placement = new PlacementReloader(options, services, logger).Read,
+            Placement = services.GetRequiredService<PlacementSource>().Read,
             Vote = services.GetService<IClusteringVote>(),
             HasConfiguredDirectory = options is { InMemory: false, DataDirectory: not null },
             InitialSilos = [.. options.InitialSilos],
-            Voters = services.GetService<ClusteringVoters>()?.SeenBy(silo.Name) ?? [],
+            Voters = voters?.SeenBy(silo.Name) ?? [],
+            FounderCount = voters is not null && options.InitialSilos.Count == 0 ? voters.FounderCount : int.MaxValue,
             Families = families.Values.ToDictionary(
                 family => family.Name,
-                family => new FamilySettings(
-                    family.Name,
-                    family.Options.Groups,
-                    family.Options.ReplicationFactor,
-                    family.Options.RequestTimeout ?? options.RequestTimeout,
-                    origin => family.Create(services, origin)
-                ),
+                family => SettingsOf(family, options, services),
                 StringComparer.Ordinal
             ),
             Errors = services.GetRequiredService<CallRejections>(),
@@ -90,6 +86,18 @@ internal static class RaftSettings
             Logger = logger,
         };
     }
+
+    private static FamilySettings SettingsOf(RaftGroupFamily family, RaftOptions options, IServiceProvider services) =>
+        new(
+            family.Name,
+            family.Options.Groups,
+            family.Options.ReplicationFactor,
+            family.Options.RequestTimeout ?? options.RequestTimeout,
+            origin => family.Create(services, origin)
+        )
+        {
+            Splitting = family.Splitting,
+        };
 
     // An entry takes up to 48 bytes in the log's index, so this is a twentieth of the memory. A silo that keeps its logs
     // in memory returns without them, and numbers of entries that the user has chosen are not exceeded.

@@ -46,6 +46,15 @@ internal static class FeatureLevels
     /// <summary>Replicas are compared on a schedule, and the catalog records which of them are damaged.</summary>
     public const int Audits = 8;
 
+    /// <summary>Leaders hold writes for a backup, and the catalog keeps notes about backups and restores.</summary>
+    public const int Backups = 8;
+
+    /// <summary>Groups split: the catalog lists splits, and groups take their commands.</summary>
+    public const int Splits = 8;
+
+    /// <summary>Commands for grain states carry events, and queues take those events.</summary>
+    public const int Outbox = 8;
+
     /// <summary>The highest that these binaries know.</summary>
     public const int Known = Audits;
 

@@ -30,7 +30,7 @@ internal sealed class OverloadBenchmark : IBenchmark
         var (operation, calls) = (arguments.Option("--calls") ?? "inserts") switch
         {
             "inserts" => (Operation.Insert, "writes a new state"),
-            "updates" => (Operation.Update, "reads a random state and writes it"),
+            "updates" => (Operation.Update, "reads and writes a random state"),
             "reads" => (Operation.Read, "reads a random state"),
             var other => throw new ArgumentException($"--calls is inserts, updates or reads, not '{other}'."),
         };

@@ -16,6 +16,9 @@ internal enum Verb
     GetUsage,
     GetGroups,
     AddSilo,
+
+    /// <summary>Splits the first group of a family, and is answered when that is complete.</summary>
+    Split,
 }
 
 /// <summary>One line of a worker's standard input.</summary>
@@ -29,7 +32,8 @@ internal sealed record SiloSettings(
     string Directory,
     int Port,
     Dictionary<string, string> Voters,
-    IReadOnlyList<StorageSettings> Storages
+    IReadOnlyList<StorageSettings> Storages,
+    bool IsOnlyAdvised
 );
 
 /// <summary>A Raft group, and the silos of its replicas.</summary>

@@ -26,6 +26,9 @@ internal sealed class SiloCluster(
     private readonly Dictionary<string, WorkerProcess> _workers = new(StringComparer.Ordinal);
     private readonly Dictionary<string, int> _ports = PortsOf(directory);
 
+    /// <summary>Whether the autopilot changes nothing by itself.</summary>
+    public bool IsOnlyAdvised { get; init; }
+
     public IEnumerable<int> ProcessIds => Workers.Select(static worker => worker.Id);
 
     private WorkerProcess[] Workers
@@ -51,7 +54,7 @@ internal sealed class SiloCluster(
                     .AskAsync(
                         Verb.StartSilo,
                         silo,
-                        new SiloSettings(Path.Combine(directory, silo), _ports[silo], voters, storages)
+                        new SiloSettings(Path.Combine(directory, silo), _ports[silo], voters, storages, IsOnlyAdvised)
                     )
             )
         );
@@ -66,6 +69,9 @@ internal sealed class SiloCluster(
     /// <summary>Makes a silo a holder, and returns how many replicas it will be given.</summary>
     public async Task<int> AddSiloAsync(string silo) =>
         (await WorkerOf(First[0]).AskAsync(Verb.AddSilo, First[0], silo)).GetInt32();
+
+    /// <inheritdoc cref="Verb.Split"/>
+    public Task SplitAsync(string family) => WorkerOf(First[0]).AskAsync(Verb.Split, First[0], family);
 
     public async Task<Usage> GetUsageAsync()
     {

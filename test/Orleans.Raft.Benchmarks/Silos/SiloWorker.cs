@@ -8,6 +8,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Console;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Hosting;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Benchmarks.Silos;
@@ -93,8 +94,22 @@ internal sealed class SiloWorker
                     .ToArray();
             case Verb.AddSilo:
                 return await ManagementOf(silo).AddSiloAsync(argument.GetString()!);
+            case Verb.Split:
+                await SplitAsync(silo, argument.GetString()!);
+                return null;
             default:
                 throw new ArgumentOutOfRangeException(nameof(verb), verb, null);
+        }
+    }
+
+    private async Task SplitAsync(string silo, string family)
+    {
+        var target = await ManagementOf(silo).SplitGroupAsync(family, 0);
+        var groups = _hosts[silo].Services.GetRequiredService<RaftHost>().Groups;
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+        while (groups.Find(family) is not { } known || known.Count <= target || known.Unfinished.Any())
+        {
+            await pace.WaitForNextTickAsync();
         }
     }
 
@@ -116,7 +131,11 @@ internal sealed class SiloWorker
             silo.Configure<SiloOptions>(options => options.SiloName = name);
             silo.ConfigureEndpoints(IPAddress.Loopback, settings.Port, gatewayPort: 0);
             silo.UseRaftClustering(options => options.Voters = settings.Voters);
-            silo.AddRaft(options => options.DataDirectory = settings.Directory);
+            silo.AddRaft(options =>
+            {
+                options.DataDirectory = settings.Directory;
+                options.Autopilot = settings.IsOnlyAdvised ? RaftAutopilotMode.Advise : null;
+            });
             silo.Services.AddSingleton<PlacementStrategy, RandomPlacement>();
             foreach (var storage in settings.Storages)
             {

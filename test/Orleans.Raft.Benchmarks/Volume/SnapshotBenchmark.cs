@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Provider;
 using Orleans.Raft.Benchmarks.Providers;
@@ -29,7 +30,10 @@ internal sealed class SnapshotBenchmark : IBenchmark
             arguments.DataDirectory,
             16,
             inMemory: false,
-            silo => silo.AddRaftGrainStorage(Bulk, options => (options.Groups, options.ReplicationFactor) = (1, 2))
+            // The autopilot would split a lone group of this size.
+            silo =>
+                silo.AddRaft(raft => raft.Autopilot = RaftAutopilotMode.Advise)
+                    .AddRaftGrainStorage(Bulk, options => (options.Groups, options.ReplicationFactor) = (1, 2))
         );
         var services = cluster.Hosts[0].Services;
         Console.Error.WriteLine("Writing 1 GiB.");

@@ -17,10 +17,12 @@ internal sealed class AdminScene : IAsyncDisposable
     private readonly TemporaryDirectory _directory = new();
     private readonly int[] _ports;
 
-    public AdminScene(int silos, int founders, int groups = 4)
+    public AdminScene(int silos, int founders, int groups = 4, Action<ISiloBuilder, int>? more = null)
     {
         _ports = SiloSet.FreePorts(silos);
         Silos = new SiloSet(silos, (orleans, silo) =>
+        {
+            more?.Invoke(orleans, silo);
             orleans
                 .AddRaft(raft =>
                     (raft.InitialSilos, raft.DataDirectory, raft.HoldsReplicas) = (
@@ -36,8 +38,8 @@ internal sealed class AdminScene : IAsyncDisposable
                     (RaftReminderOptions reminders) =>
                         (reminders.Groups, reminders.ReplicationFactor) = (1, Math.Min(3, founders))
                 )
-                .AddRaftAdmin(admin => (admin.Url, admin.Token, admin.ViewToken) = (Url(silo), Token, ViewToken))
-        );
+                .AddRaftAdmin(admin => (admin.Url, admin.Token, admin.ViewToken) = (Url(silo), Token, ViewToken));
+        });
     }
 
     public SiloSet Silos { get; }
@@ -97,6 +99,8 @@ internal sealed record ToolRun(int Code, string Output, string Errors)
 public interface IBasketGrain : IGrainWithStringKey
 {
     Task AddAsync(string item);
+
+    Task<int> CountAsync();
 }
 
 public interface ITillGrain : IGrainWithIntegerKey
@@ -124,6 +128,8 @@ public sealed class BasketGrain([PersistentState("contents", "shop")] IPersisten
     : Grain,
         IBasketGrain
 {
+    public Task<int> CountAsync() => Task.FromResult(basket.State.Items.Count);
+
     public Task AddAsync(string item)
     {
         basket.State.Items.Add(item);

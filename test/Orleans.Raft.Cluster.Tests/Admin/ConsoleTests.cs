@@ -1,4 +1,5 @@
 using System.Reflection;
+using Orleans.Hosting;
 using Orleans.Raft.Admin;
 using Orleans.Raft.Cluster.Tests.Page;
 using Xunit;
@@ -6,7 +7,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Admin;
 
 /// <summary>The console in Chromium. The screenshots are kept in the folder <c>artifacts</c>.</summary>
-public sealed class ConsoleTests
+public sealed partial class ConsoleTests
 {
     private const string Enter = "\uE007";
     private const string Markup = "<img src=x onerror=\"document.title='run'\">";
@@ -23,7 +24,10 @@ public sealed class ConsoleTests
     public async Task An_operator_signs_in_finds_and_clears_a_state_moves_a_leader_and_sees_a_silo_go()
     {
         await using var browser = await Browser.StartAsync();
-        await using var scene = new AdminScene(silos: 3, founders: 3, groups: 60);
+        using var backups = new TemporaryDirectory();
+        await using var scene = new AdminScene(silos: 3, founders: 3, groups: 60, (orleans, _) =>
+            orleans.ConfigureRaftBackups(options => options.Directory = backups.Path)
+        );
         await scene.StartAsync(0, 1, 2);
         await scene.Grains.GetGrain<IBasketGrain>(Markup).AddAsync(Markup);
         await scene.Grains.GetGrain<ITillGrain>(1).SetAsync(long.MaxValue);
@@ -41,6 +45,7 @@ public sealed class ConsoleTests
 
         await BrowseStatesAsync(browser, scene);
         await MoveLeaderAsync(browser, scene);
+        await BackUpAsync(browser);
 
         await scene.Silos.StopAsync(2);
         await OpenAsync(browser, "", "The silo s3");
@@ -54,9 +59,12 @@ public sealed class ConsoleTests
                 ("silos?name=s3", "Safety"),
                 ("groups", "shop/0"),
                 ("groups?id=shop/1", "Down"),
-                ("jobs", "No job"),
+                ("jobs", "Back up the cluster"),
+                ("backups", "before-upgrade"),
                 ("autopilot", "Events"),
                 ("reminders", "No reminder"),
+                ("journals", "keeps no journals"),
+                ("streams", "keeps no streams"),
                 ("states", "till"),
                 ("", "degraded"),
             }
@@ -112,6 +120,19 @@ public sealed class ConsoleTests
         await browser.PressAsync("dialog button.primary", Enter);
         await WaitAsync(browser, "#toast", "Done");
         Assert.NotEqual(before, (await scene.Silos.Management(0).GetGroupAsync("shop", 17)).Leader);
+    }
+
+    private static async Task BackUpAsync(Browser browser)
+    {
+        await OpenAsync(browser, "backups", "No running silo has a backup");
+        await browser.PressAsync("main button.primary", Enter);
+        await browser.TypeAsync("dialog input", "before-upgrade" + Enter);
+        await WaitAsync(browser, "main", "The backup before-upgrade has");
+        await WaitAsync(browser, "main", "Restore…");
+        await KeepAsync(browser, "console-backups.png");
+        await browser.PressAsync("tbody button.risky", Enter);
+        await browser.TypeAsync("dialog input", "restore" + Enter);
+        await WaitAsync(browser, "main", "only be restored into an empty cluster");
     }
 
     private static async Task OpenAsync(Browser browser, string page, string text)

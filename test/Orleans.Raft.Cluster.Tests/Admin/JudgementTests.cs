@@ -42,6 +42,17 @@ public sealed class JudgementTests
     }
 
     [Fact]
+    public void A_silo_that_is_being_drained_is_not_advised_to_be_added()
+    {
+        var status = new RaftSiloStatus("s4", null, "Active", true, 0, 5, "");
+        Assert.Contains("silo add s4", RemedyFor(status), StringComparison.Ordinal);
+        Assert.DoesNotContain("silo add", RemedyFor(status with { IsDraining = true }), StringComparison.Ordinal);
+        Assert.Contains("autopilot plan", RemedyFor(status with { IsDraining = true }), StringComparison.Ordinal);
+
+        static string RemedyFor(RaftSiloStatus silo) => Diagnosis.OfNonHolder(SiloView.Of(silo, false, null)).Remedy;
+    }
+
+    [Fact]
     public void Replicas_pass_a_comparison_only_if_all_answer_and_agree()
     {
         Assert.Null(Compare("a", "a", "a"));

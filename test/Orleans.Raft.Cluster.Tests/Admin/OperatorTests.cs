@@ -99,6 +99,8 @@ public sealed class OperatorTests
         string[] keys = [.. Enumerable.Range(0, 1100).Select(i => $"user-{i:0000}"), Odd, "user-", "user,"];
         await Task.WhenAll(keys.Select(key => scene.Grains.GetGrain<IBasketGrain>(key).AddAsync("tea")));
         await scene.Grains.GetGrain<ITillGrain>(42).SetAsync(long.MaxValue);
+        await scene.ExpectAsync("group split $meta/0", 1, "only groups of grain states");
+        await scene.ExpectAsync("group split shop/0", 0, "serves half of its slots");
 
         var types = (await scene.ExpectAsync("state types --json")).Json.Items("types");
         Assert.Equal(["till state", "basket contents"], types.Select(kind => $"{kind["type"]} {kind["name"]}"));

@@ -60,17 +60,9 @@ public sealed class ClusteringConfigurationTests : IDisposable
         "10",
         "Orleans:Clustering:OperationTimeout is '10'; expected hours, minutes and seconds, such as 00:00:10"
     )]
-    [InlineData(
-        "Voters",
-        "s2=127.0.0.1:5",
-        "RaftClusteringOptions.Voters: found 2 voters; expected one, three or five"
-    )]
-    [InlineData("Voters", "127.0.0.1:5", "RaftClusteringOptions.Voters: found 2 voters; expected one, three or five")]
-    [InlineData(
-        "Voters:s2",
-        "127.0.0.1:5",
-        "RaftClusteringOptions.Voters: found 2 voters; expected one, three or five"
-    )]
+    [InlineData("Voters", "127.0.0.1:5", "RaftClusteringOptions.Voters: found a voter named ''; expected a name")]
+    [InlineData("VoterCount", "3", "RaftClusteringOptions.VoterCount: found 3 with 1 silos in Voters; expected 1, 3")]
+    [InlineData("VoterCount", "three", "Orleans:Clustering:VoterCount is 'three'; expected a whole number")]
     [InlineData("BindAddress", "home", "RaftClusteringOptions.BindAddress: found 'home'; expected an IP address")]
     public async Task A_setting_that_cannot_work_ends_the_start_and_is_named(string key, string value, string message)
     {

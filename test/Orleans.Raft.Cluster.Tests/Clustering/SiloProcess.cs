@@ -79,9 +79,12 @@ internal sealed class SiloProcess : IAsyncDisposable
         WaitForAsync(static line => line.StartsWith("active ", StringComparison.Ordinal));
 
     /// <summary>Calls a grain from this silo, and says on which one it lives.</summary>
-    public async Task<string> CallAsync(string key)
+    public Task<string> CallAsync(string key) => AskAsync($"call {key}");
+
+    /// <summary>Sends it a line, and waits for the answer.</summary>
+    public async Task<string> AskAsync(string question)
     {
-        await _process.StandardInput.WriteLineAsync($"call {key}");
+        await _process.StandardInput.WriteLineAsync(question);
         await _process.StandardInput.FlushAsync();
         return (await WaitForAsync(static line => line.StartsWith("answer ", StringComparison.Ordinal)))[
             "answer ".Length..

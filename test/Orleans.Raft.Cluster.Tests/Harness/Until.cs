@@ -1,4 +1,5 @@
 using System.Collections;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Cluster.Tests;
@@ -24,9 +25,12 @@ public static class Until
                     return answer;
                 }
 
-                last = answer is IEnumerable parts and not string
-                    ? string.Join('\n', parts.Cast<object>())
-                    : $"{answer}";
+                last = answer switch
+                {
+                    IEnumerable parts and not string => string.Join('\n', parts.Cast<object>()),
+                    HealthReportEntry check => $"{check.Status}: {check.Description}",
+                    _ => $"{answer}",
+                };
             }
             catch (Exception exception) when (exception is OrleansException or TimeoutException)
             {

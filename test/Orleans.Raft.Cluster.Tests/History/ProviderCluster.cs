@@ -18,7 +18,6 @@ internal sealed class ProviderCluster : IAsyncDisposable
     // Orleans' words.
     private const string DeclaredDead = "been told I am dead";
 
-    private static readonly TimeSpan SearchLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan ReadLimit = TimeSpan.FromSeconds(120);
 
     private readonly TemporaryDirectory _data = new();
@@ -212,30 +211,11 @@ internal sealed class ProviderCluster : IAsyncDisposable
 
     private void Judge()
     {
-        Assert.True(Log.Oddities.Count == 0, $"seed {Seed}\n{string.Join('\n', Log.Oddities)}");
         Assert.True(
             MayRestoreCopies
                 || !_all.Any(static silo => silo.Output.Contains("restored from a copy", StringComparison.Ordinal)),
             "A silo was taken for a restored copy."
         );
-        var results = Log.Judge(SearchLimit);
-        foreach (
-            var (key, result) in results.Where(static result =>
-                result.Result.Verdict is not HistoryVerdict.Linearizable
-            )
-        )
-        {
-            _output.WriteLine($"{key}: {result.Verdict}. {result.Explanation}");
-            _output.WriteLine(string.Join('\n', Log.Of(key).OrderBy(static operation => operation.Invoked)));
-        }
-
-        _output.WriteLine($"{results.Count} keys judged");
-        Assert.All(results, result =>
-            Assert.True(
-                result.Result.Verdict is HistoryVerdict.Linearizable,
-                $"seed {Seed}, {result.Key}: {result.Result}"
-            )
-        );
-        Assert.NotEmpty(results);
+        Log.AssertLinearizable(_output, Seed);
     }
 }

@@ -9,7 +9,7 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
 {
     private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(120);
 
-    private readonly SiloArguments _arguments;
+    private readonly string _command;
     private readonly ConcurrentQueue<string> _output = new();
     private readonly SemaphoreSlim _writing = new(1);
     private Process? _process;
@@ -20,7 +20,12 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     private long _last;
     private int _linesBefore;
 
-    public ProviderSilo(SiloArguments arguments) => _arguments = arguments;
+    public ProviderSilo(SiloArguments arguments)
+        : this(arguments.Name, $"provider {arguments}") { }
+
+    /// <param name="name">The silo's name.</param>
+    /// <param name="command">Arguments that make the program answer as <c>ProviderHost</c> does.</param>
+    public ProviderSilo(string name, string command) => (Name, _command) = (name, command);
 
     /// <summary>Options that all its processes get.</summary>
     public string Options { get; init; } = "";
@@ -28,9 +33,9 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     /// <summary>What its next process runs.</summary>
     public string Assembly { get; set; } = SiloPrograms.Clustering;
 
-    public string Name => _arguments.Name;
+    public string Name { get; }
 
-    public string Output => $"--- {_arguments.Name}\n{string.Join('\n', _output)}";
+    public string Output => $"--- {Name}\n{string.Join('\n', _output)}";
 
     /// <summary>What the present process has logged.</summary>
     public string Log => string.Join('\n', _output.Skip(_linesBefore));
@@ -45,7 +50,7 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
         var open = _open = new ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>>();
         var process = new Process
         {
-            StartInfo = new ProcessStartInfo("dotnet", $"\"{Assembly}\" provider {_arguments} {Options} {options}")
+            StartInfo = new ProcessStartInfo("dotnet", $"\"{Assembly}\" {_command} {Options} {options}")
             {
                 RedirectStandardInput = true,
                 RedirectStandardOutput = true,

@@ -148,6 +148,10 @@ public sealed class RestoredCopyTests : IAsyncLifetime
         await Until.AsyncTrue(() => CheckAsync("raft-ready"), static ready => ready.Status is HealthStatus.Healthy);
         await CopyAsync(Path.Combine(_directory.Path, "s3"), Path.Combine(_directory.Path, "copy"));
         await SiloSet.SetAsync(alone, "k", "lost");
+
+        // Only other silos can tell that a copy lacks something, and that write has sent them no message.
+        await SetAsync(2, "seen by all");
+        await WaitUntilCaughtUpAsync();
         await _silos.StopAsync(2);
         await RestoreAsync();
 

@@ -41,7 +41,7 @@ public sealed class ConfigurationTests : IDisposable
             await storage.WriteStateAsync("s", Grain, state);
         });
 
-        // The number of groups was decided at first; what it says later moves nothing.
+        // The states stay where they are until the autopilot splits groups, which waits for SettleTime.
         settings["Orleans:GrainStorage:carts:Groups"] = "7";
         await RunAsync(settings, async storage =>
         {

@@ -75,6 +75,8 @@ public sealed class ClientCallTests
         var targets = new[] { typeof(RaftOptions), typeof(RaftGrainStorageOptions), typeof(RaftClusteringOptions) }
             .SelectMany(type => type.Assembly.GetTypes())
             .Where(type => type.IsAssignableTo(typeof(IGrainBase)) || type.IsAssignableTo(typeof(SystemTarget)))
+            // Clients publish through this one.
+            .Where(type => type != typeof(Storage.Streams.StreamGatewayGrain))
             .ToArray();
         Assert.Contains(typeof(RaftEndpoint), targets);
         Assert.All(targets, type => Assert.True(type.IsAssignableTo(typeof(IIncomingGrainCallFilter)), type.Name));

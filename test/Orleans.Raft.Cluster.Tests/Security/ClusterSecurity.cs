@@ -39,7 +39,7 @@ public sealed class ClusterSecurity(X509Certificate2 certificate, X509Certificat
         };
     }
 
-    // The clustering port. Only voters use ServerTls.
+    // The clustering port. Only voters and spares use ServerTls.
     private void ConfigureClustering(RaftClusteringOptions clustering)
     {
         clustering.Secret = secret;

@@ -2,6 +2,8 @@ using System.IO.Compression;
 using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
@@ -37,6 +39,7 @@ public sealed class GoldenClusterTests : IDisposable
         await RunAsync(async hosts =>
         {
             await AssertMembersAsync(hosts[3]);
+            await SplitAsync(hosts[2]);
             foreach (var (number, record) in expected.Index())
             {
                 var read = await GoldenCluster.DoAsync(
@@ -100,6 +103,30 @@ public sealed class GoldenClusterTests : IDisposable
         Assert.Equal(
             GoldenCluster.Names,
             groups.SelectMany(static group => group.Replicas).Select(static replica => replica.Silo).Distinct().Order()
+        );
+    }
+
+    // All that follows is then also done in groups that the release has made and this one has split.
+    private static async Task SplitAsync(IHost host)
+    {
+        var management = host.Services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
+        var groups = host.Services.GetRequiredService<RaftHost>().Groups;
+        await Until.AsyncTrue(
+            () => Task.FromResult(groups.FeatureLevel),
+            static level => level >= FeatureLevels.Splits
+        );
+        var families = (await management.GetGroupsAsync()).Select(static group => group.Name).Distinct();
+        await Task.WhenAll(
+            families
+                .Where(static name => name != "$meta")
+                .Select(async name =>
+                {
+                    var target = await Until.AsyncTrue(() => management.SplitGroupAsync(name, 0), static _ => true);
+                    await Until.AsyncTrue(
+                        () => Task.FromResult(groups.Find(name)!),
+                        family => family.Count > target && !family.Unfinished.Any()
+                    );
+                })
         );
     }
 

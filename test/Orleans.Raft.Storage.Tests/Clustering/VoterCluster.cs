@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
 using ClusteringSilo;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;
 
@@ -19,6 +20,9 @@ internal sealed class VoterCluster : IAsyncDisposable
     public LogLines Log { get; } = new();
 
     public KeptStores Stores { get; } = new();
+
+    /// <summary>If set, each voter keeps its data in a folder of this directory instead of in memory.</summary>
+    public string? Disks { get; init; }
 
     public string ClusterId { get; set; } = "test";
 
@@ -42,6 +46,12 @@ internal sealed class VoterCluster : IAsyncDisposable
 
     /// <summary>How long a voter listens for silos of the first release before it converts its directory.</summary>
     public TimeSpan EarlierSilosTime { get; set; }
+
+    /// <summary>Of all nodes, at once. By default nothing settles or dies within a test.</summary>
+    public PlacementSettings Placement { get; set; } = new() { SettleTime = TimeSpan.FromHours(1) };
+
+    /// <summary>Of all nodes that start from now on.</summary>
+    public int? VoterCount { get; set; }
 
     public TimeProvider Time { get; set; } = TimeProvider.System;
 
@@ -67,15 +77,18 @@ internal sealed class VoterCluster : IAsyncDisposable
             ClientTls = ClientTls,
         };
 
-    /// <summary>A node that votes if its name is a voter's, not started.</summary>
+    /// <summary>A node that may vote if its name is a voter's, not started.</summary>
     public ClusteringNode NewNode(string name, IReadOnlyDictionary<string, string>? voters = null)
     {
         var settings = Settings(name, voters);
+        var (list, isListed) = (VoterList.Of(settings.Voters, VoterCount), settings.Voters.ContainsKey(name));
         var voter = _voters.TryGetValue(name, out var address)
             ? new VoterSettings
             {
                 Process = settings,
-                Listen = IPEndPoint.Parse(address),
+                Listen = isListed ? IPEndPoint.Parse(address) : null,
+                List = () => list,
+                Placement = () => Placement,
                 ServerTls = ServerTls,
                 Tick = Tick,
                 ElectionTicks = ElectionTicks,
@@ -85,6 +98,13 @@ internal sealed class VoterCluster : IAsyncDisposable
                 TailEntries = 10,
             }
             : null;
+        if (voter is not null && Disks is not null)
+        {
+            var engine = new Storage.Engine.StorageEngine(new());
+            voter = voter with { Directory = Path.Combine(Disks, name), ServiceId = "service" };
+            return new ClusteringNode(settings, Voter.Opener(voter, engine, engine, Log), Time, Log);
+        }
+
         return new ClusteringNode(settings, Voter.Opener(voter, Stores, Stores, Log), Time, Log);
     }
 

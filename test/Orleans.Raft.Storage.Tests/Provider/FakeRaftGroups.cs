@@ -5,6 +5,7 @@ using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Reminders;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 using Orleans.Serialization;
 
@@ -44,11 +45,6 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
 
     /// <inheritdoc/>
     public int FeatureLevel { get; init; } = FeatureLevels.First;
-
-    /// <summary>
-    /// The birth of a group, from which it knows its slots; null for the one that its number and that of groups give.
-    /// </summary>
-    public Func<int, GroupOrigin>? Birth { get; init; }
 
     /// <summary>Whether nobody knows the number of groups.</summary>
     public bool CountFails { get; set; }
@@ -114,7 +110,9 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
     {
         private readonly LocalGroup _machine =
             id.Name == RaftReminderTable.Family
-                ? new LocalGroup(new ReminderStateMachine(OriginOf(id, owner) with { SlotRule = owner.SlotRule }))
+                ? new LocalGroup(
+                    new SlotMachine(OriginOf(id, owner) with { SlotRule = owner.SlotRule }, new ReminderMachine())
+                )
                 : new LocalGroup(OriginOf(id, owner));
         private long _index;
 
@@ -219,7 +217,7 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
         ) => throw new NotSupportedException();
 
         private static GroupOrigin OriginOf(RaftGroupId id, FakeRaftGroups owner) =>
-            owner.Birth?.Invoke(id.Index) ?? LocalGroup.BirthOf(id.Index, owner.Count);
+            LocalGroup.BirthOf(id.Index, owner.Count);
 
         private ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> command)
         {

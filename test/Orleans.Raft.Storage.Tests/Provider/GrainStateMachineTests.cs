@@ -1,5 +1,6 @@
 using CsCheck;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
 using Xunit;
 
@@ -160,18 +161,18 @@ public sealed class GrainStateMachineTests
     [Fact]
     public void Every_slot_is_owned_by_exactly_the_group_to_which_it_is_sent()
     {
-        foreach (var groups in new[] { 1, 2, 3, 7, 16, 1000, GrainSlot.Count })
+        foreach (var groups in new[] { 1, 2, 3, 7, 16, 1000, SlotMap.Count })
         {
             var facts = Enumerable
                 .Range(0, groups)
                 .Select(index => GroupFacts.Initial(LocalGroup.BirthOf(index, groups)))
                 .ToArray();
-            for (ushort slot = 0; slot < GrainSlot.Count; slot++)
+            for (ushort slot = 0; slot < SlotMap.Count; slot++)
             {
                 Assert.True(facts[SlotMap.GroupOf(slot, groups)].Owns(slot));
             }
 
-            Assert.Equal(GrainSlot.Count, facts.Sum(group => group.Slots.Sum(range => range.Last - range.First + 1)));
+            Assert.Equal(SlotMap.Count, facts.Sum(group => group.Slots.Sum(range => range.Last - range.First + 1)));
         }
     }
 

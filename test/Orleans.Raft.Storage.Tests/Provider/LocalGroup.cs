@@ -12,18 +12,22 @@ internal sealed class LocalGroup
 {
     private static readonly ConfState Alone = ConfState.Of([new ReplicaId(1)]);
     private readonly ReplicaState _state;
+    private readonly MemoryStateStore _store;
 
     public LocalGroup(GroupOrigin birth, MemoryStateStore? store = null)
         : this(new GrainStateMachine(birth), store) { }
 
     public LocalGroup(IStoredStateMachine machine, MemoryStateStore? store = null)
     {
-        _state = ReplicaState.Of(machine, store ?? new MemoryStateStore(), 1);
+        _state = ReplicaState.Of(machine, _store = store ?? new MemoryStateStore(), 1);
         _state.Load(1);
     }
 
     /// <summary>One group alone, which owns all slots.</summary>
     public static GroupOrigin Single { get; } = BirthOf(0, 1);
+
+    /// <summary>The state machine's rows that were committed.</summary>
+    public List<StateRow> Rows => [.. GenerationRows.Scan(_store.OpenView(1), default, default)];
 
     /// <summary>One group of a family, in a cluster with a known incarnation.</summary>
     public static GroupOrigin BirthOf(int index, int groups, int cluster = 1) =>

@@ -1,7 +1,5 @@
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Reminders;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Runtime;
 using Xunit;
@@ -39,19 +37,9 @@ public sealed class ReminderRingTests
             var part = Assert.Single(ring.PartsOf(begin, end), part => part.Group == ring.GroupOf(within));
 
             // Just so many of its ranges have the hash as keys do: one.
-            byte[] key = [.. ReminderKey.AfterHash(within - 1), 0];
+            byte[] key = [.. RowKey.AfterHash(within - 1), 0];
             Assert.Single(part.Ranges, range => IsIn(key, range));
         }
-    }
-
-    [Fact]
-    public void No_hash_is_left_out_where_slots_move_while_the_parts_are_made()
-    {
-        var (first, second) = (Groups(1)[0], DispatchProxy.Create<IRaftGroup, WatchedGroup>());
-        var ring = new ReminderRing(new GroupFamily([first, second], (SlotRule)1));
-        ((WatchedGroup)second).OnLookUp = () => Array.Fill(OwnersOf(ring)!, first);
-        var slots = ring.PartsOf(0, 0).SelectMany(part => part.Ranges).Select(range => range.Slots!.Value);
-        Assert.Equal(GrainSlot.Count, slots.Sum(range => range.Last - range.First + 1));
     }
 
     [Fact]
@@ -65,36 +53,19 @@ public sealed class ReminderRingTests
         for (var i = 0; i < 1000; i++)
         {
             var grain = GrainId.Create("cart", $"{random.Next()}");
-            var slot = (ushort)(grain.GetUniformHashCode() >> ReminderRing.SlotShift);
-            Assert.Equal(new SlotRange(slot, slot), KeyRange.Of(grain)[0].Slots);
-            Assert.Equal(new SlotRange(slot, slot), KeyRange.Of(ReminderKey.Create(grain, "r"))[0].Slots);
-            Assert.True(ReminderKey.TryGetSlot(ReminderKey.Create(grain, "r"), out var found));
+            var slot = (ushort)(grain.GetUniformHashCode() >> RowKey.SlotShift);
+            Assert.Equal(new SlotRange(slot, slot), KeyRange.OfPrefix(ReminderKey.OfGrain(grain)).Slots);
+            Assert.Equal(new SlotRange(slot, slot), KeyRange.OfKey(ReminderKey.Create(grain, "r")).Slots);
+            Assert.True(RowKey.TryGetSlot(ReminderKey.Create(grain, "r"), out var found));
             Assert.Equal(slot, found);
         }
     }
 
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_owners")]
-    private static extern ref IRaftGroup[]? OwnersOf(ReminderRing ring);
-
     private static bool IsIn(byte[] key, in KeyRange range) =>
         key.AsSpan().SequenceCompareTo(range.From.Span) >= 0 && key.AsSpan().SequenceCompareTo(range.To.Span) < 0;
 
-    private ReminderRing Ring(int rule, int count) => new(new GroupFamily(Groups(count), (SlotRule)rule));
+    private HashRing Ring(int rule, int count) => new(new GroupFamily(Groups(count), (SlotRule)rule));
 
     private IRaftGroup[] Groups(int count) =>
         [.. Enumerable.Range(0, count).Select(index => _groups.GetGroup("r", index))];
-
-    /// <summary>A group that runs an action when a dictionary looks for it.</summary>
-    public class WatchedGroup : DispatchProxy
-    {
-        public Action? OnLookUp { get; set; }
-
-        public override int GetHashCode()
-        {
-            OnLookUp?.Invoke();
-            return 0;
-        }
-
-        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) => null;
-    }
 }

@@ -1,6 +1,7 @@
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Reminders;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Runtime;
 using Xunit;
@@ -15,7 +16,7 @@ public sealed class ReminderStateMachineTests
         new DateTime(0x0102030405060708, DateTimeKind.Utc),
         TimeSpan.FromMinutes(1)
     );
-    private readonly LocalGroup _machine = new(new ReminderStateMachine(LocalGroup.Single));
+    private readonly LocalGroup _machine = new(new SlotMachine(LocalGroup.Single, new ReminderMachine()));
     private long _index;
 
     [Fact]
@@ -28,7 +29,7 @@ public sealed class ReminderStateMachineTests
             "01" + "33221100554477668899AABBCCDDEEFF" + "0807060504030201" + "01" + "0046C32300000000",
             Convert.ToHexString(Row.Encode())
         );
-        var command = new ReminderCommand(ReminderCommandKind.Remove, new byte[] { 7 }, new byte[] { 8, 9 });
+        var command = new RowCommand(ReminderMachine.Remove, new byte[] { 7 }, new byte[] { 8, 9 });
         Assert.Equal("01020100000007020000000809", Convert.ToHexString(command.Encode()));
     }
 
@@ -36,8 +37,8 @@ public sealed class ReminderStateMachineTests
     public void What_a_later_release_adds_to_a_row_is_kept_and_passed_over()
     {
         byte[] later = [.. Row.Encode(), 9, 1, 0, 0, 0, 77];
-        Assert.Equal(ReminderVerdict.Done, Upsert("r", later).Verdict);
-        var row = Assert.Single(Read(KeyRange.Of(Grain)).Rows);
+        Assert.Equal(RowVerdict.Done, Upsert("r", later).Verdict);
+        var row = Assert.Single(Read([KeyRange.OfPrefix(ReminderKey.OfGrain(Grain))]).Rows);
         Assert.Equal(later, row.Value.ToArray());
         Assert.True(ReminderRow.TryDecode(row.Value, out var read));
         Assert.Equal(Row, read);
@@ -46,7 +47,7 @@ public sealed class ReminderStateMachineTests
     [Fact]
     public void What_a_later_release_adds_to_a_command_stops_the_replica_and_what_is_no_command_changes_nothing()
     {
-        var command = new ReminderCommand(ReminderCommandKind.Upsert, ReminderKey.Create(Grain, "r"), Row.Encode());
+        var command = new RowCommand(ReminderMachine.Upsert, ReminderKey.Create(Grain, "r"), Row.Encode());
         Assert.Throws<NotSupportedException>(() => Apply((command with { Parts = new byte[] { 1 } }).Encode()));
         byte[] next = [2, .. command.Encode()[1..]];
         Assert.Throws<NotSupportedException>(() => Apply(next));
@@ -56,12 +57,12 @@ public sealed class ReminderStateMachineTests
             [0],
             [1],
             command.Encode()[..^1],
-            (command with { Kind = (ReminderCommandKind)9 }).Encode(),
+            (command with { Kind = 9 }).Encode(),
             (command with { Content = default }).Encode(),
             (command with { Key = default }).Encode(),
-            (command with { Kind = ReminderCommandKind.Remove }).Encode(),
+            (command with { Kind = ReminderMachine.Remove }).Encode(),
         ];
-        Assert.All(broken, bytes => Assert.Equal(ReminderVerdict.Malformed, Apply(bytes).Verdict));
+        Assert.All(broken, bytes => Assert.Equal(RowVerdict.Malformed, Apply(bytes).Verdict));
         Assert.Empty(Read(KeyRange.Of(0, 0)).Rows);
     }
 
@@ -81,8 +82,8 @@ public sealed class ReminderStateMachineTests
         });
         var read = await RangeReading.ReadAsync(group, KeyRange.Of(0, 0), CancellationToken.None);
         Assert.InRange(pages, 4, 20);
-        Assert.Equal(names, read.Select(entry => entry.ReminderName));
-        Assert.All(read, entry => Assert.Equal(ReminderRow.TextOf(Row.ETag), entry.ETag));
+        Assert.Equal(names, read.Select(row => ReminderKey.Parse(row.Key).Name));
+        Assert.All(read, row => Assert.Equal(Row.Encode(), row.Value.ToArray()));
 
         // The views are closed: more reads than a replica holds views at a time find one.
         for (var time = 0; time <= OpenViews.MaxViews; time++)
@@ -137,27 +138,21 @@ public sealed class ReminderStateMachineTests
     private void FillThreePages() =>
         Assert.All(Enumerable.Range(0, 20), number => Upsert($"{number}" + new string('n', 30_000), Row.Encode()));
 
-    private ReminderAnswer Upsert(string name, byte[] row) =>
-        Apply(new ReminderCommand(ReminderCommandKind.Upsert, ReminderKey.Create(Grain, name), row).Encode());
+    private RowAnswer Upsert(string name, byte[] row) =>
+        Apply(new RowCommand(ReminderMachine.Upsert, ReminderKey.Create(Grain, name), row).Encode());
 
     private void Remove(string name) =>
-        Apply(
-            new ReminderCommand(
-                ReminderCommandKind.Remove,
-                ReminderKey.Create(Grain, name),
-                Row.ETag.ToByteArray()
-            ).Encode()
-        );
+        Apply(new RowCommand(ReminderMachine.Remove, ReminderKey.Create(Grain, name), Row.ETag.ToByteArray()).Encode());
 
-    private ReminderAnswer Apply(byte[] command) =>
+    private RowAnswer Apply(byte[] command) =>
         Decoded(_machine.ApplyAlone(new CommandPosition(1, ++_index, 0), command));
 
-    private ReminderAnswer Read(KeyRange[] ranges) =>
-        Decoded(_machine.Query(new ReminderQuery(ranges, RangeReading.PageBytes).Encode()));
+    private RowAnswer Read(KeyRange[] ranges) =>
+        Decoded(_machine.Query(new RowQuery(ranges, RangeReading.PageBytes).Encode()));
 
-    private static ReminderAnswer Decoded(ReadOnlyMemory<byte> bytes)
+    private static RowAnswer Decoded(ReadOnlyMemory<byte> bytes)
     {
-        Assert.True(ReminderAnswer.TryDecode(bytes, out var answer));
+        Assert.True(RowAnswer.TryDecode(bytes, out var answer));
         return answer;
     }
 

@@ -22,6 +22,17 @@ public sealed class EngineSizesTests
     public void Defaults_follow_volume_and_memory(long volume, long memory, string mebibytes) =>
         Assert.Equal(mebibytes, Describe(EngineSizes.Fit(new RaftEngineOptions(), volume, memory, isSmall: false)));
 
+    [Theory]
+    [InlineData("Max open files            1024                 4096                 files", 512)]
+    [InlineData("Max open files            65536                65536                files", 8192)]
+    [InlineData("Max open files            1073741816           1073741816           files", 16_384)]
+    [InlineData("Max processes             65536                65536                processes", 512)]
+    public void Open_table_files_follow_the_limit_of_the_process(string line, int files) =>
+        Assert.Equal(
+            files,
+            OpenFiles.For(["Limit                     Soft Limit           Hard Limit           Units", line])
+        );
+
     [Fact]
     public void The_membership_table_gets_little_and_may_use_the_reserve()
     {

@@ -39,7 +39,13 @@ public sealed class SpaceComesBackTests : IDisposable
 
         // The entries since the last sweep stay if they are few, and how many that are depends on when it came.
         var log = silos[0].Opened.Shared.Store;
-        await Until.TrueAsync(() => SizeOf("log") < log.GetStatus().LiveBytes + (17 * MiB), "spare files are deleted");
+        await Until.TrueAsync(
+            () => !Directory.EnumerateFiles(_directory.Path, "spare-*", SearchOption.AllDirectories).Any(),
+            "spare files are deleted"
+        );
+
+        // A segment of which more than a quarter is live is not worth emptying.
+        await Until.TrueAsync(() => SizeOf("log") < (4 * log.GetStatus().LiveBytes) + (17 * MiB), "the log is small");
 
         long SizeOf(string folder) => StoringSilos.SizeOf(Path.Combine(_directory.Path, folder));
     }

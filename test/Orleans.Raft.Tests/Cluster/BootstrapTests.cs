@@ -260,6 +260,35 @@ public sealed class BootstrapTests
         Assert.Equal(recovered.Incarnation, (await _silos["s2"].FindOtherClusterAsync(former))?.Incarnation);
     }
 
+    [Theory]
+    [InlineData("", "")]
+    [InlineData("s1", "")]
+    [InlineData("", "s1")]
+    public async Task A_renewed_store_founds_no_cluster_alone_and_joins_the_one_that_exists(
+        string initial,
+        string voter
+    )
+    {
+        await JoinAllAsync();
+        Add("s1", initial.Length > 0 ? [initial] : [], voter.Length > 0 ? [voter] : []);
+        _silos["s1"].Renew();
+        Assert.Contains("no silo of its cluster answers", (await _silos["s1"].AskAsync()).WaitsFor);
+
+        _silos["s1"].Others = ["s3"];
+        Assert.Equal(_silos["s3"].Genesis!.Incarnation, (await _silos["s1"].AskAsync()).Genesis?.Incarnation);
+    }
+
+    [Fact]
+    public async Task No_other_silo_founds_a_cluster_together_with_a_renewed_store()
+    {
+        _silos["s2"].Renew();
+        Assert.Contains("s2 has emptied its damaged directory", (await _silos["s1"].AskAsync()).WaitsFor);
+
+        // Silos of earlier releases know only this field.
+        var answer = await _silos["s1"].AskAsync("s2", new PeerRequest { Bootstrap = true });
+        Assert.True(answer!.Bootstrap.IsBeginning);
+    }
+
     private async Task JoinAllAsync()
     {
         foreach (var name in Names)
@@ -320,6 +349,8 @@ public sealed class BootstrapTests
                 return made.Bootstrapper;
             }
         }
+
+        public void Renew() => Bootstrapper.IsRenewing = true;
 
         public Task<BootstrapOutcome> AskAsync() => Bootstrapper.AskRoundAsync();
 

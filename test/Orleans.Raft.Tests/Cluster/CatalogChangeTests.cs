@@ -61,7 +61,7 @@ public sealed class CatalogChangeTests
     public void The_older_command_still_spreads_a_family_over_all_silos_in_service_since_logs_are_replayed()
     {
         _scene.Start("web", HolderClaim.Declines);
-        Assert.Null(_scene.Apply(new MetaCommand { Create = new CatalogFamily("orders", 4, 3, 0, []) }));
+        Assert.Null(_scene.Apply(new MetaCommand.Create(new CatalogFamily("orders", 4, 3, 0, []))));
         Assert.Equal(["db-0", "db-1", "db-2", "web"], _scene.Catalog.Families[0].Silos.AsEnumerable());
     }
 

@@ -259,7 +259,7 @@ public sealed class HoldersTests
         Assert.False(ClusterPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
         Assert.True(ClusterPlanner.IsSetAside(_scene.Catalog, _scene["web-a"]));
 
-        _scene.Apply(new MetaCommand { Retire = "web-a", IsGone = true });
+        _scene.Apply(new MetaCommand.Move { Retire = "web-a", IsGone = true });
         Assert.Equal(FeatureLevels.Known, _scene.Catalog.FeatureLevel);
         Assert.True(ClusterPlanner.IsForgotten(_scene.Catalog, _scene["web-a"]));
     }

@@ -57,17 +57,23 @@ public sealed class LeaderPlanTests
         var meta = Born(3, 8, 3);
         var before = LeaderPlan.Of(meta.Catalog);
         var lost = meta.Catalog.Silos[1].Store;
-        Apply(
-            meta,
-            new MetaCommand
-            {
-                Announce = new SiloBinding(default, "s2", Guid.NewGuid(), 1, Guid.NewGuid()),
-                Former = lost,
-            }
-        );
+        Apply(meta, new MetaCommand.Announce(new SiloBinding(default, "s2", Guid.NewGuid(), 1, Guid.NewGuid()), lost));
 
         Assert.NotEmpty(meta.Catalog.Placements);
         Assert.Equal(before, LeaderPlan.Of(meta.Catalog));
+    }
+
+    [Fact]
+    public void A_disputed_group_has_no_first_choice_and_the_others_keep_theirs()
+    {
+        var catalog = Born(3, 8, 3).Catalog;
+        var before = LeaderPlan.Of(catalog);
+        var group = before.Keys.Order(RaftGroupId.Order).Last();
+        var audits = catalog.Audits.Add(group, new GroupAudit(group, AuditOutcome.Disputed, default));
+
+        var after = LeaderPlan.Of(catalog with { Audits = audits });
+
+        Assert.Equal(before.Where(choice => choice.Key != group).ToDictionary(), after);
     }
 
     [Fact]
@@ -76,7 +82,7 @@ public sealed class LeaderPlanTests
         var meta = Born(4, 16, 3);
         var before = LeaderPlan.Of(meta.Catalog);
         var changes = ClusterPlanner.Retire(meta.Catalog, "s4", _ => true, RaftErrors.Instance);
-        Apply(meta, new MetaCommand { Changes = changes, Retire = "s4" });
+        Apply(meta, new MetaCommand.Move { Changes = changes, Retire = "s4" });
         var after = LeaderPlan.Of(meta.Catalog);
 
         Assert.DoesNotContain("s4", after.Values);
@@ -125,7 +131,7 @@ public sealed class LeaderPlanTests
                 ]
             )
         );
-        Apply(meta, new MetaCommand { Create = new CatalogFamily("orders", groups, factor, 0, []) });
+        Apply(meta, new MetaCommand.Create(new CatalogFamily("orders", groups, factor, 0, [])));
         return meta;
     }
 

@@ -84,7 +84,7 @@ public sealed class MetaMachineTests
         Assert.Equal(1, _meta.Catalog.FeatureLevel);
 
         // The last one that knows no more than 1 goes out of service; what comes later and knows less changes nothing.
-        Assert.Null(MetaMachine.RefusalOf(Apply(new MetaCommand { Retire = "s5" })));
+        Assert.Null(MetaMachine.RefusalOf(Apply(new MetaCommand.Move { Retire = "s5" })));
         Assert.Equal(2, _meta.Catalog.FeatureLevel);
         Assert.True(Upgrade("s6", Guid.NewGuid(), 1, level: 1));
         Assert.True(Upgrade("s1", stores["s1"], 2, level: 1));
@@ -103,7 +103,7 @@ public sealed class MetaMachineTests
         Assert.Equal(0, _meta.Catalog.FeatureLevel);
         foreach (var name in new[] { "orders", "carts" })
         {
-            Apply(new MetaCommand { Create = new CatalogFamily(name, 5, 3, 0, []) { SlotRule = SlotRule.Grain } });
+            Apply(new MetaCommand.Create(new CatalogFamily(name, 5, 3, 0, []) { SlotRule = SlotRule.Grain }));
         }
 
         Assert.Equal([SlotRule.State, SlotRule.Grain], _meta.Catalog.Families.Select(family => family.SlotRule));
@@ -159,8 +159,8 @@ public sealed class MetaMachineTests
             ["1@s1 leaves", "2@s2", "3@s3", "6@s1 leaves", "7@s1"],
             Placement("orders", 0).Replicas.Select(Text)
         );
-        Apply(new MetaCommand { Left = new RaftGroupId("orders", 0), LeftReplica = new ReplicaId(6) });
-        Apply(new MetaCommand { Left = new RaftGroupId("orders", 0), LeftReplica = new ReplicaId(2) });
+        Apply(new MetaCommand.Forget(new RaftGroupId("orders", 0), new ReplicaId(6)));
+        Apply(new MetaCommand.Forget(new RaftGroupId("orders", 0), new ReplicaId(2)));
         Assert.Equal(["1@s1 leaves", "2@s2", "3@s3", "7@s1"], Placement("orders", 0).Replicas.Select(Text));
         Assert.Equal([new ReplicaId(6)], Placement("orders", 0).Removed.AsEnumerable());
     }
@@ -216,10 +216,10 @@ public sealed class MetaMachineTests
     [Fact]
     public void A_retired_silo_gets_no_groups_of_a_new_family_until_it_is_admitted()
     {
-        Apply(new MetaCommand { Retire = "s2" });
+        Apply(new MetaCommand.Move { Retire = "s2" });
         Create("orders", 1, 5);
         Assert.Equal(["s1", "s3", "s4", "s5"], _meta.Catalog.Families[0].Silos.AsEnumerable());
-        Apply(new MetaCommand { Admit = "s2" });
+        Apply(new MetaCommand.Move { Admit = "s2" });
         Create("carts", 1, 5);
         Assert.Equal(5, _meta.Catalog.Families[1].ReplicationFactor);
     }
@@ -230,14 +230,14 @@ public sealed class MetaMachineTests
         foreach (var binding in _meta.Catalog.Silos)
         {
             var silo = binding with { OpenCounter = 1, FeatureLevel = FeatureLevels.GoneSilos };
-            Apply(new MetaCommand { Announce = silo });
+            Apply(new MetaCommand.Announce(silo));
         }
 
-        Apply(new MetaCommand { Retire = "s1", IsGone = true });
-        Apply(new MetaCommand { Retire = "s2", IsGone = true });
-        Apply(new MetaCommand { Retire = "s2" });
-        Apply(new MetaCommand { Admit = "s1", IsGone = true });
-        Apply(new MetaCommand { Admit = "s2", IsGone = true });
+        Apply(new MetaCommand.Move { Retire = "s1", IsGone = true });
+        Apply(new MetaCommand.Move { Retire = "s2", IsGone = true });
+        Apply(new MetaCommand.Move { Retire = "s2" });
+        Apply(new MetaCommand.Move { Admit = "s1", IsGone = true });
+        Apply(new MetaCommand.Move { Admit = "s2", IsGone = true });
         Assert.Equal([false, true], _meta.Catalog.Silos.Take(2).Select(silo => silo.IsRetired));
     }
 
@@ -254,13 +254,13 @@ public sealed class MetaMachineTests
             Assert.True(Upgrade(silo.Silo, silo.Store, 1, level));
         }
 
-        Apply(new MetaCommand { Retire = "s1", IsGone = true });
-        Apply(new MetaCommand { Retire = "s2", IsGone = true });
-        Apply(new MetaCommand { Retire = "s2" });
-        Apply(new MetaCommand { Retire = "s3" });
-        Apply(new MetaCommand { Retire = "s3", IsGone = true });
-        Apply(new MetaCommand { Retire = "s4", IsGone = true });
-        Apply(new MetaCommand { Admit = "s4" });
+        Apply(new MetaCommand.Move { Retire = "s1", IsGone = true });
+        Apply(new MetaCommand.Move { Retire = "s2", IsGone = true });
+        Apply(new MetaCommand.Move { Retire = "s2" });
+        Apply(new MetaCommand.Move { Retire = "s3" });
+        Apply(new MetaCommand.Move { Retire = "s3", IsGone = true });
+        Apply(new MetaCommand.Move { Retire = "s4", IsGone = true });
+        Apply(new MetaCommand.Move { Admit = "s4" });
         var read = MetaCodec.ReadCatalog(MetaCodec.Encode(_meta.Catalog));
         Assert.Equal([true, true, true, false, false], read.Silos.Select(silo => silo.IsRetired));
         Assert.Equal([areTold, false, false, false, false], read.Silos.Select(silo => silo.IsGone));
@@ -271,14 +271,8 @@ public sealed class MetaMachineTests
     {
         Create("orders", 2, 3);
         Move(new PlacementChange(new RaftGroupId("orders", 1), ["s1"], ["s2"]));
-        Apply(
-            new MetaCommand
-            {
-                Left = new RaftGroupId("orders", 1),
-                LeftReplica = new ReplicaId(2),
-                Retire = "s5",
-            }
-        );
+        Apply(new MetaCommand.Forget(new RaftGroupId("orders", 1), new ReplicaId(2)));
+        Apply(new MetaCommand.Move { Retire = "s5" });
         var output = new System.Buffers.ArrayBufferWriter<byte>();
         _meta.Snapshot(output);
 
@@ -301,25 +295,24 @@ public sealed class MetaMachineTests
         CatalogGroups.PlacementOf(_meta.Catalog, new RaftGroupId(name, index))!;
 
     private string? Move(params PlacementChange[] changes) =>
-        MetaMachine.RefusalOf(Apply(new MetaCommand { Changes = [.. changes] }));
+        MetaMachine.RefusalOf(Apply(new MetaCommand.Move { Changes = [.. changes] }));
 
     private void Create(string name, int groups, int factor) =>
-        Apply(new MetaCommand { Create = new CatalogFamily(name, groups, factor, 0, []) });
+        Apply(new MetaCommand.Create(new CatalogFamily(name, groups, factor, 0, [])));
 
     private bool Upgrade(string silo, Guid store, long counter, int level) =>
         MetaMachine.RefusalOf(
             Apply(
-                new MetaCommand
-                {
-                    Announce = new SiloBinding(default, silo, store, counter, Guid.NewGuid()) { FeatureLevel = level },
-                }
+                new MetaCommand.Announce(
+                    new SiloBinding(default, silo, store, counter, Guid.NewGuid()) { FeatureLevel = level }
+                )
             )
         )
             is null;
 
     private bool Announce(string silo, Guid store, long counter, Guid life, Guid former = default) =>
         MetaMachine.RefusalOf(
-            Apply(new MetaCommand { Announce = new SiloBinding(default, silo, store, counter, life), Former = former })
+            Apply(new MetaCommand.Announce(new SiloBinding(default, silo, store, counter, life), former))
         )
             is null;
 

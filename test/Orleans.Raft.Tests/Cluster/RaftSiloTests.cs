@@ -67,7 +67,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         Assert.False(leader.Replica.IsLeader);
         await leader.Silo.CloseAsync();
         var other = _nodes.Values.First(node => node != leader);
-        await other.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+        await other.Silo.Control.ProposeAsync(new MetaCommand.Move(), CancellationToken.None);
     }
 
     [Fact]
@@ -113,7 +113,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         _isActive = silo =>
             silo == successor.Name || Stopwatch.GetElapsedTime(begun) < Fakes.Silo(silo).ElectionTimeout;
         await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
-        await leader.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+        await leader.Silo.Control.ProposeAsync(new MetaCommand.Move(), CancellationToken.None);
         Assert.InRange(transfers, 0, 1);
     }
 
@@ -151,7 +151,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         Assert.Equal(shortage is null, leader.Silo.Disk.IsStalled);
         leader.Disk.LetGo();
         leader.Disk.Shortage = null;
-        await leader.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+        await leader.Silo.Control.ProposeAsync(new MetaCommand.Move(), CancellationToken.None);
     }
 
     [Fact]
@@ -161,7 +161,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         var others = _nodes.Values.Where(node => node != leader).ToList();
         others.ForEach(node => node.Disk.Hang(TimeSpan.FromSeconds(2)));
         leader.Disk.Hang();
-        var write = leader.Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+        var write = leader.Silo.Control.ProposeAsync(new MetaCommand.Move(), CancellationToken.None);
         await UntilAsync(() => others.All(node => leader.Silo.Channels.Find(node.Name)?.PeerLoad?.DiskWait > 0));
         leader.Disk.Hang(TimeSpan.FromSeconds(2));
         await TicksAsync(leader);
@@ -206,7 +206,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         {
             Assert.InRange(attempt, 0, 5);
             await UntilAsync(() => _nodes.Values.All(node => node.Time.IsIdle));
-            await _nodes["s2"].Silo.Control.ProposeAsync(new MetaCommand(), CancellationToken.None);
+            await _nodes["s2"].Silo.Control.ProposeAsync(new MetaCommand.Move(), CancellationToken.None);
         }
 
         await UntilAsync(() => _nodes.Values.All(node => node.Time.IsIdle));
@@ -220,7 +220,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     {
         var (here, gone) = (_nodes["s2"], _nodes["s3"]);
         using var meter = new Meter(nameof(RaftSiloTests));
-        RaftFigures.Show(new RaftMetrics(meter), here.Silo, here.Disk);
+        RaftFigures.Show(new RaftMetrics(meter), () => here.Silo);
         var shown = new List<string>();
         using var listener = new MeterListener();
         listener.InstrumentPublished = (instrument, _) =>
@@ -254,12 +254,12 @@ public sealed class RaftSiloTests : IAsyncLifetime
         _families[id.Name] = new FamilySettings(id.Name, 1, 1, TimeSpan.FromSeconds(10), static _ => new SumMachine());
 
         // Both at once, as a silo gets them that was away or fetches the catalog.
-        var command = new MetaCommand
-        {
-            Create = new CatalogFamily(id.Name, 1, 1, 0, []),
-            Changes = [new PlacementChange(id, ["s2"], ["Learner1"])],
-        };
-        await silo.Control.ProposeAsync(command, CancellationToken.None);
+        var commands = MetaCodec.Encode(
+            new MetaCommand.Create(new CatalogFamily(id.Name, 1, 1, 0, [])),
+            new MetaCommand.Move { Changes = [new PlacementChange(id, ["s2"], ["Learner1"])] }
+        );
+        Assert.True(silo.Groups.TryFind(CatalogGroups.MetaId, out var control));
+        await control.Client.ProposeAsync(commands, CancellationToken.None);
 
         GroupRuntime? group = null;
         await UntilAsync(() => silo.Groups.TryFind(id, out group));
@@ -273,7 +273,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         foreach (var name in Names)
         {
             // As concurrent removals leave it, each of which counted on another silo.
-            await silo.Control.ProposeAsync(new MetaCommand { Retire = name }, CancellationToken.None);
+            await silo.Control.ProposeAsync(new MetaCommand.Move { Retire = name }, CancellationToken.None);
         }
 
         _families["sums"] = new FamilySettings("sums", 1, 1, TimeSpan.FromSeconds(10), static _ => new SumMachine());
@@ -311,7 +311,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
                 .Select(i =>
                     i % 4 == 1
                         ? (i % 8 == 1 ? other : leader.Silo).Control.ProposeAsync(new CatalogChange(null, []), default)
-                        : other.Control.ProposeAsync(new MetaCommand(), default)
+                        : other.Control.ProposeAsync(new MetaCommand.Move(), default)
                 )
         );
         var batches = _batches
@@ -333,7 +333,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         {
             FeatureLevel = FeatureLevels.Known + 1,
         };
-        await silo.Control.ProposeAsync(new MetaCommand { Announce = later }, default);
+        await silo.Control.ProposeAsync(new MetaCommand.Announce(later), default);
         await UntilAsync(() => silo.Catalog.Current!.Silos[..3].All(static binding => binding.Claim != default));
         await silo.Control.ProposeAsync(
             new CatalogChange(null, [.. Names.Select(name => new CatalogStep.Retire(name))]),
@@ -344,7 +344,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
             _nodes.Values.All(node => node.Silo.Progress.Waiting?.Contains("Upgrade this silo") is true)
         );
         using var giveUp = new CancellationTokenSource();
-        var admission = silo.Control.ProposeAsync(new MetaCommand { Admit = "s2" }, giveUp.Token);
+        var admission = silo.Control.ProposeAsync(new MetaCommand.Move { Admit = "s2" }, giveUp.Token);
         await UntilAsync(() =>
             _nodes.Values.Any(node => node.Replica.WhyNotReady(1000)?.Contains("must be upgraded") is true)
         );
@@ -398,13 +398,13 @@ public sealed class RaftSiloTests : IAsyncLifetime
             throw new InvalidOperationException("stops following")
         );
         var control = _nodes["s2"].Silo.Control;
-        await control.ProposeAsync(new MetaCommand { Create = new CatalogFamily("sums", 1, 3, 0, []) }, default);
+        await control.ProposeAsync(new MetaCommand.Create(new CatalogFamily("sums", 1, 3, 0, [])), default);
         await UntilAsync(() => _nodes.Values.All(node => node.Silo.Progress.Failure is not null));
         _nodes.Values.ToList().ForEach(node => node.Silo.Progress.IsSettled = false);
 
         var leader = await LeaderAsync();
         var other = Names.First(name => name != leader.Name);
-        var leave = new MetaCommand { Changes = [new PlacementChange(CatalogGroups.MetaId, [], [other])] };
+        var leave = new MetaCommand.Move { Changes = [new PlacementChange(CatalogGroups.MetaId, [], [other])] };
         await control.ProposeAsync(leave, default);
         var ticks = leader.Time.Ticks;
         await UntilAsync(() => leader.Time.Ticks > ticks + 16);
@@ -421,7 +421,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         _families["sums"] = new FamilySettings("sums", 1, 3, TimeSpan.FromSeconds(10), static _ =>
             throw new InvalidOperationException("a service is missing")
         );
-        await silo.Control.ProposeAsync(new MetaCommand { Create = new CatalogFamily("sums", 1, 3, 0, []) }, default);
+        await silo.Control.ProposeAsync(new MetaCommand.Create(new CatalogFamily("sums", 1, 3, 0, [])), default);
 
         await UntilAsync(() => silo.Progress.Waiting is not null);
         var report = Assert.Single(await silo.Peers.ReportAsync(["s2"]));

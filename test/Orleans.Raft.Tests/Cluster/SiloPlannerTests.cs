@@ -16,7 +16,7 @@ public sealed class SiloPlannerTests
 
     public SiloPlannerTests()
     {
-        Apply(new MetaCommand { Create = new CatalogFamily("orders", 8, 3, 0, []) });
+        Apply(new MetaCommand.Create(new CatalogFamily("orders", 8, 3, 0, [])));
         var holder = new SiloBinding(default, "s4", Guid.NewGuid(), 1, Guid.NewGuid()) { Claim = HolderClaim.Holds };
         _meta.Change(_meta.Catalog with { Silos = _meta.Catalog.Silos.Add(holder) });
     }
@@ -30,7 +30,7 @@ public sealed class SiloPlannerTests
             Assert.Equal(("orders", 1, 1), (change.Group.Name, change.Add.Length, change.Leave.Length))
         );
         Assert.Equal([2, 2, 2], changes.GroupBy(change => change.Leave[0]).Select(same => same.Count()));
-        Apply(new MetaCommand { Changes = changes, Admit = "s4" });
+        Apply(new MetaCommand.Move { Changes = changes, Admit = "s4" });
         Assert.Empty(Admit("s4"));
     }
 
@@ -38,11 +38,11 @@ public sealed class SiloPlannerTests
     public void A_cluster_that_began_with_one_silo_has_all_its_replicas_once_there_are_three()
     {
         _meta = Born(1);
-        Apply(new MetaCommand { Create = new CatalogFamily("orders", 8, 3, 0, []) });
+        Apply(new MetaCommand.Create(new CatalogFamily("orders", 8, 3, 0, [])));
         foreach (var silo in (string[])["s2", "s3", "s4"])
         {
-            Apply(new MetaCommand { Announce = new SiloBinding(default, silo, Guid.NewGuid(), 1, Guid.NewGuid()) });
-            Apply(new MetaCommand { Changes = Admit(silo), Admit = silo });
+            Apply(new MetaCommand.Announce(new SiloBinding(default, silo, Guid.NewGuid(), 1, Guid.NewGuid())));
+            Apply(new MetaCommand.Move { Changes = Admit(silo), Admit = silo });
             LetGo();
         }
 
@@ -78,7 +78,7 @@ public sealed class SiloPlannerTests
         Assert.All(_meta.Catalog.Placements.Values, placement => Assert.Equal(["s1", "s2"], Staying(placement)));
 
         Assert.Equal(9, Admit("s3").Length);
-        Apply(new MetaCommand { Changes = Admit("s3"), Admit = "s3" });
+        Apply(new MetaCommand.Move { Changes = Admit("s3"), Admit = "s3" });
         Assert.All(_meta.Catalog.Placements.Values, placement => Assert.Equal(["s1", "s2", "s3"], Staying(placement)));
     }
 
@@ -87,7 +87,7 @@ public sealed class SiloPlannerTests
     {
         // s4 takes replicas over from others, which are still leaving when s3 is to go: they are the only ones who
         // could take its replicas.
-        Apply(new MetaCommand { Changes = Admit("s4"), Admit = "s4" });
+        Apply(new MetaCommand.Move { Changes = Admit("s4"), Admit = "s4" });
         Assert.Throws<RaftBusyException>(() => Retire("s3", "s1", "s2", "s4"));
         LetGo();
         Retire("s3", "s1", "s2", "s4");
@@ -117,7 +117,7 @@ public sealed class SiloPlannerTests
     public void Two_silos_that_are_gone_for_good_do_not_keep_each_other_in_service()
     {
         // Each of s3 and s4 could take what the other has.
-        Apply(new MetaCommand { Changes = Admit("s4"), Admit = "s4" });
+        Apply(new MetaCommand.Move { Changes = Admit("s4"), Admit = "s4" });
         LetGo();
         Retire("s3", "s1", "s2");
         Retire("s4", "s1", "s2");
@@ -158,7 +158,7 @@ public sealed class SiloPlannerTests
     private int Retire(string silo, params string[] alive)
     {
         var changes = ClusterPlanner.Retire(_meta.Catalog, silo, alive.Contains, RaftErrors.Instance);
-        Assert.Null(MetaMachine.RefusalOf(Apply(new MetaCommand { Changes = changes, Retire = silo })));
+        Assert.Null(MetaMachine.RefusalOf(Apply(new MetaCommand.Move { Changes = changes, Retire = silo })));
         return changes.Length;
     }
 
@@ -168,7 +168,7 @@ public sealed class SiloPlannerTests
         {
             foreach (var leaving in placement.Replicas.Where(replica => replica.IsLeaving))
             {
-                Apply(new MetaCommand { Left = placement.Group, LeftReplica = leaving.Replica });
+                Apply(new MetaCommand.Forget(placement.Group, leaving.Replica));
             }
         }
     }

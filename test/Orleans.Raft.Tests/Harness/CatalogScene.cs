@@ -46,7 +46,7 @@ internal sealed class CatalogScene
         {
             FeatureLevel = level,
         };
-        Assert.Null(Apply(new MetaCommand { Announce = binding }));
+        Assert.Null(Apply(new MetaCommand.Announce(binding)));
         if (Catalog.FeatureLevel >= FeatureLevels.Holders && level >= FeatureLevels.Holders)
         {
             Do(new CatalogStep.Declare(silo, binding.Process, claim));
@@ -67,7 +67,7 @@ internal sealed class CatalogScene
         {
             foreach (var leaving in placement.Replicas.Where(static replica => replica.IsLeaving))
             {
-                Apply(new MetaCommand { Left = placement.Group, LeftReplica = leaving.Replica });
+                Apply(new MetaCommand.Forget(placement.Group, leaving.Replica));
             }
         }
     }

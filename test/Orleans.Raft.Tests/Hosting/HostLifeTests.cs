@@ -75,7 +75,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         Assert.True(_host.TryFind(CatalogGroups.MetaId, out var meta));
         await meta.Client.ProposeAsync(
             MetaCodec.Encode(
-                new MetaCommand { Announce = new SiloBinding(default, "s2", Guid.NewGuid(), 5, Guid.NewGuid()) }
+                new MetaCommand.Announce(new SiloBinding(default, "s2", Guid.NewGuid(), 5, Guid.NewGuid()))
             ),
             CancellationToken.None
         );
@@ -322,7 +322,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
             )
         );
         var former = new SiloBinding(default, "s1", Guid.NewGuid(), 5, Guid.NewGuid());
-        await meta.Client.ProposeAsync(MetaCodec.Encode(new MetaCommand { Announce = former }), CancellationToken.None);
+        await meta.Client.ProposeAsync(MetaCodec.Encode(new MetaCommand.Announce(former)), CancellationToken.None);
         await _host.DisposeAsync();
 
         // All silos start anew: nobody has applied anything when the catalog is first looked at.
@@ -452,7 +452,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         // As at each tick while the silo stops.
         _host.Opened.Channels.Phase = SiloPhase.Stopping;
         _host.Opened.Exit.FailCallsWithoutMajority();
-        await meta.Client.ProposeAsync(MetaCodec.Encode(new MetaCommand()), CancellationToken.None);
+        await meta.Client.ProposeAsync(MetaCodec.Encode(new MetaCommand.Move()), CancellationToken.None);
         await _host.DisposeAsync();
     }
 
@@ -479,9 +479,9 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         await FoundAsync("s1");
         await WishAsync(
             Newcomer("s2"),
-            new MetaCommand { Retire = "s1" },
-            new MetaCommand { Admit = "s1" },
-            new MetaCommand { Retire = "s1", IsGone = true }
+            new MetaCommand.Move { Retire = "s1" },
+            new MetaCommand.Move { Admit = "s1" },
+            new MetaCommand.Move { Retire = "s1", IsGone = true }
         );
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
@@ -499,7 +499,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     public async Task A_silo_that_was_removed_is_not_in_service_again_because_it_still_believes_that_it_was_only_gone()
     {
         await FoundAsync("s1");
-        await WishAsync(Newcomer("s2"), new MetaCommand { Retire = "s1" });
+        await WishAsync(Newcomer("s2"), new MetaCommand.Move { Retire = "s1" });
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
         await _stages.Values[1].OnStart(CancellationToken.None);
@@ -654,15 +654,8 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     private static async Task<long> AddAsync(GroupRuntime group, long number) =>
         SumMachine.Number(await group.Client.ProposeAsync(SumMachine.Bytes(number), CancellationToken.None));
 
-    private static MetaCommand WishFor(GroupRuntime group) =>
-        new()
-        {
-            Skip = new SkippedCommand(
-                group.Descriptor.Id,
-                group.Replica!.StoppedAt!.Entry,
-                group.Replica.StoppedAt.Offset
-            ),
-        };
+    private static MetaCommand.Skip WishFor(GroupRuntime group) =>
+        new(new SkippedCommand(group.Descriptor.Id, group.Replica!.StoppedAt!.Entry, group.Replica.StoppedAt.Offset));
 
     // The client sends nothing while somebody has its lock, so all of them come into one entry.
     private static async Task ProposeTogetherAsync(GroupRuntime meta, params MetaCommand[] commands)
@@ -694,14 +687,8 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
 
     private Catalog CatalogHere() => _host.Opened.Catalog.Current!;
 
-    private static MetaCommand Newcomer(string silo) =>
-        new()
-        {
-            Announce = new SiloBinding(default, silo, Guid.NewGuid(), 1, Guid.NewGuid())
-            {
-                FeatureLevel = FeatureLevels.Known,
-            },
-        };
+    private static MetaCommand.Announce Newcomer(string silo) =>
+        new(new SiloBinding(default, silo, Guid.NewGuid(), 1, Guid.NewGuid()) { FeatureLevel = FeatureLevels.Known });
 
     // Silos that were there in an earlier life of this one.
     private Task AnnounceAsync(params string[] silos) => WishAsync([.. silos.Select(Newcomer)]);

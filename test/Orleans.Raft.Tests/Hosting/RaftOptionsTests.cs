@@ -39,6 +39,8 @@ public sealed class RaftOptionsTests
             { "DeadAfter", "00:00:00", "00:00:01 to 365.00:00:00" },
             { "SettleTime", "-00:00:01", "00:00:00 to 1.00:00:00" },
             { "MovesPerSilo", "0", "1 to 64" },
+            { "AuditInterval", "00:00:00", "00:00:01 to 365.00:00:00" },
+            { "MaxGroupBytes", "1000", "65536 to" },
             { "Zone", "west ", "without blanks around them" },
         };
 
@@ -65,6 +67,8 @@ public sealed class RaftOptionsTests
             ["DeadAfter"] = "00:00:22",
             ["SettleTime"] = "00:00:23",
             ["MovesPerSilo"] = "24",
+            ["AuditInterval"] = "00:00:25",
+            ["MaxGroupBytes"] = "260000",
             ["InMemory"] = "true",
             ["AllowClientManagement"] = "false",
             ["SilentConnectionTimeout"] = "00:00:02.5000000",

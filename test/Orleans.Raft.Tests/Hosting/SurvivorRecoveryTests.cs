@@ -146,7 +146,7 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
     public async Task A_group_whose_replica_is_still_being_brought_up_is_not_taken_for_all_there_is(bool hasSnapshot)
     {
         _change = new ConfChangeV2 { Changes = [new(ConfChangeType.AddNode, Newcomer)] };
-        await LiveAsync(Newcomer, saved: 0, new MetaCommand { Create = Orders });
+        await LiveAsync(Newcomer, saved: 0, new MetaCommand.Create(Orders));
         var log = await BearOrdersAsync(Newcomer);
         if (hasSnapshot)
         {
@@ -176,7 +176,7 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
     [Fact]
     public async Task A_group_that_nobody_has_ever_written_to_is_recovered_from_a_founder()
     {
-        await LiveAsync(Survivor, saved: 0, new MetaCommand { Create = Orders });
+        await LiveAsync(Survivor, saved: 0, new MetaCommand.Create(Orders));
         await BearOrdersAsync(Survivor);
         Assert.Contains("is the only voter of 2 groups", await RecoverAsync(), StringComparison.Ordinal);
     }
@@ -187,7 +187,7 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
     [InlineData(false)]
     public async Task A_survivor_that_lacks_payloads_is_recovered_from_only_by_who_gives_them_up(bool isOfAnother)
     {
-        await LiveAsync(Survivor, saved: 0, new MetaCommand { Create = Orders });
+        await LiveAsync(Survivor, saved: 0, new MetaCommand.Create(Orders));
         var log = await BearOrdersAsync(Survivor);
         var whole = WholeNote.Of(new ReplicaHome(_disk.Identity.StoreId, Survivor.Value), log.Generation);
         await NoteAsync(isOfAnother ? WholeNote.Of(new ReplicaHome(Guid.NewGuid(), 2), 7) : WholeNote.Partial);
@@ -263,11 +263,10 @@ public sealed class SurvivorRecoveryTests : ILogStoreFactory, IStateStoreFactory
             Guid.NewGuid(),
             [.. Founders.Voters.Select(founder => new SiloBinding(founder, $"s{founder}", former, 0, default))]
         );
-        var announcement = new MetaCommand
-        {
-            Announce = new SiloBinding(default, "s1", _disk.Identity.StoreId, 1, Guid.NewGuid()),
-            Former = former,
-        };
+        var announcement = new MetaCommand.Announce(
+            new SiloBinding(default, "s1", _disk.Identity.StoreId, 1, Guid.NewGuid()),
+            former
+        );
         var life = new WriteBatch();
         life.SetConfState(log, Founders);
         life.SetMetadata(log, MetaCodec.Encode(new MetaRecord(genesis, [], replica, [])));

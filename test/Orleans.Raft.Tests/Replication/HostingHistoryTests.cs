@@ -240,6 +240,9 @@ public sealed class HostingHistoryTests(ITestOutputHelper output)
         {
             var bytes = new byte[16];
             _random.NextBytes(bytes);
+
+            // Version 4, like the product's marks for checksums. Version 7 marks an audit, and gives no checksum.
+            bytes[7] = 0x40;
             var mark = new Guid(bytes);
             _ = _cluster.Silos[silo].Replica!.MarkAsync(mark);
             _cluster.Settle();

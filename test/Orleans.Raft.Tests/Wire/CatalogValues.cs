@@ -92,11 +92,10 @@ internal static class CatalogValues
             ),
             ["command"] = (
                 MetaCodec.Encode(
-                    new MetaCommand
+                    new MetaCommand.Create(Family),
+                    new MetaCommand.Announce(Founder, Store),
+                    new MetaCommand.Move
                     {
-                        Create = Family,
-                        Announce = Founder,
-                        Former = Store,
                         Changes =
                         [
                             new PlacementChange(Group, ["s4", "s5"], ["s1"]),
@@ -105,18 +104,16 @@ internal static class CatalogValues
                         Retire = "s1",
                         Admit = "s4",
                         IsGone = true,
-                        Left = Group,
-                        LeftReplica = new ReplicaId(3),
-                        Skip = Skipped,
-                        SkipAgreed = new ReplicaId(1),
-                        SkipRefused = new ReplicaId(2),
-                    }
+                    },
+                    new MetaCommand.Forget(Group, new ReplicaId(3)),
+                    new MetaCommand.AgreeToSkip(Skipped, new ReplicaId(1)),
+                    new MetaCommand.RefuseToSkip(Skipped, new ReplicaId(2))
                 ),
-                Again(MetaCodec.ReadCommand, MetaCodec.Encode)
+                Again(MetaCodec.ReadCommands, MetaCodec.Encode)
             ),
             ["command-without-anything"] = (
-                MetaCodec.Encode(new MetaCommand()),
-                Again(MetaCodec.ReadCommand, MetaCodec.Encode)
+                MetaCodec.Encode(new MetaCommand.Move()),
+                Again(MetaCodec.ReadCommands, MetaCodec.Encode)
             ),
             ["session"] = (
                 SessionCodec.Encode(new SessionValue(Store, "s1", 1, 70_000)),

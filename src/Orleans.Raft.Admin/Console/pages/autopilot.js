@@ -1,7 +1,7 @@
 import { h } from '../dom.js';
 import { get } from '../api.js';
 import { capital, count, date } from '../format.js';
-import { badge, card, empty, groupLink, heading, table } from '../parts.js';
+import { badge, card, empty, groupLink, heading, table, withCommands } from '../parts.js';
 
 const modes = {
   on: 'It repairs, drains and balances replicas by itself.',
@@ -29,7 +29,7 @@ export default {
     heading(['Autopilot ', badge(mode)], modes[mode]),
     isAtRest && card('Plan', empty('No replica is moving, and nothing is to be done.')),
     obstacles.length > 0 && card('Obstacles', table(obstacles, obstacle => obstacle.reason, [
-      { title: 'What is in the way', cell: obstacle => h('div.wrap', obstacle.reason) },
+      { title: 'What is in the way', cell: obstacle => h('div.wrap', withCommands(obstacle.reason)) },
       { title: 'Groups', cell: ({ groups }) => h('div.wrap', groups.length > 3 ? count(groups.length, 'group') : groups.map(id => [groupLink(id), ' '])) },
     ])),
     underWay.length > 0 && card('Under way', steps(underWay, true)),

@@ -1,6 +1,6 @@
 import { h } from '../dom.js';
 import { get, groupRoute, post } from '../api.js';
-import { bytes, capital, count, number } from '../format.js';
+import { bytes, capital, count, date, number } from '../format.js';
 import { action, badge, card, confirm, empty, facts, heading, href, search, select, siloLink, table, tone } from '../parts.js';
 import { groupColumns, recentJobs, replicaRole } from '../tables.js';
 
@@ -111,6 +111,12 @@ function renderOne({ jobs, group, plan }, view) {
   return [
     heading(group.id, null,
       action(view, 'Verify…', () => verify(view, `${route}/verify`, group.id)),
+      group.canSplit && action(view, 'Split…', () => confirm(view, {
+        title: `Split ${group.id}?`,
+        text: 'Half of its data moves to a new group on the same silos, while it keeps serving. Groups never merge again.',
+        verb: 'Split',
+        run: () => post(`${route}/split`),
+      })),
       group.isPinned && action(view, 'Unpin…', () => confirm(view, {
         title: `Unpin ${group.id}?`,
         text: 'The autopilot may then move its replicas, and adds or removes copies to match the configured replication factor.',
@@ -132,7 +138,10 @@ function renderOne({ jobs, group, plan }, view) {
       ['Term', number(group.term)],
       ['Committed index', number(group.committed)],
       ['Size', bytes(group.bytes)],
-      ['Placement', group.isPinned ? 'Pinned by hand' : 'Automatic'])),
+      ['Placement', group.isPinned ? 'Pinned by hand' : 'Automatic'],
+      ['Last audit', group.audit ? date(group.audit.time) : 'None yet'],
+      group.audit && ['Audit result', badge(group.audit.result)])),
+    h('div', group.audit?.detail && card('Audit', h('p.padded', `${capital(group.audit.detail)}.`))),
     card('Replicas', table(group.replicas, replica => replica.replica, [
       { title: 'Silo', cell: replica => h('b', siloLink(replica.silo)) },
       { title: 'Role', cell: replica => badge(replicaRole(replica)) },

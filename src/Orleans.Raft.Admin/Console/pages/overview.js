@@ -2,7 +2,7 @@ import { h } from '../dom.js';
 import { get } from '../api.js';
 import { chart } from '../chart.js';
 import { bytes, clock, count, number } from '../format.js';
-import { card, href, icon, tone } from '../parts.js';
+import { card, href, icon, tone, withCommands } from '../parts.js';
 import { diskUse, recentJobs, siloTable } from '../tables.js';
 
 const verdicts = {
@@ -48,8 +48,6 @@ async function load() {
 
 // A figure is coloured only while it is not zero, so that colour always means something.
 const figure = (value, label, kind, link) => h(`a.figure.${value ? kind : 'zero'}`, { href: link }, h('b', number(value)), label);
-
-const withCommands = text => text.split(/'(orleans-raft [^']+)'/).map((part, place) => place % 2 ? h('code', part) : part);
 
 function verdict({ verdict: word, summary, problems }) {
   return h(`section.verdict.${tone(word)}`, { id: 'verdict' },

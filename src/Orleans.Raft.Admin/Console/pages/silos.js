@@ -16,7 +16,7 @@ const successorFields = choices => [
   { name: 'address', label: 'Its address for clustering, unless the other voters list it', placeholder: 'host:port' },
 ];
 
-const spareSilos = view => view.status.silos.filter(silo => silo.state === 'live' && !silo.isVoter).map(silo => silo.name);
+const nonVoters = view => view.status.silos.filter(silo => silo.state === 'live' && !silo.isVoter).map(silo => silo.name);
 
 const add = (view, silo) => confirm(view, {
   title: silo.isHolder ? `Give ${silo.name} its share?` : `Add ${silo.name}?`,
@@ -40,26 +40,25 @@ const remove = (view, silo) => confirm(view, {
   title: `Remove ${silo.name}?`,
   text: [
     silo.drainEffect,
-    silo.isVoter ? 'It is a voter, so another running silo must take its vote. That silo must list itself in its Voters.' : [],
+    silo.isVoter ? 'It is a voter, so a spare takes its vote: a running silo without a vote, whose Voters setting lists itself.' : [],
     'When the job has succeeded, you can shut the silo down for good.',
   ].flat(),
-  fields: silo.isVoter ? successorFields(spareSilos(view)) : [],
   phrase: silo.name,
   verb: 'Remove',
   isDangerous: true,
-  run: values => post(`${siloRoute(silo.name)}/remove`, values),
+  run: () => post(`${siloRoute(silo.name)}/remove`),
 });
 
 const replaceVoter = (view, voter) => confirm(view, {
   title: `Replace the voter ${voter.name}?`,
   text: `The chosen silo gets a new copy of the membership table, and the old copy on ${voter.name} stops voting. Choose ${voter.name} itself only if it has lost its directory.`,
-  fields: successorFields([...spareSilos(view), voter.name]),
+  fields: successorFields([...nonVoters(view), voter.name]),
   verb: 'Replace',
   isDangerous: true,
   run: values => post(`voters/${encodeURIComponent(voter.name)}/replace`, values),
 });
 
-const renderList = ({ jobs, voters, problem }, view) => [
+const renderList = ({ jobs, voters, spares, problem }, view) => [
   heading('Silos', 'Holders store replicas, workers only run grains, and voters store the membership table.'),
   recentJobs(view, jobs),
   card(null, siloTable(view.status)),
@@ -69,6 +68,11 @@ const renderList = ({ jobs, voters, problem }, view) => [
     { title: 'Data directory id', cell: voter => h('code', voter.store), isMinor: true },
     view.access.canChange && { title: 'Actions', cell: voter => action(view, 'Replace…', () => replaceVoter(view, voter)) },
   ]) : empty(problem ?? 'There are no voters, because this cluster does not use UseRaftClustering.')),
+  spares?.length > 0 && card('Spares', table(spares, spare => spare.name, [
+    { title: 'Spare', cell: spare => h('b', spare.name) },
+    { title: 'Address', cell: spare => spare.address },
+    { title: 'Can take a vote', cell: spare => h(`span.badge.${spare.isRunning ? 'good' : 'warn'}`, spare.isRunning ? 'Yes' : 'No, it is down') },
+  ])),
 ];
 
 function renderOne({ jobs, canStop, canRemove }, view, silo) {

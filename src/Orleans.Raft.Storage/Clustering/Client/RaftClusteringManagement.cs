@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Logging;
+using Orleans.Raft.Wire;
+using Schema = Orleans.Raft.Wire.TableSchema;
 
 namespace Orleans.Raft.Storage.Clustering;
 
@@ -15,6 +17,24 @@ internal sealed class RaftClusteringManagement(ClusteringNode node, ILogger<Raft
                 static voter => new RaftClusteringVoter(voter.Name, voter.Address, voter.Replica.Value, voter.Store)
             ),
         ];
+
+    /// <inheritdoc/>
+    public async Task<IReadOnlyList<RaftClusteringSpare>> GetSparesAsync(CancellationToken cancellationToken)
+    {
+        byte[] request = [(byte)ReadMode.Spares];
+        var answer = await node.Client.AskAsync(FrameKind.Read, request, cancellationToken).ConfigureAwait(false);
+        return
+        [
+            .. SchemaBytes
+                .Read<Schema.Spares>(answer.Body)
+                .Silos.Select(static spare => new RaftClusteringSpare
+                {
+                    Name = spare.Name,
+                    Address = spare.Address,
+                    IsRunning = spare.IsRunning,
+                }),
+        ];
+    }
 
     /// <inheritdoc/>
     public async Task ReplaceVoterAsync(

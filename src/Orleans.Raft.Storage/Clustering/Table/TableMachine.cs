@@ -118,9 +118,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
         if (EarlierVoters.FollowsConfiguration(_catalog.Catalog))
         {
             _catalog.Change(EarlierVoters.Change(_catalog.Catalog, position.Index, change, members));
-            VoterBinding[] added = change.Context.IsEmpty ? [] : [VoterBinding.Decode(change.Context)];
-            ReplicaId[] present = [.. members.Voters, .. members.VotersOutgoing, .. members.Learners];
-            KeepStarts(_starts.Values.Concat(added).Where(voter => present.Contains(voter.Replica)));
+            KeepStarts(EarlierStarts.Change(_starts.Values, change, members));
             Publish();
         }
     }
@@ -156,7 +154,7 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
             OtherCluster =
                 $"the directory holds the membership table of the cluster '{stored}', this is '{_cluster}'. "
                 + "ClusterId must not change with the data directory kept: change it back, or empty the folder "
-                + "clustering of every voter.";
+                + "clustering of every silo.";
             throw new InvalidOperationException(OtherCluster);
         }
     }
@@ -169,27 +167,28 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
             RequireCluster(command.Cluster);
         }
 
-        // Release 0397ad7, whose converted commands have no nonce, judged a start by its replica number instead of its
-        // name. Voters that replay its log must agree with voters that have saved the result.
-        var (start, isEarlier) = (command.Voter!, command.Nonce == Guid.Empty);
+        if (EarlierStarts.Owns(command))
+        {
+            return EarlierStarts.Apply(position.Index, command, _starts, _table);
+        }
+
+        var start = command.Voter! with { OwnSilo = command.OwnSilo };
         var former = _starts.GetValueOrDefault(start.Store);
-        var isBound = isEarlier
-            ? former?.Replica == start.Replica
-            : _catalog.Catalog.BindingOf(start.Key)?.Store == start.Store;
-        if (!isBound || former?.IsAheadOf(start.OpenCounter, start.Process) is true)
+        if (
+            _catalog.Catalog.BindingOf(start.Key)?.Store != start.Store
+            || former?.IsAheadOf(start.OpenCounter, start.Process) is true
+        )
         {
             return new TableOutcome(TableResult.Conflict);
         }
 
-        start = start with { Name = isEarlier ? former!.Name : start.Name, OwnSilo = command.OwnSilo };
         if (command.OwnSilo.Length > 0 && start.OpenCounter > (former?.OpenCounter ?? 0))
         {
-            // Release 0397ad7 ended the silo of the previous start with a separate command.
-            var lastSilo = isEarlier ? "" : (former ?? StartOf(start.Key))?.OwnSilo ?? "";
+            var lastSilo = (former ?? StartOf(start.Key))?.OwnSilo ?? "";
             _table.EndEarlierSilos(position.Index, start.Name, command.OwnSilo, lastSilo);
         }
 
-        KeepStarts(_starts.Values.Where(other => isEarlier || other.Key != start.Key).Append(start));
+        KeepStarts(_starts.Values.Where(other => other.Key != start.Key).Append(start));
         return new TableOutcome(TableResult.Done);
     }
 

@@ -4,16 +4,12 @@ using Schema = Orleans.Raft.Wire.TableSchema;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// The membership table as replicated state: the rows, and the remaining sessions of release 0397ad7. Every replica
-/// applies the same entries and gets the same bytes; nothing depends on a clock or on randomness. Used by one thread;
-/// any thread may read what <see cref="View"/> returns.
+/// The membership table as replicated state. Every replica applies the same entries and gets the same bytes; nothing
+/// depends on a clock or on randomness. Used by one thread; any thread may read what <see cref="View"/> returns.
 /// </summary>
 internal sealed class TableState
 {
-    // Sessions of commands that release 0397ad7 has put into the log. They decide the outcome of such a command when
-    // the log is replayed. Later commands use the group's own sessions.
-    private readonly SortedDictionary<long, TableSession> _sessions = [];
-    private const int MaxSessions = 1000;
+    private EarlierSessions _sessions = new();
 
     // Nonce of the last command that emptied the table.
     private Guid _deletion;
@@ -26,51 +22,25 @@ internal sealed class TableState
     {
         var written = View.ToSchema();
         written.Deletion = _deletion.ToBytes();
-        written.Sessions.Add(_sessions.Values.Select(static session => session.ToSchema()));
+        _sessions.WriteTo(written);
         return written;
     }
 
     /// <summary>Reads a state.</summary>
     /// <exception cref="FormatException">The message is not a valid state.</exception>
-    public static TableState Of(Schema.State read)
-    {
-        var state = new TableState
+    public static TableState Of(Schema.State read) =>
+        new()
         {
             View = TableView.Of(read) with { Voters = TableView.Empty.Voters },
             _deletion = read.Deletion.ToIdentity(),
+            _sessions = new EarlierSessions(read),
         };
-        foreach (var session in read.Sessions.Select(TableSession.Of))
-        {
-            state._sessions[session.Id] = session;
-        }
-
-        return state;
-    }
 
     /// <summary>Applies a command.</summary>
     /// <param name="index">Index of its entry.</param>
     /// <param name="command">The command.</param>
-    public TableOutcome Apply(long index, TableCommand command)
-    {
-        if (command.Session == 0 || command.Kind is TableCommandKind.OpenSession)
-        {
-            return Decide(index, command);
-        }
-
-        if (!_sessions.TryGetValue(command.Session, out var session))
-        {
-            return new TableOutcome(TableResult.Expired);
-        }
-
-        if (session.TryAnswer(command.Sequence, out var remembered))
-        {
-            return remembered;
-        }
-
-        var outcome = Decide(index, command);
-        session.Remember(command, outcome, index);
-        return outcome;
-    }
+    public TableOutcome Apply(long index, TableCommand command) =>
+        EarlierSessions.Owns(command) ? _sessions.Apply(index, command, Decide) : Decide(index, command);
 
     /// <summary>
     /// Ends the rows that earlier processes of a restarted voter have left in the table (<see cref="SiloRow.Ended"/>).
@@ -101,20 +71,10 @@ internal sealed class TableState
             TableCommandKind.Alive => RaiseAlive(command),
             TableCommandKind.Cleanup => Cleanup(command),
             TableCommandKind.DeleteAll => DeleteAll(index, command.Nonce),
-            TableCommandKind.OpenSession => OpenSession(index),
-            TableCommandKind.VoterStarted => throw new InvalidOperationException("Starts of voters are no rows."),
+            TableCommandKind.OpenSession or TableCommandKind.VoterStarted => throw new InvalidOperationException(
+                $"{command.Kind} is no command of the rows."
+            ),
         };
-
-    private TableOutcome OpenSession(long index)
-    {
-        if (_sessions.Count >= MaxSessions)
-        {
-            _sessions.Remove(_sessions.Values.MinBy(static session => session.LastUsed)!.Id);
-        }
-
-        _sessions.Add(index, new TableSession(index));
-        return new TableOutcome(TableResult.Done, index);
-    }
 
     private TableOutcome Write(long index, TableCommand command)
     {

@@ -3,6 +3,9 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>What a voter does with what arrives.</summary>
 internal interface ITransportHandler
 {
+    /// <summary>The body of the answer to a heartbeat.</summary>
+    ReadOnlyMemory<byte> Addresses => default;
+
     /// <summary>
     /// Judges a peer that knows the secret. Returns null to accept it, else the reason for refusing it.
     /// </summary>

@@ -35,10 +35,11 @@ internal sealed partial class Listener(
     /// <summary>Connections that are open.</summary>
     public int ConnectionCount => _connections.Count;
 
-    /// <summary>Starts to listen.</summary>
+    /// <summary>Starts to listen. May be repeated after a failure.</summary>
     /// <exception cref="SocketException">The address can't be bound.</exception>
     public void Start(IPEndPoint address)
     {
+        _socket?.Dispose();
         _socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         _socket.Bind(address);
         _socket.Listen(128);

@@ -26,7 +26,7 @@ internal sealed class ServerConnection(
         switch (frame.Kind)
         {
             case FrameKind.Heartbeat:
-                _frames.TrySend(new Frame(FrameKind.HeartbeatAnswer, frame.Id, default));
+                _frames.TrySend(new Frame(FrameKind.HeartbeatAnswer, frame.Id, handler.Addresses));
                 break;
             case FrameKind.Message:
                 handler.OnBatch(peer, frame.Body);

@@ -67,6 +67,18 @@ internal static class DiskError
                 _ => DiskErrorKind.Other,
             };
 
+    /// <summary>
+    /// Whether the device or the file system reports that stored data is bad: EIO, and the codes for a wrong checksum
+    /// or a corrupt structure. The exception's message names the file.
+    /// </summary>
+    public static bool IsBadMedium(Exception failure) =>
+        failure is IOException { HResult: var code }
+        && (
+            OperatingSystem.IsWindows()
+                ? (code & ~0xffff) == WindowsErrors && (code & 0xffff) is 23 or 27 or 30 or 1117 or 1392
+                : code == 5 || (OperatingSystem.IsLinux() && code is 74 or 117)
+        );
+
     /// <summary>The message for a data directory that can't be used: path, cause, remedy.</summary>
     public static string Describe(string path, DiskErrorKind kind, string cause)
     {

@@ -22,7 +22,10 @@ internal sealed record Manifest(Guid StoreId, IReadOnlyList<ManifestEntry> Segme
         var store = new Guid(reader.ReadBytes(16));
         if (store != storeId)
         {
-            throw new CorruptionException(path, 0, $"segments of store {storeId:N}", $"segments of store {store:N}");
+            throw new CorruptionException(path, 0, $"segments of store {storeId:N}", $"segments of store {store:N}")
+            {
+                IsForeign = true,
+            };
         }
 
         var segments = new ManifestEntry[reader.ReadInt32()];

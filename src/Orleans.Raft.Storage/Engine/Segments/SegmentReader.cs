@@ -105,7 +105,10 @@ internal sealed class SegmentReader
                 0,
                 $"segment {segment.Id} of store {storeId:N}",
                 $"segment {header.Segment} of store {header.StoreId:N}"
-            );
+            )
+            {
+                IsForeign = header.StoreId != storeId,
+            };
         }
 
         if (header.FileSize != segment.Size)

@@ -5,11 +5,13 @@ namespace Orleans.Raft.Storage.Engine;
 /// <summary>Settings of the database, and the native objects that must outlive it.</summary>
 internal sealed class RocksHandles : IDisposable
 {
-    private const int MaxOpenFiles = 512;
     private const int WriteBuffers = 3;
     private const int FilesInFirstLevel = 4;
     private const int BloomBits = 10;
     private const double MemoryBloomShare = 0.02;
+
+    // Blocks of 4 KiB trade scans for random reads, about evenly. Blob files for large rows save written bytes, but
+    // writes are no faster with them, and reads are slower.
     private const ulong BlockSize = 8 << 10;
     private const ulong SyncEvery = 1 << 20;
     private const int EventLogs = 2;
@@ -53,7 +55,7 @@ internal sealed class RocksHandles : IDisposable
         Native.Instance.rocksdb_block_based_options_set_partition_filters(table.Handle, 1);
         Options = new DbOptions()
             .SetCreateIfMissing(true)
-            .SetMaxOpenFiles(MaxOpenFiles)
+            .SetMaxOpenFiles(OpenFiles.PerStore)
             .SetWriteBufferSize((ulong)options.StateWriteBufferBytes)
             .SetMaxWriteBufferNumber(WriteBuffers)
             .SetCompression(Compression.Lz4)

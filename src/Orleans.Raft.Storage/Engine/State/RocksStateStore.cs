@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// docs/safety.md#applied-index), without a log of its own. One thread writes, so a stalled database stalls only that
 /// thread.
 /// </summary>
-internal sealed partial class RocksStateStore : IStateStore, ISharedRows
+internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamageWitness
 {
     // Reads only flushed data. RocksDB's own log is off, so that is what survives a crash.
     private const int PersistedTier = 2;
@@ -71,6 +71,8 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     }
 
     public event Action<LogStoreException>? Failed;
+
+    public string? Damage { get; private set; }
 
     public IReadOnlyCollection<long> Generations
     {
@@ -256,6 +258,15 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     private static CorruptionException Unreadable(string path, string what, RocksDbException e) =>
         new(path, 0, $"{what} as it was written", e.Message, UnreadableAdvice);
 
+    private CorruptionException Met(string what, RocksDbException e)
+    {
+        NoteIfDamage(e);
+        return Unreadable(_path, what, e);
+    }
+
+    private void NoteIfDamage(Exception cause) =>
+        Damage ??= cause is RocksDbException e && StateScrub.IsDamage(e) ? $"{_path}: {e.Message}" : null;
+
     /// <summary>Why a database can't be opened: damage, or anything else.</summary>
     internal static IOException NotOpened(string path, RocksDbException e) =>
         e.Message.StartsWith("Corruption", StringComparison.Ordinal)
@@ -275,7 +286,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
         }
         catch (RocksDbException e)
         {
-            throw Unreadable(_path, $"applied record of generation {generation}", e);
+            throw Met($"applied record of generation {generation}", e);
         }
     }
 
@@ -297,7 +308,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
         }
         catch (RocksDbException e)
         {
-            throw Unreadable(_path, $"row {Convert.ToHexString(key)} of generation {generation}", e);
+            throw Met($"row {Convert.ToHexString(key)} of generation {generation}", e);
         }
     }
 
@@ -353,12 +364,18 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
     /// <summary>The error if the database is not this store's; null if it is, or if it is still unused.</summary>
     internal static CorruptionException? CheckOwner(RocksDb database, string path, Guid storeId, int tables)
     {
-        var found = database.Get(StateKeys.Owner) switch
+        var mark = database.Get(StateKeys.Owner);
+        var found = mark switch
         {
             null => IsUnused(database, tables) ? null : $"no mark of a store, and {tables} files of rows",
             var owner => new Guid(owner) == storeId ? null : $"that of store {new Guid(owner):N}",
         };
-        return found is null ? null : new CorruptionException(path, 0, $"the state of store {storeId:N}", found);
+        return found is null
+            ? null
+            : new CorruptionException(path, 0, $"the state of store {storeId:N}", found)
+            {
+                IsForeign = mark is not null,
+            };
     }
 
     // A new database gets its owner before anything else, and a crash in between leaves it empty.
@@ -397,7 +414,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
         }
         catch (RocksDbException e)
         {
-            throw Unreadable(_path, "rows in a scan", e);
+            throw Met("rows in a scan", e);
         }
     }
 
@@ -522,6 +539,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows
 
     private LogStoreException Fail(Exception cause)
     {
+        NoteIfDamage(cause);
         var failure = new LogStoreException(
             $"{_path}: the state store stopped: {cause.Message} What was not flushed is applied again from the log "
                 + $"after a restart. Check the disk and restart the silo.",

@@ -7,6 +7,8 @@ internal sealed record WalPaths(string Directory)
 
     public string Lock => Path.Combine(Directory, "lock");
 
+    public string Renewing => Path.Combine(Directory, "renewing");
+
     public string LogDirectory => Path.Combine(Directory, "log");
 
     public string StateDirectory => Path.Combine(Directory, "state");

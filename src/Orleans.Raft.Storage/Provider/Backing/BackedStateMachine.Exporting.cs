@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 

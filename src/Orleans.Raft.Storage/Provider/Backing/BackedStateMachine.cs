@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -39,13 +40,14 @@ internal sealed partial class BackedStateMachine(
     TimeProvider time,
     ILogger logger,
     bool keepsPayloads = false,
-    int largest = int.MaxValue
-) : IProjectedStateMachine, IKeyedStateMachine
+    int largest = int.MaxValue,
+    OutboxSignal? signal = null
+) : IProjectedStateMachine, IKeyedStateMachine, IScanningStateMachine
 {
     /// <summary>Maximum number of parallel storage calls for one batch, page or search.</summary>
     private const int Parallelism = 16;
 
-    private readonly GrainStateMachine _machine = new(origin);
+    private readonly GrainStateMachine _machine = new(origin, signal: signal);
     private readonly RaftGroupId _group = origin.Id;
 
     // If the storage loses rows with any silo, the engine keeps the payloads too; otherwise losing one silo would take
@@ -80,7 +82,7 @@ internal sealed partial class BackedStateMachine(
     private TaskCompletionSource _searchNow = new();
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
+    public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
         _machine.Apply(rows, position, command);
 
     /// <inheritdoc/>

@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -17,9 +18,11 @@ internal static class BackingFactory
         GroupOrigin origin
     )
     {
+        var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        var signal = services.GetRequiredService<OutboxSignal>();
         if (options.BackingStorageName is not { } backing)
         {
-            return new GrainStateMachine(origin);
+            return new SplitMachine(origin, new GrainStateMachine(origin, serviceId, signal));
         }
 
         var logger = services.GetSummarizedLog<BackedStateMachine>();
@@ -33,12 +36,7 @@ internal static class BackingFactory
             time,
             logger
         );
-        var others = new GroupPayloadSource(
-            services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
-            name,
-            origin,
-            services.GetRequiredService<IRaftGroupFactory>()
-        );
+        var others = new GroupPayloadSource(serviceId, name, origin, services.GetRequiredService<RaftHost>().Groups);
         return new BackedStateMachine(
             origin,
             rows,
@@ -47,7 +45,8 @@ internal static class BackingFactory
             time,
             logger,
             keepsPayloads: BackingRegistration.IsInMemory(services, backing),
-            options.MaxBackedStateSize ?? int.MaxValue
+            options.MaxBackedStateSize ?? int.MaxValue,
+            signal
         );
     }
 }

@@ -1,4 +1,5 @@
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -10,12 +11,8 @@ internal interface IPayloadSource
 }
 
 /// <summary>Reads payloads from the other replicas of the group, linearizably.</summary>
-internal sealed class GroupPayloadSource(
-    string serviceId,
-    string provider,
-    GroupOrigin origin,
-    IRaftGroupFactory factory
-) : IPayloadSource
+internal sealed class GroupPayloadSource(string serviceId, string provider, GroupOrigin origin, RaftGroupFactory groups)
+    : IPayloadSource
 {
     /// <inheritdoc/>
     public async Task<GrainRecord?> FetchAsync(ReadOnlyMemory<byte> recordKey, CancellationToken cancellationToken)
@@ -30,7 +27,7 @@ internal sealed class GroupPayloadSource(
         var query = GrainQuery
             .Get(GrainSlot.Of(origin.SlotRule, serviceId, provider, grain, state), (ushort)origin.Groups, recordKey)
             .Encode();
-        var group = (RaftGroup)factory.GetGroup(origin.Id.Name, origin.Id.Index);
+        var group = groups.Get(origin.Id);
         return GrainAnswer
             .Decode(origin.Id, await group.ReadElsewhereAsync(query, cancellationToken).ConfigureAwait(false))
             .Record;

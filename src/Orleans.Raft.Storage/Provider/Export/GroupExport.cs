@@ -46,21 +46,6 @@ internal static class GroupExport
         }
     }
 
-    /// <summary>
-    /// Yields each page only after reading the next one. An export's consumer may pause, and a replica keeps a view
-    /// through a pause only after a request for the second page, which proves that the first page reached its reader.
-    /// </summary>
-    public static async IAsyncEnumerable<T> OneAheadAsync<T>(this IAsyncEnumerable<T> pages)
-    {
-        await using var reader = pages.GetAsyncEnumerator();
-        for (var hasPage = await reader.MoveNextAsync(); hasPage; )
-        {
-            var page = reader.Current;
-            hasPage = await reader.MoveNextAsync();
-            yield return page;
-        }
-    }
-
     private static async Task<ReplicaAnswer> GoOnAsync(
         IReplicaReads group,
         GrainQuery query,

@@ -1,10 +1,11 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Merges the groups' sorted pages into one sorted stream; holds one page of each group at a time.</summary>
+/// <summary>Lists, exports and imports the states of one provider.</summary>
 internal sealed class RaftStorageCatalog(
     string provider,
     GroupRouter router,
@@ -19,33 +20,18 @@ internal sealed class RaftStorageCatalog(
     /// </summary>
     internal const int PageBytes = 256 * 1024;
 
-    private static readonly Comparer<KeyedRecord> KeyOrder = Comparer<KeyedRecord>.Create(
-        static (left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span)
-    );
-
     /// <inheritdoc/>
     public async IAsyncEnumerable<RaftStateRecord> ReadAllAsync(
         RaftReadOptions options,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        var groups = await router.GroupsAsync(cancellationToken);
-        var cursors = groups
-            .Select(group => GrainPage.ListAsync(group, PageBytes, options, cancellationToken).GetAsyncEnumerator())
-            .ToArray();
-        var hasFirst = await Task.WhenAll(cursors.Select(cursor => cursor.MoveNextAsync().AsTask()));
-        var firsts = Enumerable.Range(0, groups.Count).Where(i => hasFirst[i]).Select(i => (i, cursors[i].Current));
-        var heads = new PriorityQueue<int, KeyedRecord>(firsts, KeyOrder);
-        while (heads.TryDequeue(out var i, out var head))
+        var listing = GrainPage.ListingOf(await router.OwnersAsync(cancellationToken), PageBytes, options);
+        await foreach (var (group, item) in listing.ReadAsync(SlotMap.All, default, cancellationToken))
         {
-            if (await ToRecordAsync(groups[i].Id, head, options, cancellationToken) is { } record)
+            if (await ToRecordAsync(group, item, options, cancellationToken) is { } record)
             {
                 yield return record;
-            }
-
-            if (await cursors[i].MoveNextAsync())
-            {
-                heads.Enqueue(i, cursors[i].Current);
             }
         }
     }
@@ -75,8 +61,8 @@ internal sealed class RaftStorageCatalog(
     )
     {
         ArgumentNullException.ThrowIfNull(destination);
-        var groups = await router.GroupsAsync(cancellationToken);
-        var backup = new BackupWriter(destination, provider, groups.Count, time);
+        var groups = (await router.OwnersAsync(cancellationToken)).Family.Groups;
+        var backup = new BackupWriter(destination, provider, groups.Length, time);
         return await backup.RunAsync(ExportPagesAsync, progress, cancellationToken);
     }
 
@@ -91,7 +77,7 @@ internal sealed class RaftStorageCatalog(
         ArgumentNullException.ThrowIfNull(source);
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
-        var records = backup.ReadAsync(areReminders: false, cancellationToken);
+        var records = backup.ReadAsync(provider, cancellationToken);
         return await ImportAsync(records, mode, progress, cancellationToken);
     }
 
@@ -167,7 +153,7 @@ internal sealed class RaftStorageCatalog(
     }
 
     private RaftStateRecord? ToImported(RaftStateRecord record, StateSerializer writer) =>
-        FamilyNotes.IsNote(record.GrainId) ? null
+        FamilyNotes.IsNote(record.GrainId) || OutboxBackup.IsEvent(record) ? null
         : record.Mark.IsNone
             ? new RaftStateRecord(
                 texts.Restore(record.GrainId),
@@ -179,39 +165,43 @@ internal sealed class RaftStorageCatalog(
 
     // Exports the groups that are not done yet, one after another, each as of one index.
     private async IAsyncEnumerable<RecordsPage> ExportPagesAsync(
-        RaftExportProgress before,
+        ExportPosition before,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        var groups = await router.GroupsAsync(cancellationToken);
-        var (done, states, bytes) = (before.GroupsDone, before.States, before.Bytes);
-        foreach (var group in groups.Skip(done))
+        var owners = await router.OwnersAsync(cancellationToken);
+        await foreach (var page in SlotExport.ReadAsync(owners, before, PagesAsync, cancellationToken))
         {
-            var pages = GroupExport.ReadAsync((IReplicaReads)group, PageBytes, cancellationToken);
-            await foreach (var page in pages.OneAheadAsync())
-            {
-                var records = new List<RaftStateRecord>(page.Page.Records.Count);
-                foreach (var item in page.Page.Records)
-                {
-                    if (
-                        await ToRecordAsync(group.Id, item, RaftReadOptions.Linearizable, cancellationToken) is
-                        { } record
-                    )
-                    {
-                        states++;
-                        bytes += record.Payload.Length;
-                        records.Add(record);
-                    }
-                }
+            yield return page;
+        }
 
-                done += page.Page.IsLast ? 1 : 0;
-                yield return new RecordsPage(
-                    records,
-                    page.Page.IsLast,
-                    new RaftExportProgress(group.Id, page.Index, done, groups.Count, states, bytes)
-                );
+        async IAsyncEnumerable<MarkedPage> PagesAsync(IReplicaReads group)
+        {
+            await foreach (var page in GroupExport.ReadAsync(group, PageBytes, cancellationToken).OneAheadAsync())
+            {
+                var records = await ToRecordsAsync(group.Id, page, cancellationToken);
+                yield return new MarkedPage(records, page.Index, page.Page.IsLast);
             }
         }
+    }
+
+    /// <summary>The grain states of an exported page.</summary>
+    internal async ValueTask<List<RaftStateRecord>> ToRecordsAsync(
+        RaftGroupId group,
+        ExportPage page,
+        CancellationToken cancellationToken
+    )
+    {
+        var records = new List<RaftStateRecord>(page.Page.Records.Count);
+        foreach (var item in page.Page.Records)
+        {
+            if (await ToRecordAsync(group, item, RaftReadOptions.Linearizable, cancellationToken) is { } record)
+            {
+                records.Add(record);
+            }
+        }
+
+        return records;
     }
 
     // Null for a family note, which is not a grain's state.

@@ -1,7 +1,18 @@
+using Orleans.Raft.Storage.Rows;
+
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Writes the states of one import according to its mode. An interrupted import can be run again.</summary>
-internal sealed class StateImport(GroupRouter router, int maxStateSize, RaftImportMode mode)
+/// <param name="router">Finds the states' groups.</param>
+/// <param name="maxStateSize">The provider's limit.</param>
+/// <param name="mode">What becomes of existing and cleared states.</param>
+/// <param name="mayReplace">Asked about an existing state that the mode would keep.</param>
+internal sealed class StateImport(
+    GroupRouter router,
+    int maxStateSize,
+    RaftImportMode mode,
+    Func<Task<bool>>? mayReplace = null
+)
 {
     // All attempts use one operation id, so a record written by an unanswered attempt is recognized as this import's.
     public async Task<ImportOutcome> WriteAsync(RaftStateRecord state, CancellationToken cancellationToken)
@@ -35,7 +46,8 @@ internal sealed class StateImport(GroupRouter router, int maxStateSize, RaftImpo
                 case { Verdict: GrainVerdict.Written }:
                 case { Verdict: GrainVerdict.Conflict, Record: { } ours } when ours.Operation == command.Operation:
                     return wasCleared ? ImportOutcome.Restored : ImportOutcome.Written;
-                case { Verdict: GrainVerdict.Conflict, Record.Exists: true } when mode is not RaftImportMode.Replace:
+                case { Verdict: GrainVerdict.Conflict, Record.Exists: true }
+                    when mode is not RaftImportMode.Replace && (mayReplace is null || !await mayReplace()):
                     return ImportOutcome.Kept;
                 case { Verdict: GrainVerdict.Conflict, Record.Exists: false } when mode is RaftImportMode.KeepCleared:
                     return ImportOutcome.Cleared;

@@ -1,3 +1,5 @@
+using Orleans.Raft.Storage.Rows;
+
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>

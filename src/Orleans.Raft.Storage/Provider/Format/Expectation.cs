@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 

@@ -1,4 +1,5 @@
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -16,14 +17,18 @@ internal sealed record ExportPage(Guid View, long Index, ReadOnlyMemory<byte> Ne
     private const int HeaderSize = 2 + 16 + sizeof(long) + sizeof(int);
 
     /// <summary>Reads a page of a view; payloads that are kept elsewhere are filled in afterwards.</summary>
-    public static ExportPage Read(QueryView view, in GrainQuery query)
+    /// <param name="view">The view.</param>
+    /// <param name="query">What is asked for.</param>
+    /// <param name="scan">Gives the rows of the view that are exported; null for all.</param>
+    public static ExportPage Read(QueryView view, in GrainQuery query, RowPage.RowScan? scan = null)
     {
         var page = new PageBuilder(query.PageBytes);
         var after = query.Key;
         var next = after;
         var isLast = true;
         var rows = 0;
-        view.Scan(RecordRow.KeyOf(after.Span), row =>
+        scan ??= view.Scan;
+        scan(RecordRow.KeyOf(after.Span), default, row =>
         {
             if (!RecordRow.IsRecord(row.Key))
             {

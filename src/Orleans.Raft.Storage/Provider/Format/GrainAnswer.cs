@@ -1,3 +1,5 @@
+using Orleans.Raft.Storage.Rows;
+
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>A group's verdict on a command or query.</summary>
@@ -20,6 +22,9 @@ internal enum GrainVerdict : byte
 
     /// <summary>The group does not own the slot: another one does. Nothing changed.</summary>
     NotOwned = 6,
+
+    /// <summary>The command has events for a lane of the outbox that is full. Nothing changed.</summary>
+    OutboxFull = 80,
 }
 
 /// <summary>
@@ -81,7 +86,7 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         if (
             !reader.IsAtEnd
             || format != GrainCommand.Format
-            || verdict is < GrainVerdict.Written or > GrainVerdict.NotOwned
+            || verdict is < GrainVerdict.Written or (> GrainVerdict.NotOwned and not GrainVerdict.OutboxFull)
         )
         {
             throw new RaftException(

@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -150,8 +151,8 @@ internal readonly record struct GrainCommand(
         return reader.IsAtEnd
             && (format == FormatWithParts ? CommandParts.AreWhole(parts) : format == Format && groups > 0)
             && kind is >= GrainCommandKind.Write and <= GrainCommandKind.Delete
-            && slot < GrainSlot.Count
-            && groups <= GrainSlot.Count
+            && slot < SlotMap.Count
+            && groups <= SlotMap.Count
             && !key.IsEmpty
             && (!isWrite || checksum == ChecksumOf(payload.Span));
     }

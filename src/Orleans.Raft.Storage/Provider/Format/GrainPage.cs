@@ -1,4 +1,4 @@
-using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -28,25 +28,30 @@ internal sealed record GrainPage(IReadOnlyList<KeyedRecord> Records, bool IsLast
     /// <summary>The key after which the next page begins.</summary>
     public ReadOnlyMemory<byte> End => !Passed.IsEmpty || Records.Count == 0 ? Passed : Records[^1].Key;
 
-    /// <summary>A group's records in the order of their keys; a page is read when the one before is used up.</summary>
-    public static async IAsyncEnumerable<KeyedRecord> ListAsync(
-        IRaftGroup group,
+    /// <summary>Lists a provider's records in the order of their keys.</summary>
+    /// <param name="owners">Its groups.</param>
+    /// <param name="pageBytes">The size of a page.</param>
+    /// <param name="options">How pages are read.</param>
+    /// <param name="isBeyond">Tells the keys after which no further page is read.</param>
+    public static SlotListing<KeyedRecord> ListingOf(
+        SlotOwners owners,
         int pageBytes,
         RaftReadOptions options,
-        [EnumeratorCancellation] CancellationToken cancellationToken
-    )
-    {
-        var page = new GrainPage([], IsLast: false);
-        while (!page.IsLast)
-        {
-            var query = GrainQuery.List(page.End, pageBytes).Encode();
-            page = Decode(group.Id, await group.ReadAsync(query, options, cancellationToken));
-            foreach (var record in page.Records)
+        Func<ReadOnlyMemory<byte>, bool>? isBeyond = null
+    ) =>
+        new(
+            owners,
+            after => GrainQuery.List(after, pageBytes).Encode(),
+            (group, bytes) =>
             {
-                yield return record;
-            }
-        }
-    }
+                var page = Decode(group, bytes);
+                return new(page.Records, page.End, page.IsLast || isBeyond?.Invoke(page.End) is true);
+            },
+            static item => item.Key
+        )
+        {
+            Options = options,
+        };
 
     /// <summary>Encodes the page.</summary>
     public byte[] Encode()

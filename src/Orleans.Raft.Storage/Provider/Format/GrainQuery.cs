@@ -1,3 +1,5 @@
+using Orleans.Raft.Storage.Rows;
+
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Kind of a query.</summary>
@@ -96,7 +98,7 @@ internal readonly record struct GrainQuery(
         return reader.IsAtEnd
             && format == GrainCommand.Format
             && kind is >= GrainQueryKind.Get and <= GrainQueryKind.Export
-            && slot < GrainSlot.Count
+            && slot < SlotMap.Count
             && pageBytes >= 0;
     }
 }

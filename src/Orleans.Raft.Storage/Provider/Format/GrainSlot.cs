@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Text;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -12,9 +13,6 @@ namespace Orleans.Raft.Storage.Provider;
 /// </summary>
 internal static class GrainSlot
 {
-    /// <summary>Number of slots, for ever.</summary>
-    public const int Count = 4096;
-
     /// <summary>The slot, 0 to 4,095.</summary>
     public static ushort Of(SlotRule rule, string serviceId, string providerName, GrainId grainId, string stateName)
     {
@@ -27,7 +25,7 @@ internal static class GrainSlot
                     + "Upgrade this silo."
             ),
         };
-        return (ushort)(Hash(serviceId, providerName, grainId, hashedName) % Count);
+        return (ushort)(Hash(serviceId, providerName, grainId, hashedName) % SlotMap.Count);
     }
 
     /// <summary>The full 64-bit hash; with a null state name, the hash of the grain alone.</summary>

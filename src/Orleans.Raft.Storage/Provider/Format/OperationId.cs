@@ -1,4 +1,5 @@
 using System.Globalization;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -15,7 +16,7 @@ internal readonly record struct OperationId(ulong Process, ulong Number)
 {
     private const int CounterBits = 64 - SerializerMark.Bits;
 
-    /// <summary>Bytes of <see cref="ByteWriter.Operation"/>.</summary>
+    /// <summary>Bytes of <see cref="OperationIdFormat"/>.</summary>
     public const int Size = 2 * sizeof(ulong);
 
     /// <summary>Names an operation whose payload a serializer wrote.</summary>
@@ -49,5 +50,17 @@ internal readonly record struct OperationId(ulong Process, ulong Number)
 
         operation = new OperationId(process, number);
         return true;
+    }
+}
+
+/// <summary>Reads and writes an <see cref="OperationId"/>.</summary>
+internal static class OperationIdFormat
+{
+    public static OperationId Operation(this ref ByteReader reader) => new(reader.UInt64(), reader.UInt64());
+
+    public static void Operation(this ref ByteWriter writer, OperationId value)
+    {
+        writer.UInt64(value.Process);
+        writer.UInt64(value.Number);
     }
 }

@@ -1,3 +1,5 @@
+using Orleans.Raft.Storage.Rows;
+
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
@@ -11,9 +13,6 @@ internal static class RecordRow
     private const byte ExistsFlag = 1;
     private const byte PayloadFlag = 2;
     private const int HeaderSize = 2 + RecordVersion.Size + OperationId.Size + sizeof(ulong);
-
-    /// <summary>Key of the group's facts, see <see cref="GroupFacts"/>.</summary>
-    public static readonly byte[] FactsKey = [0];
 
     /// <summary>Key of a record's row.</summary>
     public static byte[] KeyOf(ReadOnlySpan<byte> recordKey) => [RecordPrefix, .. recordKey];
@@ -39,6 +38,9 @@ internal static class RecordRow
 
     /// <summary>The record's key in its row's key.</summary>
     public static ReadOnlyMemory<byte> RecordKeyOf(byte[] rowKey) => rowKey.AsMemory(1);
+
+    /// <summary>Whether a row is of a state that exists, and whose payload is kept elsewhere.</summary>
+    public static bool LacksPayload(ReadOnlySpan<byte> row) => (row[1] & (ExistsFlag | PayloadFlag)) == ExistsFlag;
 
     /// <summary>Encodes a record, with its payload or without.</summary>
     public static byte[] Encode(in GrainRecord record, bool withPayload = true)

@@ -1,5 +1,6 @@
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -8,13 +9,30 @@ namespace Orleans.Raft.Storage.Provider;
 /// commands left them. So all replicas reach the same verdict, and two conflicting commands in one entry cannot both
 /// win (docs/safety.md#verdicts, #overlay).
 /// </summary>
-internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachine, IKeyedStateMachine
+/// <param name="origin">The group.</param>
+/// <param name="serviceId">Part of the hash that gives a state's slot, which only splits need.</param>
+/// <param name="signal">Told of new events in the group's outbox.</param>
+internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "", OutboxSignal? signal = null)
+    : ISlotMachine
 {
     private readonly StoredFacts _facts = new(origin);
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
+    public StoredFacts Facts => _facts;
+
+    /// <inheritdoc/>
+    public IRowLayout Layout { get; } = new GrainRowLayout(serviceId, origin);
+
+    private OutboxRows Outbox => field ??= new(_facts, lane => signal?.OnAdded?.Invoke(origin.Id, lane));
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
     {
+        if (OutboxMessage.TryDecode(command, out var message))
+        {
+            return Decide(rows, position, message).Encode();
+        }
+
         if (command.IsEmpty || command.Span[0] > GrainCommand.FormatWithParts)
         {
             // Skipping what a newer release wrote would make this replica differ from those that understand it: it must
@@ -34,19 +52,20 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
     }
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Query(IStateReader rows, ReadOnlyMemory<byte> query) =>
+    public ReadOnlyMemory<byte> Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
         GrainQuery.TryDecode(query, out var decoded)
             ? decoded.Kind switch
             {
                 GrainQueryKind.Get => Get(rows, decoded).Encode(),
-                GrainQueryKind.List => List(rows, decoded).Encode(),
-                GrainQueryKind.Export => Export((GenerationRows)rows, decoded).Encode(),
+                GrainQueryKind.List => List(rows, decoded),
+                GrainQueryKind.Export => Export(rows, decoded),
             }
-            : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null).Encode();
+        : OutboxMessage.TryDecode(query, out var message) && Outbox.Query(rows, message) is { } page ? page.Encode()
+        : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null).Encode();
 
     /// <inheritdoc/>
     public byte[]? RowOf(ReadOnlyMemory<byte> command) =>
-        GrainCommand.KeyOf(command) is { IsEmpty: false } key ? RecordRow.KeyOf(key.Span) : null;
+        GrainCommand.KeyOf(OutboxWrite.Unwrap(command)) is { IsEmpty: false } key ? RecordRow.KeyOf(key.Span) : null;
 
     /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
@@ -67,7 +86,35 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
             : new GrainAnswer(GrainVerdict.NotOwned, facts.Groups, null);
     }
 
-    private GrainAnswer Decide(IStateRows rows, CommandPosition position, in GrainCommand command)
+    private GrainAnswer Decide(IScannedRows rows, CommandPosition position, in OutboxMessage message)
+    {
+        if (
+            message.Kind is OutboxMessageKind.Write
+            && OutboxWrite.TryDecode(message.Body) is { } events
+            && GrainCommand.TryDecode(events.Command, out var command)
+        )
+        {
+            return Decide(rows, position, command, events);
+        }
+
+        var verdict = message.Kind switch
+        {
+            OutboxMessageKind.Write => GrainVerdict.Malformed,
+            OutboxMessageKind.Remove => Outbox.Remove(rows, message),
+            OutboxMessageKind.Restore => Outbox.Restore(rows, message),
+            _ => throw new NotSupportedException(
+                $"The command at {position} is for the outbox, and only a later release knows it. Upgrade this silo."
+            ),
+        };
+        return new GrainAnswer(verdict, _facts.First.Groups, null);
+    }
+
+    private GrainAnswer Decide(
+        IScannedRows rows,
+        CommandPosition position,
+        in GrainCommand command,
+        OutboxWrite? events = null
+    )
     {
         var facts = _facts.Of(rows);
 
@@ -82,6 +129,11 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
         if (!command.Expectation.Holds(stored))
         {
             return new GrainAnswer(GrainVerdict.Conflict, facts.Groups, stored);
+        }
+
+        if (events is not null && !Outbox.TryAdd(rows, position, command, stored, events))
+        {
+            return new GrainAnswer(GrainVerdict.OutboxFull, facts.Groups, null);
         }
 
         if (command.Kind is GrainCommandKind.Delete)
@@ -101,30 +153,28 @@ internal sealed class GrainStateMachine(GroupOrigin origin) : ISharingStateMachi
         return new GrainAnswer(written.Exists ? GrainVerdict.Written : GrainVerdict.Cleared, facts.Groups, written);
     }
 
-    private static ExportPage Export(GenerationRows rows, in GrainQuery query)
+    private byte[] Export(GenerationRows rows, in GrainQuery query)
     {
         if (query.PageBytes == 0)
         {
             rows.Views.Close(query.View);
-            return ExportPage.Closed(query.View);
+            return ExportPage.Closed(query.View).Encode();
         }
 
         var view = query.View == Guid.Empty ? rows.HoldView() : rows.Views.Find(query.View);
         using var scope = rows.Views.BeginPage(view);
-        return scope.Complete(ExportPage.Read(view, query));
+        var owned = new OwnedRows(this, view);
+        return owned.Label(scope.Complete(ExportPage.Read(view, query, owned.Scan)).Encode());
     }
 
-    private static GrainPage List(IStateReader rows, in GrainQuery query)
+    private byte[] List(GenerationRows rows, in GrainQuery query)
     {
-        var builder = new PageBuilder(query.PageBytes);
-        foreach (var row in RecordRow.Scan(rows, RecordRow.KeyOf(query.Key.Span)))
-        {
-            if (builder.Take(RecordRow.RecordKeyOf(row.Key), RecordRow.Listed(row, query.Key)) is { } page)
-            {
-                return page;
-            }
-        }
-
-        return new GrainPage(builder.Records, IsLast: true);
+        var (owned, builder, after) = (new OwnedRows(this, rows), new PageBuilder(query.PageBytes), query.Key);
+        GrainPage? full = null;
+        owned.Scan(RecordRow.KeyOf(after.Span), default, row =>
+            RecordRow.IsRecord(row.Key)
+            && (full = builder.Take(RecordRow.RecordKeyOf(row.Key), RecordRow.Listed(row, after))) is null
+        );
+        return owned.Label((full ?? new GrainPage(builder.Records, IsLast: true)).Encode());
     }
 }

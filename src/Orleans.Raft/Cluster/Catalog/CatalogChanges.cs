@@ -50,6 +50,9 @@ internal static class CatalogChanges
                 return TryUpdate(ref catalog, declare.Silo, silo =>
                     silo.Process == declare.Process ? silo with { Claim = declare.Claim } : silo
                 );
+            case CatalogStep.SetBackupNotes set:
+                catalog = catalog with { BackupNotes = set.Notes };
+                return null;
             case CatalogStep.Create create:
                 return TryCreate(ref catalog, create.Family);
             case CatalogStep.Move move:
@@ -99,6 +102,13 @@ internal static class CatalogChanges
                     Targets = catalog.Targets.RemoveAll(former => former.Family == target.Family).Add(target),
                 };
                 return null;
+            case CatalogStep.SetAudit { Audit: var audit }:
+                catalog = catalog with { Audits = catalog.Audits.SetItem(audit.Group, audit) };
+                return null;
+            case CatalogStep.Split split:
+                return CatalogSplits.TryBegin(ref catalog, split.Family, split.Added);
+            case CatalogStep.EndSplit end:
+                return CatalogSplits.TryEnd(ref catalog, end.Target);
             case CatalogStep.Pin pin:
                 return TryUpdate(ref catalog, pin.Group, placement => placement with { IsPinned = pin.IsPinned });
             case CatalogStep.Keep keep:

@@ -18,6 +18,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="skipper">Passes over commands.</param>
 /// <param name="upkeep">Keeps the catalog's list of silos current; null where the silos are fixed.</param>
 /// <param name="creator">Has new families created.</param>
+/// <param name="splits">Carries out splits; null where the silos are fixed.</param>
 /// <param name="progress">Receives the reason when the silo can't follow the catalog.</param>
 internal sealed partial class CatalogFollower(
     RaftSiloSettings settings,
@@ -30,6 +31,7 @@ internal sealed partial class CatalogFollower(
     CommandSkipper skipper,
     CatalogUpkeep? upkeep,
     FamilyCreator creator,
+    SiloSplits? splits,
     SiloProgress progress
 )
 {
@@ -46,6 +48,8 @@ internal sealed partial class CatalogFollower(
             await RunOnceAsync(stopping);
             await Task.WhenAny(change, Task.Delay(Interval, settings.Time, stopping));
         }
+
+        await (splits?.EndAsync() ?? Task.CompletedTask);
     }
 
     private async Task RunOnceAsync(CancellationToken stopping)
@@ -79,6 +83,7 @@ internal sealed partial class CatalogFollower(
         introduction.Check(known);
         await keeper.FollowAsync(known, stopping);
         introduction.OnFollowed();
+        splits?.Follow(known, stopping);
         await skipper.FollowAsync(known, stopping);
         await introduction.RunAsync(known, stopping);
         if (introduction.IsDone)

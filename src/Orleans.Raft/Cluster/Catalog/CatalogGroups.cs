@@ -15,9 +15,18 @@ internal static class CatalogGroups
     public static Catalog Begin(Genesis genesis) =>
         new(genesis.Incarnation, 0, genesis.Silos, [], ImmutableDictionary<RaftGroupId, GroupPlacement>.Empty);
 
-    /// <summary>One group of a family as it is created: its first replicas are on the family's silos in turn.</summary>
+    /// <summary>
+    /// One group of a family as it is created: its first replicas are on the family's silos in turn, or where its split
+    /// says.
+    /// </summary>
     public static GroupDescriptor Group(CatalogFamily family, int index)
     {
+        if (family.OriginOf(index) is { } split)
+        {
+            var first = split.Silos.Select(static (silo, i) => new GroupMember(new ReplicaId(i + 1), silo));
+            return new GroupDescriptor(new RaftGroupId(family.Name, index), family.Incarnation, [.. first]);
+        }
+
         var members = new GroupMember[family.ReplicationFactor];
         for (var i = 0; i < family.ReplicationFactor; i++)
         {
@@ -61,7 +70,7 @@ internal static class CatalogGroups
     public static IEnumerable<RaftGroupId> All(Catalog catalog) =>
         catalog
             .Families.SelectMany(family =>
-                Enumerable.Range(0, family.Groups).Select(i => new RaftGroupId(family.Name, i))
+                Enumerable.Range(0, family.Count).Select(i => new RaftGroupId(family.Name, i))
             )
             .Prepend(MetaId);
 
@@ -116,7 +125,7 @@ internal static class CatalogGroups
         }
 
         var family = catalog.Families.FirstOrDefault(family => family.Name == group.Name);
-        return family is null || group.Index >= family.Groups ? null : FirstPlacement(catalog, family, group);
+        return family is null || group.Index >= family.Count ? null : FirstPlacement(catalog, family, group);
     }
 
     /// <summary>How many of a group's staying replicas are in a silo's zone, not counting the one on another silo.</summary>
@@ -168,7 +177,7 @@ internal static class CatalogGroups
     private static GroupPlacement FirstPlacement(Catalog catalog, CatalogFamily family, RaftGroupId group)
     {
         var replicas = Group(family, group.Index).Members.Select(Place);
-        return new GroupPlacement(group, family.Silos.Length + 1, [.. replicas], []);
+        return new GroupPlacement(group, family.FirstNumbersOf(group.Index) + 1, [.. replicas], []);
 
         PlacedReplica Place(GroupMember member) =>
             new(member.Replica, member.Silo, catalog.BindingOf(member.Silo)?.Store ?? default, IsLeaving: false);

@@ -30,6 +30,9 @@ internal sealed class CatalogView(
     private volatile Catalog? _fetched;
     private volatile int _refusedLevel;
 
+    // The catalog is that of a damaged replica, and is kept only until another silo's has arrived.
+    private volatile bool _isSuspect;
+
     /// <summary>The newest catalog that is known; null before there is one.</summary>
     public Catalog? Current => _own is { } own && own.Version >= (_fetched?.Version ?? -1) ? own : _fetched;
 
@@ -38,6 +41,9 @@ internal sealed class CatalogView(
 
     /// <summary>True while the silo's own replica of the control group follows the catalog.</summary>
     public bool IsFollowed => _own is not null;
+
+    // Only a catalog of a later version is news.
+    private long TrustedVersion => (Current?.Version - (_isSuspect ? 1 : 0)) ?? -1;
 
     /// <summary>
     /// Completes on the next change. Call it before reading <see cref="Current"/>, to miss no change.
@@ -52,7 +58,7 @@ internal sealed class CatalogView(
     /// <summary>Takes the catalog of the silo's own replica.</summary>
     public void Follow(Catalog catalog)
     {
-        _own = catalog;
+        (_own, _isSuspect) = (catalog, false);
         Volatile.Read(ref _changed).TrySetResult();
     }
 
@@ -61,6 +67,13 @@ internal sealed class CatalogView(
     {
         _fetched = Current;
         _own = null;
+    }
+
+    /// <summary>Called when the silo's own replica is found damaged. Its catalog is passed on to no other silo.</summary>
+    public void Distrust()
+    {
+        _isSuspect = true;
+        Unfollow();
     }
 
     /// <summary>Takes a catalog from elsewhere, unless a newer one is known or these binaries can't read all of it.</summary>
@@ -74,9 +87,9 @@ internal sealed class CatalogView(
 
         lock (_gate)
         {
-            if (catalog.Version > (Current?.Version ?? -1))
+            if (catalog.Version > TrustedVersion)
             {
-                _fetched = catalog;
+                (_fetched, _isSuspect) = (catalog, false);
             }
         }
     }
@@ -88,7 +101,7 @@ internal sealed class CatalogView(
                 .ActiveOthers.Union(members.Others ?? [])
                 .Select(async name =>
                 {
-                    var answer = await peers.AskAsync(name, new PeerRequest { Catalog = Current?.Version ?? -1 });
+                    var answer = await peers.AskAsync(name, new PeerRequest { Catalog = TrustedVersion });
                     return answer?.Catalog is { } found && TryTake(genesis, name, found);
                 })
         );
@@ -98,10 +111,10 @@ internal sealed class CatalogView(
         new()
         {
             Catalog =
-                Current is { } catalog && catalog.Version > knownVersion
+                !_isSuspect && Current is { } catalog && catalog.Version > knownVersion
                     ? UnsafeByteOperations.UnsafeWrap(MetaCodec.Encode(catalog))
                     : ByteString.Empty,
-            IsComplete = progress.HasCatalog,
+            IsComplete = progress.HasCatalog && !_isSuspect,
             KnownLevel = FeatureLevels.Known,
         };
 
@@ -179,7 +192,7 @@ internal sealed class CatalogView(
     {
         if (!_asked.TryGetValue((name, address), out var call))
         {
-            var request = new PeerRequest { Catalog = Current?.Version ?? -1 };
+            var request = new PeerRequest { Catalog = TrustedVersion };
             _asked.Add((name, address), call = peers.AskAtAsync(address, request, Timeout.InfiniteTimeSpan));
         }
 

@@ -130,9 +130,9 @@ internal sealed partial class CommandSkipper(
             await keeper.NoteMembersAsync(group, known.PlacementOf(request.Group)!);
         }
 
-        var command = isPromised
-            ? new MetaCommand { Skip = request, SkipAgreed = replica.Id }
-            : new MetaCommand { Skip = request, SkipRefused = replica.Id };
+        MetaCommand command = isPromised
+            ? new MetaCommand.AgreeToSkip(request, replica.Id)
+            : new MetaCommand.RefuseToSkip(request, replica.Id);
         await control.TryProposeAsync(command, cancellationToken);
     }
 

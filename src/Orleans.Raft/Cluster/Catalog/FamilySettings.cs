@@ -14,12 +14,36 @@ internal sealed record FamilySettings(
     Func<GroupOrigin, object> Create
 )
 {
+    /// <summary>Null unless the family's rows are in slots, which can move to other groups.</summary>
+    public FamilySplitting? Splitting { get; init; }
+
     /// <summary>Name of the family that holds reminders.</summary>
     public const string Reminders = "orleans-reminders";
 
+    /// <summary>Name of the family that holds the default journals. That of other journals adds a dash and their name.</summary>
+    public const string Journals = "orleans-journals";
+
+    /// <summary>With a dash and a stream provider's name, the name of the family that holds its queues.</summary>
+    public const string Streams = "orleans-streams";
+
+    /// <summary>Whether a name is that of a family of the product's own, as opposed to one that a user has named.</summary>
+    public static bool IsReserved(string family) => OwnRegistrationOf(family) is not null;
+
+    /// <summary>The call that registers a family of the product's own; null for other names.</summary>
+    public static string? OwnRegistrationOf(string family) =>
+        family switch
+        {
+            Reminders => "UseRaftReminderService()",
+            Journals => "AddRaftJournalStorage()",
+            _ when family.StartsWith($"{Journals}-", StringComparison.Ordinal) =>
+                $"AddRaftJournalStorage(\"{family[(Journals.Length + 1)..]}\")",
+            _ when family.StartsWith($"{Streams}-", StringComparison.Ordinal) =>
+                $"AddRaftStreams(\"{family[(Streams.Length + 1)..]}\")",
+            _ => null,
+        };
+
     /// <summary>The call that registers a family, for errors. The catalog does not know what a family holds.</summary>
     public static string RegistrationOf(string family) =>
-        family == Reminders
-            ? "UseRaftReminderService()"
-            : $"AddRaftGrainStorage(\"{family}\") if it is a grain storage, or else AddRaftGroup(\"{family}\")";
+        OwnRegistrationOf(family)
+        ?? $"AddRaftGrainStorage(\"{family}\") if it is a grain storage, or else AddRaftGroup(\"{family}\")";
 }

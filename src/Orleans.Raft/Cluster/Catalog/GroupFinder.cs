@@ -20,8 +20,13 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
     /// <summary>Families that the cluster has, as far as this silo knows.</summary>
     public IEnumerable<CatalogFamily> Created => _created.Values;
 
-    /// <summary>Records that a family was created. False if the family is known already.</summary>
-    public bool Add(CatalogFamily family) => _created.TryAdd(family.Name, family);
+    /// <summary>Records a family, or its further splits. False if the family was known before. One caller at a time.</summary>
+    public bool Add(CatalogFamily family)
+    {
+        var known = _created.GetValueOrDefault(family.Name);
+        _created[family.Name] = known?.OrLater(family) ?? family;
+        return known is null;
+    }
 
     /// <summary>Finds a family that the cluster has.</summary>
     public bool TryGet(string name, [NotNullWhen(true)] out CatalogFamily? family) =>
@@ -36,11 +41,11 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
             cancellationToken
         );
 
-    /// <summary>How many groups a family has: what was decided at its creation, whatever is configured now.</summary>
+    /// <summary>How many groups a family has: what the catalog says, whatever is configured now.</summary>
     public async ValueTask<int> CountAsync(string family, CancellationToken cancellationToken) =>
-        (await FindFamilyAsync(family, cancellationToken)).Groups;
+        (await FindFamilyAsync(family, cancellationToken)).Count;
 
-    /// <summary>Waits for a family as it was created.</summary>
+    /// <summary>Waits for a family.</summary>
     public async ValueTask<CatalogFamily> FindFamilyAsync(string family, CancellationToken cancellationToken) =>
         await WaitAsync(() => _created.GetValueOrDefault(family), family, family, cancellationToken);
 
@@ -59,10 +64,10 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
         // A family is known before all of its groups are open; the caller waits for those groups.
         if (TryGet(id.Name, out var family))
         {
-            return id.Index < family.Groups
+            return id.Index < family.Count
                 ? null
                 : throw settings.Errors.Refused(
-                    $"{id}: the family {family.Name} has {family.Groups} groups, numbered from 0."
+                    $"{id}: the family {family.Name} has {family.Count} groups, numbered from 0."
                 );
         }
 

@@ -31,7 +31,7 @@ internal sealed partial class MetaMachine
         };
     }
 
-    private string? Move(CommandPosition position, MetaCommand command)
+    private string? Move(CommandPosition position, MetaCommand.Move command)
     {
         var moved = _catalog;
         foreach (var change in command.Changes)

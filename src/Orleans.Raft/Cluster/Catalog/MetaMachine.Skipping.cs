@@ -10,27 +10,24 @@ namespace Orleans.Raft.Cluster;
 /// </content>
 internal sealed partial class MetaMachine
 {
-    private string? Skip(CommandPosition position, MetaCommand command, SkippedCommand request)
+    private string? Skip(CommandPosition position, SkippedCommand request) =>
+        _catalog.Skipped.FirstOrDefault(request.IsSameCommand) is { } known
+            ? Agree(position, known, ReplicaId.None)
+            : Request(position, request);
+
+    // An answer to a withdrawn request does not count for a later request.
+    private SkippedCommand? Undecided(SkippedCommand request) =>
+        _catalog.Skipped.FirstOrDefault(request.IsSameCommand) is { IsDecided: false } known
+        && known.RequestIndex == request.RequestIndex
+            ? known
+            : null;
+
+    private void Withdraw(CommandPosition position, SkippedCommand request)
     {
-        var known = _catalog.Skipped.FirstOrDefault(request.IsSameCommand);
-        if (command.SkipAgreed.IsNone && command.SkipRefused.IsNone)
+        if (Undecided(request) is { } known)
         {
-            return known is null ? Request(position, request) : Agree(position, known, ReplicaId.None);
+            Change(_catalog with { Version = position.Index, Skipped = _catalog.Skipped.Remove(known) });
         }
-
-        // An answer to a withdrawn request does not count for a later request.
-        if (known is not { IsDecided: false } || known.RequestIndex != request.RequestIndex)
-        {
-            return null;
-        }
-
-        if (!command.SkipAgreed.IsNone)
-        {
-            return Agree(position, known, command.SkipAgreed);
-        }
-
-        Change(_catalog with { Version = position.Index, Skipped = _catalog.Skipped.Remove(known) });
-        return null;
     }
 
     private string? Request(CommandPosition position, SkippedCommand request)

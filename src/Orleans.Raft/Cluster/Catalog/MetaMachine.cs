@@ -1,4 +1,6 @@
 using System.Buffers;
+using System.Collections.Immutable;
+using System.Diagnostics;
 using System.Text;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
@@ -32,7 +34,7 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command)
     {
-        MetaCommand value;
+        ImmutableArray<MetaCommand> commands;
         try
         {
             if (MetaCodec.IsChange(command))
@@ -40,7 +42,7 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
                 return Apply(position, MetaCodec.ReadChange(command));
             }
 
-            value = MetaCodec.ReadCommand(command);
+            commands = MetaCodec.ReadCommands(command);
         }
         catch (WireFormatException exception)
         {
@@ -49,20 +51,15 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
             return Refusal(exception.Message);
         }
 
-        if (value.Create is { } family)
+        foreach (var read in commands)
         {
-            Create(position, family);
+            if (TryApply(position, read) is { } refusal)
+            {
+                return Refusal(refusal);
+            }
         }
 
-        var refusal = value.Announce is { } silo ? Announce(position, silo, value.Former) : null;
-        refusal ??= Move(position, value);
-        refusal ??= value.Skip is null ? null : Skip(position, value, value.Skip);
-        if (!value.Left.IsDefault)
-        {
-            Forget(position, value.Left, value.LeftReplica);
-        }
-
-        return refusal is null ? Accepted : Refusal(refusal);
+        return Accepted;
     }
 
     /// <inheritdoc/>
@@ -106,6 +103,32 @@ internal sealed partial class MetaMachine(Genesis genesis) : ISnapshotStateMachi
 
         Change(Raised(catalog));
         return Accepted;
+    }
+
+    private string? TryApply(CommandPosition position, MetaCommand command)
+    {
+        switch (command)
+        {
+            case MetaCommand.Create create:
+                Create(position, create.Family);
+                return null;
+            case MetaCommand.Announce announce:
+                return Announce(position, announce.Silo, announce.Former);
+            case MetaCommand.Move move:
+                return Move(position, move);
+            case MetaCommand.Forget forget:
+                Forget(position, forget.Group, forget.Replica);
+                return null;
+            case MetaCommand.Skip skip:
+                return Skip(position, skip.Request);
+            case MetaCommand.AgreeToSkip agree:
+                return Undecided(agree.Request) is { } open ? Agree(position, open, agree.Replica) : null;
+            case MetaCommand.RefuseToSkip refuse:
+                Withdraw(position, refuse.Request);
+                return null;
+            default:
+                throw new UnreachableException();
+        }
     }
 
     // The first command for a family decides its numbers. A silo that is configured differently logs the difference.

@@ -88,7 +88,8 @@ internal sealed partial class ReplicaKeeper
 
         // One write, so that a crash leaves the recovery either done or to be done.
         var batch = new WriteBatch();
-        survivor.AppendRemoval(batch, survivor.ReadMembers().Named.Order());
+        finder.TryGet(placement.Group.Name, out var family);
+        survivor.AppendRemoval(batch, survivor.ReadMembers().Named.Order(), family);
         batch.SetMetadata(
             log,
             MetaCodec.Encode(

@@ -43,10 +43,17 @@ internal sealed partial class ReplicaKeeper(
     private readonly HashSet<string> _compared = new(StringComparer.Ordinal);
     private readonly HashSet<string> _uncut = new(StringComparer.Ordinal);
 
+    // For each family, the first index whose group has yet to be made from a split.
+    private readonly Dictionary<string, int> _made = new(StringComparer.Ordinal);
+
+    // The catalog whose audits this silo has followed.
+    private Catalog? _audited;
+
     /// <summary>Opens the control group, and its replica where the silo holds one.</summary>
     public void OpenControlGroup()
     {
         var group = factory.NewGroup(CatalogGroups.Describe(CatalogGroups.MetaId, 0, record.Value.Members));
+        group.Damaged = record.Value.Damaged;
         if (!record.Value.Replica.IsNone)
         {
             StartControlReplica(group);
@@ -59,6 +66,7 @@ internal sealed partial class ReplicaKeeper(
     public async Task OpenOthersAsync(CancellationToken cancellationToken)
     {
         var generations = new HashSet<long> { record.Log.Generation };
+        var opened = new List<(RaftGroupId Id, GroupLog Log, GroupRecord Note)>();
         foreach (var id in store.Groups.Where(id => id != CatalogGroups.MetaId).ToArray())
         {
             var log = await store.OpenAsync(id, cancellationToken);
@@ -70,13 +78,19 @@ internal sealed partial class ReplicaKeeper(
             }
 
             generations.Add(log.Generation);
-            var note = MetaCodec.ReadGroupRecord(log.Metadata);
-            finder.Add(note.Family);
+            opened.Add((id, log, MetaCodec.ReadGroupRecord(log.Metadata)));
+            finder.Add(opened[^1].Note.Family);
+        }
+
+        // Only now, because any of the records may be the one that knows the latest splits.
+        foreach (var (id, log, note) in opened)
+        {
             AddGroup(
                 CatalogGroups.Describe(id, Math.Max(note.Family.Incarnation, note.RecoveredAt), note.Members),
                 log,
                 note.Replica,
-                note.Skipped
+                note.Skipped,
+                note.Damaged
             );
         }
 
@@ -98,6 +112,7 @@ internal sealed partial class ReplicaKeeper(
                 await MakeFamilyAsync(known, family, cancellationToken);
             }
 
+            await MakeSplitGroupsAsync(known, family, cancellationToken);
             ReportDifference(family);
         }
 
@@ -121,6 +136,8 @@ internal sealed partial class ReplicaKeeper(
                 _followed[id] = placement;
             }
         }
+
+        await FollowAuditsAsync(known);
     }
 
     /// <summary>
@@ -131,7 +148,7 @@ internal sealed partial class ReplicaKeeper(
     {
         if (placement.Group == CatalogGroups.MetaId)
         {
-            await record.WriteAsync(record.Value with { Members = placement.Replicas });
+            await record.WriteAsync(record.Value with { Members = placement.Replicas, Damaged = group.Damaged });
         }
         else if (group is { Log: { } log, Replica: { } replica } && finder.TryGet(placement.Group.Name, out var family))
         {
@@ -140,6 +157,7 @@ internal sealed partial class ReplicaKeeper(
             {
                 Skipped = group.Skipped,
                 RecoveredAt = RecoveredAt(group),
+                Damaged = group.Damaged,
             };
             batch.SetMetadata(log, MetaCodec.Encode(note));
             await store.WriteAsync(batch);
@@ -156,10 +174,18 @@ internal sealed partial class ReplicaKeeper(
             return;
         }
 
+        if (!created.Splits.IsEmpty && family.Splitting?.Refusal is { } refusal)
+        {
+            LogSplitRefused(id, settings.Silo, refusal);
+            return;
+        }
+
+        NoteIfBacked(family.Splitting, log);
         var machine = family.Create(
             new GroupOrigin(id, created.Groups, record.Value.Genesis.Origin, created.Incarnation)
             {
                 SlotRule = created.SlotRule,
+                Taken = created.OriginOf(id.Index)?.Slots,
             }
         );
         if (machine is IStateMachine and not ISnapshotStateMachine && _uncut.Add(family.Name))
@@ -177,20 +203,28 @@ internal sealed partial class ReplicaKeeper(
 
         // Reads the catalog between two work items of the replica, never inside an entry. All commands of an entry give
         // the catalog the same version: a silo that fetched it after only some of them would not ask for the rest.
-        Action look = () => catalog.Follow(machine.Catalog);
+        Action look = () =>
+        {
+            if (!replica.IsQuarantined)
+            {
+                catalog.Follow(machine.Catalog);
+            }
+        };
         machine.Changed += _ => replica.Post(new ReplicaWork(ReplicaWorkKind.Action, Payload: look));
-        look();
+        catalog.Follow(machine.Catalog);
+        DistrustIfDamaged(replica);
     }
 
     private void AddGroup(
         GroupDescriptor descriptor,
         GroupLog log,
         ReplicaId replica,
-        ImmutableArray<SkippedCommand> skipped
+        ImmutableArray<SkippedCommand> skipped,
+        ReplicaId damaged = default
     )
     {
         var group = factory.NewGroup(descriptor);
-        group.Skipped = skipped;
+        (group.Skipped, group.Damaged) = (skipped, damaged);
         StartReplica(group, log, replica);
         groups.Add([group]);
     }
@@ -199,7 +233,7 @@ internal sealed partial class ReplicaKeeper(
     private void AddClients(CatalogFamily family, Func<RaftGroupId, GroupDescriptor> describe) =>
         groups.Add([
             .. Enumerable
-                .Range(0, family.Groups)
+                .Range(0, family.Count)
                 .Select(index => new RaftGroupId(family.Name, index))
                 .Where(id => !groups.TryFind(id, out _))
                 .Select(id => factory.NewGroup(describe(id))),
@@ -335,7 +369,7 @@ internal sealed partial class ReplicaKeeper(
         }
 
         var family = known.Families.First(family => family.Name == id.Name);
-        if (own.Replica.Value > family.Silos.Length)
+        if (own.Replica.Value > family.FirstNumbersOf(id.Index))
         {
             var log = await store.OpenAsync(id, cancellationToken);
             if (log.Metadata.IsEmpty)
@@ -392,7 +426,8 @@ internal sealed partial class ReplicaKeeper(
             _compared.Add(created.Name)
             && settings.Families.TryGetValue(created.Name, out var own)
             && (
-                own.Groups != created.Groups
+                own.Groups < created.Groups
+                || own.Groups > created.Count
                 || (
                     settings.Placement().ModeIn(record.Genesis) is not AutopilotMode.On
                     && Math.Min(own.ReplicationFactor, created.Silos.Length) != created.ReplicationFactor
@@ -415,8 +450,9 @@ internal sealed partial class ReplicaKeeper(
         EventId = (int)RaftEvent.ConfigurationDiffers,
         Level = LogLevel.Warning,
         Message = "Raft on {Silo}: family {Family} is configured with {Groups} groups of {Factor} replicas; it was "
-            + "created with {CreatedGroups} of {CreatedFactor}. The number of groups never changes, and "
-            + "the number of replicas follows the configuration only while RaftOptions.Autopilot is On."
+            + "created with {CreatedGroups} of {CreatedFactor}. The number of groups never falls. While RaftOptions.Autopilot is On "
+            + "and all holders agree, the number of replicas follows the configuration, and groups of reminders, "
+            + "journals and grain states without a backing storage split until there are as many as configured."
     )]
     private partial void LogDiffers(
         string silo,
@@ -447,9 +483,9 @@ internal sealed partial class ReplicaKeeper(
     [LoggerMessage(
         EventId = (int)RaftEvent.ReplicaLost,
         Level = LogLevel.Critical,
-        Message = "Replica {Group} on {Silo}: was made here once and its log is gone. It does not start empty, "
-            + "because it would have forgotten its votes. Re-create it (RemoveReplicaAsync, then "
-            + "AddReplicaAsync)."
+        Message = "Replica {Group} on {Silo}: this silo had the replica, but its log is gone. It stays off, "
+            + "because it would have forgotten its votes. Re-create it with 'orleans-raft group remove-replica' and "
+            + "'orleans-raft group add-replica', or with RemoveReplicaAsync and AddReplicaAsync."
     )]
     private partial void LogReplicaLost(RaftGroupId group, string silo);
 

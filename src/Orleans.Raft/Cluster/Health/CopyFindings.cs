@@ -20,13 +20,25 @@ internal sealed record CopyFindings(
     /// <summary>Nothing is lacking.</summary>
     public static CopyFindings None { get; } = new([], [], ImmutableSortedDictionary<string, string>.Empty, []);
 
+    /// <summary>Groups whose replicas differ while no majority agrees.</summary>
+    public ImmutableArray<RaftGroupId> Disputed { get; init; } = [];
+
+    /// <summary>For each silo whose data directory is damaged, what is wrong with it.</summary>
+    public ImmutableArray<(string Silo, string Damage)> Directories { get; init; } = [];
+
     /// <summary>True when there is nothing to report.</summary>
-    public bool IsWell => UnderReplicated.IsEmpty && WithoutMajority.IsEmpty && NonHolders.IsEmpty;
+    public bool IsWell =>
+        UnderReplicated.IsEmpty
+        && WithoutMajority.IsEmpty
+        && NonHolders.IsEmpty
+        && Disputed.IsEmpty
+        && Directories.IsEmpty;
 
     /// <summary>Compares what silos report with the catalog.</summary>
     /// <param name="catalog">Says where replicas should be.</param>
     /// <param name="answerOf">A silo's answer to a request for reports.</param>
-    public static CopyFindings Of(Catalog catalog, Func<string, PeerAnswer> answerOf)
+    /// <param name="asked">The catalog when the silos were asked, if that was an earlier one.</param>
+    public static CopyFindings Of(Catalog catalog, Func<string, PeerAnswer> answerOf, Catalog? asked = null)
     {
         var placements = CatalogGroups.Placements(catalog).ToArray();
         var answers = CatalogGroups
@@ -51,6 +63,17 @@ internal sealed record CopyFindings(
                 )
                 .ToArray();
 
+            // The new group of a split needs a moment to start, and has no slots until then.
+            if (
+                (asked ?? catalog).IsUnfinished(placement.Group)
+                && copies.All(copy =>
+                    answers[copy.Replica.Silo].Report is not null && copy.Report is not { Fault.Length: > 0 }
+                )
+            )
+            {
+                continue;
+            }
+
             // A leaving replica counts until its successor has taken over, so a move is no lack.
             var isLacking = copies.Count(static copy => Works(copy.Report)) < placement.Staying().Count();
             var isStopped = !HasMajority([.. copies.Select(static copy => copy.Report).OfType<ReplicaReport>()]);
@@ -70,7 +93,11 @@ internal sealed record CopyFindings(
             }
         }
 
-        return new([.. lacking], [.. stopped], silos.ToImmutable(), FindNonHolders(catalog, placements));
+        return new([.. lacking], [.. stopped], silos.ToImmutable(), FindNonHolders(catalog, placements))
+        {
+            Disputed = FindDisputed(catalog),
+            Directories = FindDamagedDirectories(answers),
+        };
     }
 
     /// <summary>
@@ -97,6 +124,16 @@ internal sealed record CopyFindings(
             yield return $"{UnderReplicated.Length} groups of the cluster lack a working copy: {List(UnderReplicated)}";
         }
 
+        if (!Disputed.IsEmpty)
+        {
+            yield return $"the replicas of {Disputed.Length} groups differ, and no majority agrees: {List(Disputed)}";
+        }
+
+        foreach (var (silo, damage) in Directories)
+        {
+            yield return $"the data directory of {silo} is damaged: {damage}";
+        }
+
         foreach (var (silo, trouble) in Silos)
         {
             yield return $"the silo {silo} {trouble}";
@@ -105,7 +142,8 @@ internal sealed record CopyFindings(
         if (!NonHolders.IsEmpty)
         {
             yield return $"replicas are on {string.Join(", ", NonHolders)}, which are not holders: call AddSiloAsync "
-                + "for each that has a lasting volume, and RemoveSiloAsync for the others before they stop. While "
+                + "for each that has a lasting volume, and RemoveSiloAsync for the others before they stop. The "
+                + "commands for that are 'orleans-raft silo add' and 'orleans-raft silo drain'. While "
                 + "Autopilot is On, a silo whose HoldsReplicas is false is drained without a call";
         }
     }
@@ -118,6 +156,21 @@ internal sealed record CopyFindings(
     /// <summary>Whether a report is that of a working copy.</summary>
     public static bool Works(ReplicaReport? report) =>
         report is { Fault.Length: 0, HeldUp.Length: 0 } && report.Voters.Contains(report.Replica);
+
+    private static ImmutableArray<RaftGroupId> FindDisputed(Catalog catalog) =>
+        [
+            .. catalog
+                .Audits.Values.Where(static audit => audit.Outcome is AuditOutcome.Disputed)
+                .Select(static audit => audit.Group)
+                .Order(RaftGroupId.Order),
+        ];
+
+    private static ImmutableArray<(string, string)> FindDamagedDirectories(Dictionary<string, PeerAnswer> answers) =>
+        [
+            .. answers
+                .Where(static answer => answer.Value.Report?.Facts is { Damage.Length: > 0 })
+                .Select(static answer => (answer.Key, answer.Value.Report.Facts.Damage)),
+        ];
 
     private static string Explain(string group, PeerAnswer answer, ReplicaReport? report) =>
         answer.Report is null ? $"is unavailable: {answer.Failure}"

@@ -39,7 +39,9 @@ internal sealed class CopySurvey(
     private volatile Observations _seen = Observations.None;
     private Task _round = Task.CompletedTask;
     private TimeSpan? _roundBegan;
-    private volatile bool _hasAnswers;
+
+    // The catalog at the beginning of the last round that has ended.
+    private volatile Catalog? _asked;
 
     /// <summary>Surveys until the silo stops.</summary>
     public Task RunAsync(CancellationToken stopping) =>
@@ -53,7 +55,7 @@ internal sealed class CopySurvey(
         );
 
     /// <summary>The findings by the last answers; none before the first round has ended.</summary>
-    public CopyFindings Judge() => _hasAnswers ? Compare() : CopyFindings.None;
+    public CopyFindings Judge() => _asked is not null ? Compare() : CopyFindings.None;
 
     /// <summary>The findings after a new round, or after a short wait for it.</summary>
     public async Task<CopyFindings> JudgeAnewAsync(CancellationToken cancellationToken)
@@ -76,7 +78,7 @@ internal sealed class CopySurvey(
 
     private CopyFindings Compare() =>
         catalog.Current is { } known
-            ? CopyFindings.Of(roster.WithClaims(known, _answers), AnswerOf)
+            ? CopyFindings.Of(roster.WithClaims(known, _answers), AnswerOf, _asked)
             : CopyFindings.None;
 
     private PeerAnswer AnswerOf(string silo) =>
@@ -120,6 +122,6 @@ internal sealed class CopySurvey(
             StringComparer.Ordinal
         );
         _seen = _timers.Add(known, occupied, new Observations(found), began);
-        _hasAnswers = true;
+        _asked = known;
     }
 }

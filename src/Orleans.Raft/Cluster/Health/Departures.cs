@@ -28,19 +28,28 @@ internal static class Departures
             yield return $"without it, {CopyFindings.List([.. needing.Order(RaftGroupId.Order)])} would have no majority of working replicas";
         }
 
-        var (voters, own) = FindVoters(seen, silo);
+        var (known, own) = FindVoters(seen, silo);
         var working = seen
-            .Silos.Values.Where(static other => other.Report?.Facts is { IsInService: true, Vote.IsWorking: true })
+            .Silos.Values.Where(static other =>
+                other.Report?.Facts is { IsInService: true, Damage.Length: 0, Vote.IsWorking: true }
+            )
             .Select(static other => other.Report!.Facts.Vote.Name)
-            .Concat(voters.Where(runsWithoutRaft))
+            .Concat(known.Voters.Where(runsWithoutRaft))
             .Concat(
                 seen.Silos.Where(static other => IsOlderAndReady(other.Value.Report)).Select(static other => other.Key)
             )
-            .Intersect(voters, StringComparer.OrdinalIgnoreCase)
-            .Count(voter => !voter.Equals(own, StringComparison.OrdinalIgnoreCase));
-        if (voters.Contains(own, StringComparer.OrdinalIgnoreCase) && working <= voters.Length / 2)
+            .Except([own], StringComparer.OrdinalIgnoreCase)
+            .ToArray();
+
+        // While votes move, the voters after the move need their majority too.
+        foreach (var voters in new[] { known.Voters, known.Staying })
         {
-            yield return $"without it, only {working} of the {voters.Length} voters of the membership table would work";
+            var left = working.Intersect(voters, StringComparer.OrdinalIgnoreCase).Count();
+            if (voters.Contains(own, StringComparer.OrdinalIgnoreCase) && left <= voters.Count / 2)
+            {
+                yield return $"without it, only {left} of the {voters.Count} voters of the membership table would work";
+                yield break;
+            }
         }
     }
 
@@ -57,18 +66,36 @@ internal static class Departures
         if (isHolder && !(binding!.IsDead && isDown))
         {
             yield return "it is a holder, which may be given replicas at any time. Set RaftOptions.HoldsReplicas to "
-                + "false on it, or call RemoveSiloAsync";
+                + $"false on it, or run 'orleans-raft silo drain {silo}', or call RemoveSiloAsync";
         }
 
-        var (voters, own) = FindVoters(seen, silo);
-        if (voters.Contains(own, StringComparer.OrdinalIgnoreCase))
+        var (known, own) = FindVoters(seen, silo);
+        if (known.Voters.Contains(own, StringComparer.OrdinalIgnoreCase))
         {
             yield return "it is a voter of the membership table";
         }
+        else if (!isDown && IsListed(seen[silo].Report!.Facts.Vote) && LacksVoters(seen, known))
+        {
+            yield return "the membership table lacks a voter, or is about to lose one, and may give it a vote at any time. Take it out of "
+                + "RaftClusteringOptions.Voters";
+        }
     }
 
+    // A spare gets a vote if there are too few voters, if one dies, or if one has left the list.
+    private static bool LacksVoters(Observations seen, VoteReport known) =>
+        known.Staying.Count < known.Count
+        || seen.Silos.Any(other =>
+            other.Value.Report?.Facts?.Vote is var vote
+            && known.Staying.Contains(vote?.Name ?? other.Key, StringComparer.OrdinalIgnoreCase)
+            && (other.Value.IsDown || (vote is { Count: > 0 } && !IsListed(vote)))
+        );
+
+    private static bool IsListed(VoteReport? vote) =>
+        vote?.Candidates.Contains(vote.Name, StringComparer.OrdinalIgnoreCase) is true;
+
     // A replica that is being copied may get its vote at any moment, so the configuration after the move counts too. A
-    // silo that is stopping still answers, and is not counted on.
+    // silo that is stopping still answers, and is not counted on. Neither is a damaged silo or replica, which
+    // may be emptied at any moment.
     private static bool Needs(PlannedGroup group, string silo)
     {
         if (group.Replicas.LastOrDefault(one => one.Silo.Name == silo) is not { } own)
@@ -77,7 +104,8 @@ internal static class Departures
         }
 
         var others = group
-            .Replicas.Where(one => one.Works && one.Silo != own.Silo && one.Silo.Facts?.IsInService is not false)
+            .Replicas.Where(one => one.Works && one.Silo != own.Silo && !group.IsMarked(one))
+            .Where(static one => one.Silo.Facts is null or { IsInService: true, Damage.Length: 0 })
             .ToArray();
         var coming = group.Replicas.Count(one => one.IsComing && one.Silo != own.Silo && one.Silo.IsRunning);
         return (own.IsVoter && others.Length <= group.Voters / 2)
@@ -91,11 +119,11 @@ internal static class Departures
     private static bool IsOlderAndReady(SiloReport? report) => report is { Facts: null, Waits.Length: 0 };
 
     // The voters by the report of a working one if possible, and the silo's name among them.
-    private static (string[] Voters, string Own) FindVoters(Observations seen, string silo)
+    private static (VoteReport Known, string Own) FindVoters(Observations seen, string silo)
     {
         var known = seen.Silos.Values.Select(static other => other.Report?.Facts?.Vote).OfType<VoteReport>();
         return (
-            [.. known.MaxBy(static vote => (vote.IsWorking, vote.Voters.Count))?.Voters ?? []],
+            known.MaxBy(static vote => (vote.IsWorking, vote.Voters.Count)) ?? new(),
             seen[silo].Report?.Facts?.Vote?.Name ?? silo
         );
     }

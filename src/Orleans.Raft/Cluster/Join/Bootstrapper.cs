@@ -21,8 +21,10 @@ internal sealed class Bootstrapper
     private readonly StoreIdentity _store;
     private readonly ImmutableArray<string> _initial;
     private readonly ImmutableArray<string> _voters;
+    private readonly int _founderCount;
     private readonly IClusterMembers _members;
     private readonly PeerClient _peers;
+    private readonly string _directory;
 
     // A genesis was made here and may not be on the disk yet.
     private volatile bool _isBeginning;
@@ -33,8 +35,10 @@ internal sealed class Bootstrapper
         _store = store;
         _initial = [.. settings.InitialSilos];
         _voters = _initial.IsEmpty ? [.. settings.Voters.Order(StringComparer.OrdinalIgnoreCase)] : [];
+        _founderCount = settings.FounderCount;
         _members = members;
         _peers = peers;
+        _directory = settings.DataDirectory;
         var plan = _voters.IsEmpty
             ? $"{Format}\n{settings.ServiceId}\n{string.Join('\n', _initial)}"
             : $"{Format}\n{settings.ServiceId}\nvoters\n{string.Join('\n', _voters).ToUpperInvariant()}";
@@ -44,6 +48,12 @@ internal sealed class Bootstrapper
     /// <summary>Hash of the configuration with which this silo would create the cluster.</summary>
     public string Plan { get; }
 
+    /// <summary>
+    /// The store replaces a damaged one, so its cluster exists. It only joins, and no other silo counts it as fresh
+    /// (docs/safety.md#renewed-stores).
+    /// </summary>
+    public bool IsRenewing { get; set; }
+
     /// <summary>What this silo answers others.</summary>
     public BootstrapAnswer Answer(Genesis? genesis, IEnumerable<string> families) =>
         new()
@@ -51,7 +61,8 @@ internal sealed class Bootstrapper
             Silo = _silo,
             Store = _store.StoreId.ToBytes(),
             Plan = Plan,
-            IsBeginning = genesis is null && _isBeginning,
+            IsBeginning = genesis is null && (_isBeginning || IsRenewing),
+            IsRenewing = genesis is null && IsRenewing,
             Genesis = genesis is null ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(MetaCodec.Encode(genesis)),
             Families = { families },
             Protocol = ChannelCodec.ProtocolVersion,
@@ -97,7 +108,7 @@ internal sealed class Bootstrapper
         var initial = _voters.IsEmpty ? _initial : [.. _voters.Select(voter => Spell(voter, others))];
         var answers = await AskAllAsync(initial, others);
         var other = DescribeOtherProtocol(answers) is { } reason ? BootstrapOutcome.Wait(reason) : null;
-        if ((other ?? FindGenesis(answers) ?? FindObstacle(others)) is { } found)
+        if ((other ?? FindGenesis(answers) ?? FindRenewal(answers) ?? FindObstacle(others)) is { } found)
         {
             return found;
         }
@@ -155,6 +166,19 @@ internal sealed class Bootstrapper
             .Where(found => found.Answer is { } answer && answer.Protocol != ChannelCodec.ProtocolVersion)
             .Select(other => ProtocolVersions.Describe(other.Silo, other.Answer!.Protocol))
             .FirstOrDefault();
+
+    private BootstrapOutcome? FindRenewal(SiloAnswer[] answers) =>
+        IsRenewing
+            ? BootstrapOutcome.Wait(
+                "it has emptied its damaged directory, and no silo of its cluster answers. Start one of them. If all "
+                    + $"are lost, stop this silo and delete the file 'renewing' in {_directory}"
+            )
+        : Array.Find(answers, static found => found.Answer is { IsRenewing: true }) is { } renewed
+            ? BootstrapOutcome.Wait(
+                $"{renewed.Silo} has emptied its damaged directory, so a cluster exists, and none of its other silos "
+                    + "answers. Start one of them"
+            )
+        : null;
 
     // Two silos could each found a cluster, with disjoint lists or with the same name. Membership rows are written one
     // after the other, and each writer has read all earlier rows, so the later silo sees the earlier one.
@@ -293,8 +317,10 @@ internal sealed class Bootstrapper
             return BootstrapOutcome.Wait("two silos have one store: a data directory was copied. Empty the copy");
         }
 
+        // All initial silos have answered, also those that get no replica: any of them might have had a genesis.
+        var first = initial.Take(_founderCount).Select(name => (name, founders[name]));
         return initial[0] == _silo
-            ? new BootstrapOutcome(NewGenesis(initial.Select(name => (name, founders[name]))), IsNew: true, null)
+            ? new BootstrapOutcome(NewGenesis(first), IsNew: true, null)
             : BootstrapOutcome.Wait($"{initial[0]}, the first of the initial silos, writes the genesis");
     }
 

@@ -26,7 +26,22 @@ internal sealed partial class ClusterJoin(
 {
     private readonly ILogger _logger = settings.Logger;
 
-    private readonly Bootstrapper _bootstrapper = new(settings, store.Identity, members, peers);
+    private readonly Bootstrapper _bootstrapper = new(settings, store.Identity, members, peers)
+    {
+        // Other silos may ask before the record has been read.
+        IsRenewing = progress.Renewal is not null,
+    };
+
+    /// <summary>Reads the silo's record, and whether a renewal of its directory is under way.</summary>
+    public async Task OpenAsync(CancellationToken cancellationToken)
+    {
+        _bootstrapper.IsRenewing |= settings.Files?.IsRenewing() is true;
+        await record.OpenAsync(cancellationToken);
+        if (record.Genesis is not null)
+        {
+            settings.Files?.EndRenewal();
+        }
+    }
 
     /// <summary>What this silo answers others that look for the cluster.</summary>
     public BootstrapAnswer Answer() => _bootstrapper.Answer(record.Genesis, settings.Families.Keys);
@@ -42,6 +57,7 @@ internal sealed partial class ClusterJoin(
             {
                 // Syncs the genesis before this silo sends it to another silo, and before this silo votes.
                 await record.CreateAsync(genesis, stopping);
+                settings.Files?.EndRenewal();
                 if (
                     genesis.Silos.Any(founder =>
                         founder.Silo == settings.Silo && founder.Store != store.Identity.StoreId

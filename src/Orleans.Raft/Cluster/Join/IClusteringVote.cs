@@ -7,4 +7,7 @@ internal interface IClusteringVote
 {
     /// <summary>The voters as this silo knows them, and whether its own voter works.</summary>
     VoteReport Report();
+
+    /// <summary>The moves of votes that this silo has decided since the last call, as text for operators.</summary>
+    IEnumerable<string> TakeMoves();
 }

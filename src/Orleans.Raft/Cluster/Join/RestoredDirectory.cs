@@ -189,7 +189,7 @@ internal sealed partial class RestoredDirectory(
         if (!changes.IsEmpty)
         {
             // A refusal means that the catalog has changed meanwhile; the next round plans by the new one.
-            await control.TryProposeAsync(new MetaCommand { Changes = changes }, stopping);
+            await control.TryProposeAsync(new MetaCommand.Move { Changes = changes }, stopping);
         }
     }
 
@@ -256,7 +256,8 @@ internal sealed partial class RestoredDirectory(
                     stuck.IsEmpty
                         ? ""
                         : $". The replicas of {Name(stuck)} stay stopped, because their groups have fewer than three replicas. "
-                            + "Recover a group that has a second replica from that one, with RecoverGroupAsync. To run "
+                            + "Recover a group that has a second replica from that one, with "
+                            + "'orleans-raft group recover GROUP' or RecoverGroupAsync. To run "
                             + "the others from the copy, and give up what it lacks, restart this silo with "
                             + "RaftOptions.ResumeIrreplaceableReplicas"
                 );

@@ -20,6 +20,12 @@ internal sealed class SiloProgress
     /// <summary>Why the silo has stopped creating and erasing replicas until its restart; null if it has not.</summary>
     public string? Failure { get; set; }
 
+    /// <summary>What is wrong with the files of the data directory; null while nothing is known to be.</summary>
+    public string? Damage { get; set; }
+
+    /// <summary>Describes the damaged directory that this process has emptied for these stores; else null.</summary>
+    public string? Renewal { get; set; }
+
     /// <summary>The silo has introduced itself and has made every replica that the catalog gives it.</summary>
     public bool IsSettled { get; set; }
 

@@ -75,20 +75,13 @@ internal sealed partial class StoreIntroduction(
             await record.WriteAsync(record.Value with { Introduced = incarnation.OpenCounter });
         }
 
-        var command = new MetaCommand
-        {
-            Announce = new SiloBinding(
-                default,
-                settings.Silo,
-                incarnation.StoreId,
-                incarnation.OpenCounter,
-                settings.Process
-            )
+        var command = new MetaCommand.Announce(
+            new SiloBinding(default, settings.Silo, incarnation.StoreId, incarnation.OpenCounter, settings.Process)
             {
                 FeatureLevel = FeatureLevels.Known,
             },
-            Former = isOther ? binding!.Store : default,
-        };
+            isOther ? binding!.Store : default
+        );
         var (isDecided, refusal) = await control.TryProposeAsync(command, stopping);
         if (!isDecided)
         {
@@ -119,7 +112,7 @@ internal sealed partial class StoreIntroduction(
     /// </summary>
     public Task ReadmitAsync(Catalog known, CancellationToken stopping) =>
         progress.Refusal is null && known.BindingOf(settings.Silo) is { IsGone: true }
-            ? control.TryProposeAsync(new MetaCommand { Admit = settings.Silo, IsGone = true }, stopping)
+            ? control.TryProposeAsync(new MetaCommand.Move { Admit = settings.Silo, IsGone = true }, stopping)
             : Task.CompletedTask;
 
     /// <summary>
@@ -215,7 +208,9 @@ internal sealed partial class StoreIntroduction(
         : members.Duplicate is { } other
             ? $"another silo is called {settings.Silo} and lives at {other}. A name has one store: stop one of the two, "
                 + $"or give this one another name (SiloOptions.SiloName)"
-        : binding is not null && settings.Time.GetElapsedTime(_startedAt) < settings.ReplacementDelay
+        : binding is not null
+        && progress.Renewal is null
+        && settings.Time.GetElapsedTime(_startedAt) < settings.ReplacementDelay
             ? $"its store is not the one that the cluster knows ({binding.Store:N}): the directory is new. Its lost "
                 + $"replicas are replaced when it has run for {settings.ReplacementDelay} "
                 + $"(RaftOptions.ReplacementDelay)"
@@ -230,7 +225,8 @@ internal sealed partial class StoreIntroduction(
         )
             is { } twin
             ? $"the cluster has a silo {twin.Silo}, and silo names are case-sensitive. Use that spelling "
-                + $"(SiloOptions.SiloName), or remove {twin.Silo} first (RemoveSiloAsync)"
+                + $"(SiloOptions.SiloName), or remove {twin.Silo} first, with 'orleans-raft silo remove' or "
+                + "RemoveSiloAsync"
             : null;
 
     private void Refuse(string reason)

@@ -8,13 +8,19 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 internal static class LeaderPlan
 {
-    /// <summary>Each group's first choice.</summary>
+    /// <summary>
+    /// Each group's first choice. A disputed group has none: its operator chooses the leader, which new replicas copy.
+    /// </summary>
     public static IReadOnlyDictionary<RaftGroupId, string> Of(Catalog catalog)
     {
         var placements = CatalogGroups.Placements(catalog).ToArray();
         return placements
             .Zip(Assign([.. placements.Select(placement => HoldersOf(catalog, placement))]))
             .Where(pair => pair.Second is not null)
+            .Where(pair =>
+                catalog.Audits.GetValueOrDefault(pair.First.Group)
+                    is not { Outcome: AuditOutcome.Disputed, MayBeHarmless: false }
+            )
             .ToDictionary(pair => pair.First.Group, pair => pair.Second!);
     }
 

@@ -12,6 +12,12 @@ internal interface IClusterMembers
     /// <summary>The other silos in full service, by name; known also before this silo is in membership.</summary>
     IEnumerable<string> ActiveOthers => (Others ?? []).Where(IsActive);
 
+    /// <summary>All silos that membership lists, also dead ones and this one.</summary>
+    IEnumerable<string> Known => Others ?? [];
+
+    /// <summary>Reads membership anew, if that is possible. Never fails.</summary>
+    Task RefreshAsync() => Task.CompletedTask;
+
     /// <summary>Address of another silo of this silo's name; null if membership shows none.</summary>
     string? Duplicate { get; }
 

@@ -13,12 +13,14 @@ namespace Orleans.Raft.Cluster;
 /// <param name="channels">Knows which silos stop.</param>
 /// <param name="progress">Holds what this silo waits for.</param>
 /// <param name="gauge">Knows this silo's condition, and its replicas' sizes.</param>
+/// <param name="audit">Knows what is damaged, and what was checked.</param>
 internal sealed class ReplicaRequests(
     RaftSiloSettings settings,
     GroupRegistry groups,
     ChannelHub channels,
     SiloProgress progress,
-    SiloGauge gauge
+    SiloGauge gauge,
+    SiloAudit audit
 )
 {
     /// <summary>Answers a request; a failure is returned as an answer, too.</summary>
@@ -28,10 +30,7 @@ internal sealed class ReplicaRequests(
         {
             return request.QuestionCase switch
             {
-                PeerRequest.QuestionOneofCase.Report => new PeerAnswer
-                {
-                    Report = await ReportAsync(request.Report, request.IsBrief),
-                },
+                PeerRequest.QuestionOneofCase.Report => new PeerAnswer { Report = await ReportAsync(request) },
                 PeerRequest.QuestionOneofCase.Transfer => new PeerAnswer
                 {
                     Outcome = await TransferAsync(request.Transfer),
@@ -47,8 +46,9 @@ internal sealed class ReplicaRequests(
         }
     }
 
-    private async Task<SiloReport> ReportAsync(string group, bool isBrief)
+    private async Task<SiloReport> ReportAsync(PeerRequest request)
     {
+        var (group, isBrief) = (request.Report, request.IsBrief);
         IEnumerable<Replica> asked =
             group.Length == 0 ? groups.Replicas
             : RaftGroupId.TryParse(group, out var id) && groups.ReplicaOf(id) is { } one ? [one]
@@ -58,15 +58,19 @@ internal sealed class ReplicaRequests(
             {
                 var report = isBrief ? replica.ReportBriefly() : await ReportAsync(replica);
                 report.Bytes = gauge.BytesOf(replica);
+                gauge.Rows.Complete(report, replica);
+                audit.Evidence.Complete(report, replica);
                 return report;
             })
         );
+        var facts = gauge.Read();
+        audit.Scrubs.Complete(request, facts);
         return new SiloReport
         {
             Silo = settings.Silo,
             Waits = progress.Waiting ?? "",
             Replicas = { reports },
-            Facts = gauge.Read(),
+            Facts = facts,
         };
     }
 

@@ -38,8 +38,22 @@ internal sealed class SiloGauge(
     /// <summary>Whether the silo is in full service.</summary>
     public bool IsInService { get; set; }
 
+    /// <summary>Counts the bytes of groups that may have to be split.</summary>
+    public GroupSizes Rows => field ??= new GroupSizes(settings, states, groups, BytesOf);
+
     /// <summary>Bytes of a replica's state and log, roughly.</summary>
     public long BytesOf(Replica replica) => _sizes.Rows.GetValueOrDefault(replica.Generation) + replica.LogBytes;
+
+    /// <summary>The volume as last measured; null before the first measurement, and for data in memory.</summary>
+    public (long Free, long Size)? ReadVolume()
+    {
+        lock (_gate)
+        {
+            MeasureIfDue_NeedsGate(settings.Clock.Now);
+        }
+
+        return _sizes.Volume;
+    }
 
     /// <summary>The silo as of now.</summary>
     public SiloFacts Read()
@@ -47,6 +61,7 @@ internal sealed class SiloGauge(
         var (placement, status) = (settings.Placement(), store.GetStatus());
         var failure =
             disk.Failure is not null ? "its store has failed"
+            : progress.Damage is not null ? "its data directory is damaged"
             : status.OldestPendingAge > HangLimit ? "its disk hangs"
             : progress.Refusal is not null ? "its data directory was rejected"
             : progress.Failure is not null ? "it has stopped following the catalog"
@@ -63,9 +78,17 @@ internal sealed class SiloGauge(
             {
                 settings.Families.ToDictionary(static one => one.Key, static one => one.Value.ReplicationFactor),
             },
+            Splitting =
+            {
+                settings
+                    .Families.Where(static one => one.Value.Splitting is not null)
+                    .ToDictionary(static one => one.Key, static one => one.Value.Splitting!.Report()),
+            },
+            MaxGroupBytes = placement.MaxGroupBytes,
             IsInService = IsInService,
             SteadyTicks = steadyFor.Ticks,
             Failure = failure,
+            Damage = progress.Damage ?? "",
             IsRestoring = progress.Restoring is not null,
             DiskBytes = volume?.Size ?? 0,
             FreeBytes = volume?.Free ?? 0,
@@ -80,18 +103,22 @@ internal sealed class SiloGauge(
         lock (_gate)
         {
             var now = settings.Clock.Now;
-            if (states is ISizedStates sized && _measuring.IsCompleted && !(now - _measuredAt < MeasuringPause))
-            {
-                _measuredAt = now;
-                _measuring = Task.Run(() => Measure(sized));
-            }
-
+            MeasureIfDue_NeedsGate(now);
             var isSame = _steady is { } last && (last.Holds, last.Zone) == (placement.HoldsReplicas, placement.Zone);
             _steady =
                 !isWell ? null
                 : isSame ? _steady
                 : (now, placement.HoldsReplicas, placement.Zone);
             return now - (_steady?.Since ?? now);
+        }
+    }
+
+    private void MeasureIfDue_NeedsGate(TimeSpan now)
+    {
+        if (states is ISizedStates sized && _measuring.IsCompleted && !(now - _measuredAt < MeasuringPause))
+        {
+            _measuredAt = now;
+            _measuring = Task.Run(() => Measure(sized));
         }
     }
 

@@ -49,6 +49,8 @@ internal sealed partial class CatalogUpkeep(
             return;
         }
 
+        await NoteVotesAsync(known, stopping);
+
         // During an upgrade the leader may run older binaries, so every upgraded silo takes part.
         if (control.IsLeader || known.FeatureLevel < FeatureLevels.Holders)
         {
@@ -62,6 +64,17 @@ internal sealed partial class CatalogUpkeep(
             {
                 LogControlGroupGrows(settings.Logger, settings.Silo, string.Join(", ", move.Change.Add));
             }
+        }
+    }
+
+    // The voters' group has moved the votes already. The notes only complete the list of events, so they are not repeated.
+    private async Task NoteVotesAsync(Catalog known, CancellationToken stopping)
+    {
+        if (known.FeatureLevel >= FeatureLevels.Autopilot && settings.Vote?.TakeMoves().ToArray() is [_, ..] moves)
+        {
+            var now = settings.Time.GetUtcNow();
+            var notes = moves.Select(move => new CatalogStep.Note(new(StepKind.Other, move) { Time = now }));
+            await control.TryProposeAsync(new CatalogChange(null, [.. notes]), stopping);
         }
     }
 
@@ -112,7 +125,7 @@ internal sealed partial class CatalogUpkeep(
         foreach (var silo in due.Where(silo => ClusterPlanner.IsSetAside(known, silo)))
         {
             if (
-                await control.TryProposeAsync(new MetaCommand { Retire = silo.Silo, IsGone = true }, stopping)
+                await control.TryProposeAsync(new MetaCommand.Move { Retire = silo.Silo, IsGone = true }, stopping)
                 is not
                 (true, null)
             )

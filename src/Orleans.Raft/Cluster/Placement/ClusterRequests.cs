@@ -109,7 +109,7 @@ internal sealed partial class ClusterRequests(
             throw settings.Errors.Refused($"{request} can't be skipped: {reason}. Nothing was changed.");
         }
 
-        await control.ProposeAsync(new MetaCommand { Skip = request }, cancellationToken);
+        await control.ProposeAsync(new MetaCommand.Skip(request), cancellationToken);
         var end = settings.Clock.Now + settings.RequestTimeout;
         while (true)
         {
@@ -145,8 +145,8 @@ internal sealed partial class ClusterRequests(
     // Plans a request from the current catalog and stores it; returns both. The command names the catalog's version, so
     // of two requests that were planned from one catalog the second is planned again (docs/safety.md#catalog-changes).
     // Until all silos know such commands, it is stored unconditionally.
-    private async Task<(Catalog Catalog, MetaCommand Request)> StoreAsync(
-        Func<Catalog, MetaCommand> plan,
+    private async Task<(Catalog Catalog, MetaCommand.Move Request)> StoreAsync(
+        Func<Catalog, MetaCommand.Move> plan,
         CancellationToken cancellationToken
     )
     {
@@ -176,7 +176,7 @@ internal sealed partial class ClusterRequests(
         );
     }
 
-    private static IEnumerable<CatalogStep> StepsOf(MetaCommand request)
+    private static IEnumerable<CatalogStep> StepsOf(MetaCommand.Move request)
     {
         foreach (var change in request.Changes)
         {
@@ -195,7 +195,7 @@ internal sealed partial class ClusterRequests(
     }
 
     // What the planner and its list of events learn of a request.
-    private CatalogStep[] RecordsOf(Catalog catalog, MetaCommand request) =>
+    private CatalogStep[] RecordsOf(Catalog catalog, MetaCommand.Move request) =>
         request switch
         {
             { Admit: { Length: > 0 } silo } =>
@@ -280,7 +280,8 @@ internal sealed partial class ClusterRequests(
             {
                 throw settings.Errors.Busy(
                     $"{silo} is out of service. {retired}, which was taken out of service at the same time, is still to "
-                        + $"keep some replicas: call RemoveSiloAsync for it once more. {refusal}"
+                        + $"keep some replicas: call RemoveSiloAsync for it once more, or run "
+                        + $"'orleans-raft silo drain {retired}'. {refusal}"
                 );
             }
 
@@ -300,7 +301,7 @@ internal sealed partial class ClusterRequests(
         {
             var changes = Retire(await roster.WithClaimsAsync(catalog), silo);
             successors.UnionWith(changes.SelectMany(change => change.Add));
-            await control.ProposeAsync(new MetaCommand { Changes = changes }, cancellationToken);
+            await control.ProposeAsync(new MetaCommand.Move { Changes = changes }, cancellationToken);
             return null;
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
@@ -316,7 +317,7 @@ internal sealed partial class ClusterRequests(
         EventId = (int)RaftEvent.FewerReplicas,
         Level = LogLevel.Warning,
         Message = "{Silo} goes out of service, and {Groups} groups have one replica fewer: no silo runs that could take "
-            + "it. AddSiloAsync gives them to a silo that has none of the group."
+            + "it. 'orleans-raft silo add SILO' or AddSiloAsync gives them to a silo that has none of the group."
     )]
     private static partial void LogFewerReplicas(ILogger logger, string silo, int groups);
 
@@ -324,8 +325,8 @@ internal sealed partial class ClusterRequests(
         EventId = (int)RaftEvent.PlacedOnOther,
         Level = LogLevel.Warning,
         Message = "{Silo} is given {Replicas} replicas although it is not a holder. If it has a persistent volume, "
-            + "call AddSiloAsync for it. If not, add a holder and call RemoveSiloAsync for {Silo} before you "
-            + "shut it down permanently."
+            + "run 'orleans-raft silo add' or call AddSiloAsync for it. If not, add a holder, and run "
+            + "'orleans-raft silo drain' or call RemoveSiloAsync for {Silo} before you shut it down permanently."
     )]
     private static partial void LogPlacedOnOther(ILogger logger, string silo, int replicas);
 
@@ -333,7 +334,8 @@ internal sealed partial class ClusterRequests(
         EventId = (int)RaftEvent.AddedUnnoted,
         Level = LogLevel.Warning,
         Message = "{Silo} gets its replicas, but can't be recorded as a holder while some silos run an older release. "
-            + "Call AddSiloAsync for it again after the upgrade, or set RaftOptions.HoldsReplicas = true on it."
+            + "Run 'orleans-raft silo add' or call AddSiloAsync for it again after the upgrade, or set "
+            + "RaftOptions.HoldsReplicas = true on it."
     )]
     private static partial void LogAddedUnnoted(ILogger logger, string silo);
 }

@@ -45,6 +45,15 @@ internal sealed partial class FamilyCreator(
     // Returns why the family has to wait, or null if it was proposed.
     private async Task<string?> TryCreateAsync(Catalog catalog, FamilySettings family, CancellationToken stopping)
     {
+        // Spares take part in the first start without being founders. They get their share now, which saves moves later.
+        if (
+            catalog.Families.IsEmpty
+            && await roster.FindNewcomerAsync(catalog, silo => Holders.IsNamedVoter(settings, silo)) is { } spare
+        )
+        {
+            return $"{spare} has not introduced itself yet";
+        }
+
         var answers = await roster.AskAsync(catalog.Silos.Where(static silo => !silo.IsRetired));
         var (planned, reason) = ClusterPlanner.PlanFamily(
             roster.WithClaims(catalog, answers),
@@ -69,13 +78,13 @@ internal sealed partial class FamilyCreator(
         // The older command names no silos, so one that introduces itself first would get replicas. In a new cluster
         // the level rises as soon as the last founder has introduced itself, which avoids that command.
         var starting = catalog.Silos.FirstOrDefault(silo => silo.OpenCounter == 0 && answers.ContainsKey(silo.Silo));
-        if ((starting?.Silo ?? await roster.FindNewcomerAsync(catalog)) is { } newcomer)
+        if ((starting?.Silo ?? await roster.FindNewcomerAsync(catalog, static _ => true)) is { } newcomer)
         {
             return $"{newcomer} has not introduced itself yet";
         }
 
         var unplaced = planned with { ReplicationFactor = family.ReplicationFactor, Silos = [] };
-        await control.TryProposeAsync(new MetaCommand { Create = unplaced }, stopping);
+        await control.TryProposeAsync(new MetaCommand.Create(unplaced), stopping);
         return null;
     }
 

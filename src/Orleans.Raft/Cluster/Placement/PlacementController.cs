@@ -94,7 +94,7 @@ internal sealed partial class PlacementController(
 
             foreach (var left in step.Left)
             {
-                await control.TryProposeAsync(new MetaCommand { Left = placement.Group, LeftReplica = left }, stopping);
+                await control.TryProposeAsync(new MetaCommand.Forget(placement.Group, left), stopping);
             }
         }
         catch (Exception exception)

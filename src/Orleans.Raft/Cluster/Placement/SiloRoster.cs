@@ -82,9 +82,11 @@ internal sealed class SiloRoster(
     }
 
     /// <summary>Whether a silo with Raft runs that has not introduced itself to the catalog yet.</summary>
-    public async Task<string?> FindNewcomerAsync(Catalog known)
+    /// <param name="known">The catalog.</param>
+    /// <param name="counts">Which silos are of interest.</param>
+    public async Task<string?> FindNewcomerAsync(Catalog known, Func<string, bool> counts)
     {
-        var unknown = (members.Others ?? []).Where(silo => known.BindingOf(silo) is null);
+        var unknown = (members.Others ?? []).Where(silo => known.BindingOf(silo) is null && counts(silo));
         return (await Task.WhenAll(unknown.Select(peers.AskBootstrapAsync)))
             .OfType<BootstrapAnswer>()
             .FirstOrDefault()

@@ -29,6 +29,8 @@ internal sealed class ClusterPicture
         {
             CountLoad(group);
         }
+
+        SplitRule.CountCopies(Catalog, Groups);
     }
 
     /// <summary>The catalog.</summary>
@@ -46,7 +48,8 @@ internal sealed class ClusterPicture
     /// <summary>The groups: the control group first, then those with the fewest working replicas.</summary>
     public PlannedGroup[] Groups { get; }
 
-    private static PlacementSettings MostCautious(SiloFacts[] silos) =>
+    /// <summary>The most cautious value of each setting.</summary>
+    public static PlacementSettings MostCautious(SiloFacts[] silos) =>
         silos.Length == 0
             ? new() { Mode = AutopilotMode.Advise }
             : new()
@@ -55,6 +58,7 @@ internal sealed class ClusterPicture
                 DeadAfter = TimeSpan.FromTicks(silos.Max(static silo => silo.DeadAfterTicks)),
                 SettleTime = TimeSpan.FromTicks(silos.Max(static silo => silo.SettleTicks)),
                 MovesPerSilo = silos.Min(static silo => silo.MovesPerSilo),
+                MaxGroupBytes = silos.Max(static silo => silo.MaxGroupBytes > 0 ? silo.MaxGroupBytes : long.MaxValue),
             };
 
     private PlannedGroup[] JoinGroups(GroupPlacement[] placements)
@@ -76,7 +80,10 @@ internal sealed class ClusterPicture
             var name = placement.Group.ToString();
             return new(placement, placed =>
                 (silos[placed.Silo], reports.GetValueOrDefault((silos[placed.Silo], name, placed.Replica.Value)))
-            );
+            )
+            {
+                Audit = Catalog.Audits.GetValueOrDefault(placement.Group),
+            };
         }
     }
 

@@ -25,7 +25,7 @@ internal sealed record PlanObstacle(string Reason, ImmutableArray<RaftGroupId> G
 /// <param name="Mode">The mode in force.</param>
 /// <param name="Version">The version of the catalog from which it was made.</param>
 /// <param name="Steps">The next steps, the most urgent first.</param>
-/// <param name="UnderWay">Moves that are stored and not finished.</param>
+/// <param name="UnderWay">Moves and splits that are stored and not finished.</param>
 /// <param name="Obstacles">What can't be done now.</param>
 internal sealed record ClusterPlan(
     AutopilotMode Mode,
@@ -35,9 +35,11 @@ internal sealed record ClusterPlan(
     ImmutableArray<PlanObstacle> Obstacles
 )
 {
-    /// <summary>A move is under way that has no obstacle, so it may end at any moment.</summary>
+    /// <summary>A step is under way that has no obstacle, so it may end at any moment.</summary>
     public bool IsAdvancing =>
-        UnderWay.Select(static move => move.Change!.Group).Except(Obstacles.SelectMany(static one => one.Groups)).Any();
+        UnderWay.Any(step =>
+            step.Change is { } move ? !Obstacles.Any(one => one.Groups.Contains(move.Group)) : Obstacles.IsEmpty
+        );
 
     /// <summary>The steps that the mode allows to be stored.</summary>
     public IEnumerable<PlannedStep> Due => Steps.Where(step => Mode is AutopilotMode.On || step.IsRecordOnly);

@@ -22,7 +22,8 @@ internal static partial class ClusterPlanner
         {
             return (
                 null,
-                "no silo is in service as a holder. Call AddSiloAsync for one, or set RaftOptions.HoldsReplicas = true"
+                "no silo is in service as a holder. Set RaftOptions.HoldsReplicas to true on one, or run "
+                    + "'orleans-raft silo add SILO'"
             );
         }
 
@@ -78,6 +79,7 @@ internal static partial class ClusterPlanner
             ? null
             : $"they would get replicas on {string.Join(", ", others)}, which are not known to be holders, as long "
                 + $"as {string.Join(", ", older.Select(static silo => silo.Silo))} have not started with this "
-                + "release. Finish the upgrade, and call RemoveSiloAsync for silos that are gone permanently";
+                + "release. Finish the upgrade, and run 'orleans-raft silo remove SILO' for silos that are gone "
+                + "permanently";
     }
 }

@@ -138,8 +138,8 @@ internal static partial class ClusterPlanner
             throw errors.Refused(
                 $"{change.Group} would be on {string.Join(", ", staying)}, with no majority on holders. If "
                     + $"{added ?? staying.First(silo => !holders.Contains(silo))} has a lasting volume, call AddSiloAsync "
-                    + "for it first. If not, add another holder, or remove the silos that are no holders first. Nothing "
-                    + "was changed."
+                    + "for it first, or run 'orleans-raft silo add SILO'. If not, add another holder, or remove the "
+                    + "silos that are no holders first. Nothing was changed."
             );
         }
     }

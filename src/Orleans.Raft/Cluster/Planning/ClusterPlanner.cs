@@ -21,12 +21,14 @@ internal static partial class ClusterPlanner
         FactorRules.FollowConfiguration,
         RedirectRule.Apply,
         ReplacementRules.Repair,
+        RebuildRule.Apply,
         FactorRules.Grow,
         ReplacementRules.Drain,
         ReplacementRules.RelieveDisks,
         ZoneRule.Apply,
         FactorRules.Shrink,
         BalanceRule.Apply,
+        SplitRule.Apply,
     ];
 
     /// <summary>The next steps for a cluster, and what stands in the way of others.</summary>
@@ -48,10 +50,12 @@ internal static partial class ClusterPlanner
             }
 
             NoteStuck(draft);
+            NoteVotes(draft);
         }
 
         return draft.Finish([
             .. picture.Groups.Where(static group => group.IsMoving).Select(group => DescribeMove(catalog, group)),
+            .. SplitRule.Describe(catalog),
         ]);
     }
 
@@ -63,7 +67,8 @@ internal static partial class ClusterPlanner
                 !silo.IsRetired && silo.FeatureLevel < FeatureLevels.Autopilot
             );
             return $"nothing is planned until {string.Join(", ", older.Select(static silo => silo.Silo))} have started "
-                + "with this release. Finish the upgrade, and call RemoveSiloAsync for silos that are gone permanently";
+                + "with this release. Finish the upgrade, and run 'orleans-raft silo remove SILO' for silos that are "
+                + "gone permanently";
         }
 
         return picture.HasMajority
@@ -84,15 +89,32 @@ internal static partial class ClusterPlanner
         }
     }
 
+    // Votes are planned by the leader of the voters' own group, which reports what is in its way.
+    private static void NoteVotes(PlanDraft draft)
+    {
+        foreach (var silo in draft.Silos.Where(static silo => silo.Facts?.Vote is { Obstacle.Length: > 0 }))
+        {
+            draft.Hinder($"voters: {silo.Facts!.Vote.Obstacle}");
+        }
+    }
+
     private static void NoteStuck(PlanDraft draft)
     {
         foreach (var group in draft.Groups.Where(static group => !group.HasStep))
         {
-            if (!group.CanDecide)
+            if (
+                !group.CanDecide
+                && draft.Catalog.IsUnfinished(group.Id)
+                && group.Staying.All(static silo => silo.IsRunning)
+            )
+            {
+                draft.Hinder("the new group of a split is electing a leader", group.Id);
+            }
+            else if (!group.CanDecide)
             {
                 draft.Hinder(
                     "no replica can move without a leader and a majority. Start the group's silos. If they are lost, "
-                        + "see GetRecoveryPlansAsync",
+                        + "run 'orleans-raft group recover' to see what can be recovered",
                     group.Id
                 );
             }

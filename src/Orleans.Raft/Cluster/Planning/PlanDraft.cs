@@ -156,5 +156,5 @@ internal sealed class PlanDraft(ClusterPicture picture)
         );
 
     private static bool CanWait(StepKind kind) =>
-        kind is StepKind.Factor or StepKind.Spread or StepKind.Shrink or StepKind.Balance;
+        kind is StepKind.Factor or StepKind.Spread or StepKind.Shrink or StepKind.Balance or StepKind.Split;
 }

@@ -85,14 +85,39 @@ internal sealed class PlannedGroup
     /// <summary>A replica is coming or leaving.</summary>
     public bool IsMoving { get; }
 
+    /// <summary>Its last audit; null if it has had none.</summary>
+    public GroupAudit? Audit { get; init; }
+
+    /// <summary>Its replicas differ, and it is unknown which of them are right.</summary>
+    public bool IsDisputed => Audit is { Outcome: AuditOutcome.Disputed, MayBeHarmless: false };
+
     /// <summary>The plan has a step for it already. It gets one at most.</summary>
     public bool HasStep { get; set; }
 
     /// <summary>It may get a step.</summary>
     public bool IsOpen => CanDecide && !HasStep;
 
-    /// <summary>It may get a step that is not needed: it is not placed by hand, and all its replicas work.</summary>
-    public bool IsAtEase => IsOpen && !IsMoving && !Placement.IsPinned && Working == Replicas.Length;
+    /// <summary>It may get a step that is not needed: it is not placed by hand, and all its replicas work and agree.</summary>
+    public bool IsAtEase => IsOpen && !IsMoving && !Placement.IsPinned && !IsDisputed && Working == Replicas.Length;
+
+    /// <summary>Whether the catalog marks a replica as damaged. The replica may not know that yet.</summary>
+    public bool IsMarked(PlannedReplica replica) => Audit?.Marks(replica.Placed.Replica, Placement) is true;
+
+    /// <summary>
+    /// Whether a silo's replica may be destroyed without a successor: intact replicas on other silos are a
+    /// majority, now and after the move that is under way (docs/safety.md#rebuilding).
+    /// </summary>
+    /// <param name="silo">The silo.</param>
+    /// <param name="counts">Whether another silo can be counted on.</param>
+    public bool IsSafeWithout(string silo, Func<PlannedSilo, bool> counts)
+    {
+        var intact = Array.FindAll(Replicas, one =>
+            one.Silo.Name != silo && one.Works && counts(one.Silo) && !IsMarked(one)
+        );
+        return !IsDisputed
+            && intact.Length > Voters / 2
+            && intact.Count(static one => !one.Placed.IsLeaving) > Staying.Length / 2;
+    }
 
     /// <summary>Whether a silo has a replica, leaving or not. One in a data directory that it has lost does not count.</summary>
     public bool IsOn(PlannedSilo silo)

@@ -52,7 +52,7 @@ internal sealed class PlannedSilo(SiloBinding binding, SiloObservation seen, Tim
     /// <summary>Copies that it receives or gives away now.</summary>
     public int Moves { get; set; }
 
-    /// <summary>Bytes by which those moves will change its disk.</summary>
+    /// <summary>Bytes by which those moves, and splits, will change its disk.</summary>
     public long PendingBytes { get; set; }
 
     /// <summary>Its disk is nearly full, and will be after the moves that are under way.</summary>
@@ -72,8 +72,11 @@ internal sealed class PlannedSilo(SiloBinding binding, SiloObservation seen, Tim
     public bool CanRun(PlannedGroup group) => group.IsControl || Facts?.Factors.ContainsKey(group.Family) is true;
 
     /// <summary>Whether its disk stays below a limit with a copy of a group. Space that is not free yet does not count.</summary>
-    public bool HasRoom(PlannedGroup group, double limit) =>
-        Facts is { IsShort: false } && !IsAbove(limit, Math.Max(0, PendingBytes) + group.Bytes);
+    public bool HasRoom(PlannedGroup group, double limit) => HasRoom(group.Bytes, limit);
+
+    /// <summary>The same for some bytes.</summary>
+    public bool HasRoom(long bytes, double limit) =>
+        Facts is { IsShort: false } && !IsAbove(limit, Math.Max(0, PendingBytes) + bytes);
 
     /// <summary>How many of some silos are in this silo's zone. The dead don't count.</summary>
     public int CountInZone(IReadOnlyList<PlannedSilo> silos, PlannedSilo? except = null)

@@ -75,8 +75,8 @@ internal sealed partial class GroupRecoveries(
         if (catalog.FeatureLevel < FeatureLevels.Holders)
         {
             throw Refused(
-                "Groups can be recovered only when all silos in service run this release. Upgrade them, and call "
-                    + "RemoveSiloAsync for those that are lost."
+                "Groups can be recovered only when all silos in service run this release. Upgrade them, and remove "
+                    + "those that are lost with 'orleans-raft silo remove SILO' or RemoveSiloAsync."
             );
         }
 

@@ -25,6 +25,7 @@ internal static class RecoveryPlanner
             .OrderByDescending(static copy =>
                 (copy.Last.Index > 0, copy.RecoveredAt, !copy.LacksPayloads, copy.Last.Term, copy.Last.Index)
             )
+            .ThenBy(static copy => copy.IsDamaged)
             .ThenBy(static copy => copy.Replica)
             .FirstOrDefault();
 
@@ -73,10 +74,7 @@ internal static class RecoveryPlanner
             )
             .ToArray();
         var running = found.Where(static copy => copy.Report.Fault.Length == 0).ToArray();
-        if (
-            running.Any(static copy => copy.Report.Role == (int)RaftRole.Leader)
-            || CopyFindings.HasMajority([.. running.Select(static copy => copy.Report)])
-        )
+        if (Serves([.. running.Select(static copy => copy.Report)]))
         {
             return null;
         }
@@ -87,7 +85,10 @@ internal static class RecoveryPlanner
                 copy.Placed.Replica,
                 new EntryId(copy.Report.LastTerm, copy.Report.LastIndex),
                 copy.Report.IsPartial
-            ))
+            )
+            {
+                IsDamaged = copy.Report.Damage.Length > 0,
+            })
         );
         var idle = catalog
             .MayRun(group)
@@ -119,8 +120,8 @@ internal static class RecoveryPlanner
         return new RecoveryPlan(
             group,
             best,
-            $"{group} {best.DescribeLoss()} Its other replicas, on {string.Join(", ", others)}, are deleted, also on silos "
-                + "that return later. "
+            $"{group} {best.DescribeLoss()}{CatalogSplits.DescribeRecovery(catalog, group)} Its other replicas, on "
+                + $"{string.Join(", ", others)}, are deleted, also on silos that return later. "
                 + (
                     refill.Add.IsEmpty
                         ? "No running holder can take a new replica."
@@ -156,8 +157,18 @@ internal static class RecoveryPlanner
         : found.FirstOrDefault(static copy => copy.Report.IsPaused).Placed is { } paused
             ? $"its replica on {paused.Silo} is being restarted or hangs. Ask again, and restart that silo if it lasts"
         : found.Any(static copy => copy.Report.StoppedEntry > 0)
-            ? "its state machine threw on a command, which a recovery does not cure. See SkipCommandAsync"
+            ? "its state machine threw on a command, which a recovery does not cure. See "
+                + "'orleans-raft group skip --help' or SkipCommandAsync"
         : null;
+
+    // A leader in quarantine serves no request, and may be the only replica that can be elected.
+    private static bool Serves(ReplicaReport[] running)
+    {
+        var intact = Array.FindAll(running, static report => report.Damage.Length == 0);
+        return intact.Any(Leads) || CopyFindings.HasMajority(running.Any(Leads) ? intact : running);
+
+        static bool Leads(ReplicaReport report) => report.Role == (int)RaftRole.Leader;
+    }
 }
 
 /// <summary>A replica from which a group could be recovered.</summary>
@@ -170,12 +181,16 @@ internal sealed record SurvivingCopy(string Silo, ReplicaId Replica, EntryId Las
     /// <summary>The last recovery that its log has taken part in. Terms from before and after it can't be compared.</summary>
     public long RecoveredAt { get; init; }
 
+    /// <summary>An audit has found that its state differs from that of a majority.</summary>
+    public bool IsDamaged { get; init; }
+
     /// <summary>What a recovery from it loses, as the rest of a sentence about the group.</summary>
     public string DescribeLoss() =>
         Last.Index == 0
             ? $"continues from the replica on {Silo}, which is EMPTY: all data of the group is lost."
             : $"continues from the replica on {Silo}, whose log ends at {Last}. Acknowledged writes that it had not "
-                + $"received are lost{(LacksPayloads ? ", and so are the states that its backing storage lacks" : "")}.";
+                + $"received are lost{(LacksPayloads ? ", and so are the states that its backing storage lacks" : "")}."
+                + (IsDamaged ? " An audit has found this replica DAMAGED, so some of its rows are wrong." : "");
 }
 
 /// <summary>The recovery of one group.</summary>

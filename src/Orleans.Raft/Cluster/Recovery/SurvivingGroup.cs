@@ -24,6 +24,9 @@ internal sealed record SurvivingGroup(
     /// <summary>A part of the state is in another store, and not all of it is there.</summary>
     public bool LacksPayloads { get; init; }
 
+    /// <summary>An audit has found that its state differs from that of a majority.</summary>
+    public bool IsDamaged { get; init; }
+
     /// <summary>Why the replica is no full copy; null if it is one.</summary>
     public string? Lack =>
         !IsVoter ? "it has no vote, so it was still being brought up from the others, or has left"
@@ -47,6 +50,10 @@ internal sealed record SurvivingGroup(
 
     /// <summary>True when the log no longer has entries that the saved state lacks.</summary>
     public bool HasGap => Applied.Position.Index < Log.Reader.FirstIndex - 1;
+
+    /// <summary>Takes over the catalog's mark of damage, which the silo may not have noted before it stopped.</summary>
+    public SurvivingGroup WithMarkOf(Catalog catalog) =>
+        catalog.Audits.GetValueOrDefault(Id)?.Damaged.Contains(Replica) is true ? this with { IsDamaged = true } : this;
 
     private ConfState Saved => Applied.Position.Index > 0 ? Applied.ConfState : Log.Reader.InitialState.ConfState;
 
@@ -75,8 +82,9 @@ internal sealed record SurvivingGroup(
     /// Makes this replica the group's only voter. Appends committed entries that remove the others, as the leader of a
     /// new term would have written them. So the replica reaches its new configuration before it campaigns, and a later
     /// replica that replays the log reaches the same. All entries before them count as committed.
+    /// A last entry brings the slots of a group that has had a part in splits into accord with its family.
     /// </summary>
-    public void AppendRemoval(WriteBatch batch, IEnumerable<ReplicaId> others)
+    public void AppendRemoval(WriteBatch batch, IEnumerable<ReplicaId> others, CatalogFamily? family)
     {
         var term = Log.Reader.InitialState.HardState.Term + 1;
         var last = Log.Reader.LastIndex;
@@ -91,6 +99,12 @@ internal sealed record SurvivingGroup(
             .Prepend(new ConfChangeV2())
             .Select(change => new Entry(term, ++last, EntryType.EntryConfChangeV2, ConfChangeCodec.Encode(change)))
             .ToArray();
+        if (family is not null && CatalogSplits.AfterRecovery(family, Id.Index) is { } command)
+        {
+            var data = CommandCodec.Encode([new Command(Session: 0, Sequence: 0, LowWater: 0, command)]);
+            changes = [.. changes, new Entry(term, ++last, EntryType.EntryNormal, data)];
+        }
+
         batch.Append(Log, changes);
         batch.SetHardState(Log, new HardState(term, ReplicaId.None, last));
     }

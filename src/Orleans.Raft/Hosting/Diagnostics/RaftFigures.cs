@@ -7,35 +7,38 @@ namespace Orleans.Raft.Hosting;
 internal static class RaftFigures
 {
     /// <summary>Registers the figures with the meter.</summary>
-    public static void Show(RaftMetrics metrics, RaftSilo silo, ILogStore store)
+    /// <param name="metrics">The meter.</param>
+    /// <param name="silo">The silo's Raft as of now. It is replaced when the silo renews its data directory.</param>
+    public static void Show(RaftMetrics metrics, Func<RaftSilo> silo)
     {
-        var groups = silo.Groups;
-        metrics.Show("orleans-raft-groups", "{replica}", "Replicas of this silo.", () => groups.Replicas.Count());
+        metrics.Show("orleans-raft-groups", "{replica}", "Replicas of this silo.", () =>
+            silo().Groups.Replicas.Count()
+        );
         metrics.Show("orleans-raft-leaders", "{replica}", "Replicas of this silo that lead.", () =>
-            groups.Replicas.Count(replica => replica.IsLeader)
+            silo().Groups.Replicas.Count(replica => replica.IsLeader)
         );
         metrics.Show("orleans-raft-asleep", "{replica}", "Replicas of this silo whose idle group sleeps.", () =>
-            groups.Replicas.Count(replica => replica.IsAsleep)
+            silo().Groups.Replicas.Count(replica => replica.IsAsleep)
         );
         metrics.Show("orleans-raft-faulted", "{replica}", "Replicas of this silo that have faulted.", () =>
-            groups.Replicas.Count(replica => replica.Fault is not null)
+            silo().Groups.Replicas.Count(replica => replica.Fault is not null)
         );
         metrics.Show(
             "orleans-raft-lag",
             "{entry}",
             "Committed entries not applied here yet, of the replica furthest behind.",
-            () => groups.Replicas.Select(replica => replica.Lag).DefaultIfEmpty().Max()
+            () => silo().Groups.Replicas.Select(replica => replica.Lag).DefaultIfEmpty().Max()
         );
         metrics.Show(
             "orleans-raft-inbox",
             "{item}",
             "Things posted to this silo's replicas and not yet worked off.",
-            () => groups.Replicas.Sum(replica => replica.InboxCount)
+            () => silo().Groups.Replicas.Sum(replica => replica.InboxCount)
         );
         metrics.Show("orleans-raft-waiting-commands", "{command}", "Commands of this silo without an answer.", () =>
-            groups.All.Sum(group => group.Client.WaitingCount)
+            silo().Groups.All.Sum(group => group.Client.WaitingCount)
         );
-        ShowStores(metrics, silo, store);
+        ShowStores(metrics, silo);
         metrics.ShowByPeer(
             "orleans-raft-lane-window",
             "By",
@@ -50,61 +53,88 @@ internal static class RaftFigures
             "orleans-raft-under-replicated",
             "{group}",
             "Groups of the whole cluster that lack a working copy.",
-            () => silo.Survey.Judge().UnderReplicated.Length
+            () => silo().Survey.Judge().UnderReplicated.Length
         );
         metrics.Show(
             "orleans-raft-without-majority",
             "{group}",
             "Groups of the whole cluster of which no majority runs.",
-            () => silo.Survey.Judge().WithoutMajority.Length
+            () => silo().Survey.Judge().WithoutMajority.Length
         );
 
-        ShowSnapshots(metrics, silo.Shared.Snapshots);
+        ShowSnapshots(metrics, () => silo().Shared.Snapshots);
+        ShowDamage(metrics, silo);
 
         // Leaves out silent silos that the cluster can do without: an alert on their channels would never end.
         IEnumerable<KeyValuePair<string, double>> OfChannels(Func<ChannelSender, double> figure) =>
-            silo
+            silo()
                 .Channels.Senders.Where(channel =>
-                    channel.Value.SilentSince is null || silo.Roster.IsNeeded(channel.Key)
+                    channel.Value.SilentSince is null || silo().Roster.IsNeeded(channel.Key)
                 )
                 .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
     }
 
-    private static void ShowStores(RaftMetrics metrics, RaftSilo silo, ILogStore store)
+    private static void ShowStores(RaftMetrics metrics, Func<RaftSilo> silo)
     {
         metrics.Show("orleans-raft-log-queue", "By", "Bytes that wait to be written to the log.", () =>
-            store.GetStatus().QueuedBytes
+            silo().Shared.Store.GetStatus().QueuedBytes
         );
         metrics.Show(
             "orleans-raft-log-oldest-write",
             "ms",
             "Age of the oldest write to the log that is not durable yet.",
-            () => store.GetStatus().OldestPendingAge.TotalMilliseconds
+            () => silo().Shared.Store.GetStatus().OldestPendingAge.TotalMilliseconds
         );
         metrics.Show(
             "orleans-raft-state-debt",
             "{point}",
             "How near the state store is to stalling, from 0 to 100.",
-            () => silo.Load.Own.Debt
+            () => silo().Load.Own.Debt
+        );
+        metrics.ShowIfKnown("orleans-raft-disk-free", "By", "Free space on the volume of the data directory.", () =>
+            silo().Volume?.Free
+        );
+        metrics.ShowIfKnown("orleans-raft-disk-size", "By", "Size of the volume of the data directory.", () =>
+            silo().Volume?.Size
         );
     }
 
-    private static void ShowSnapshots(RaftMetrics metrics, SnapshotTraffic traffic)
+    private static void ShowDamage(RaftMetrics metrics, Func<RaftSilo> silo)
+    {
+        metrics.Show(
+            "orleans-raft-damaged",
+            "{replica}",
+            "Replicas of this silo that differ from a majority, can't be read, or are in a damaged directory.",
+            () =>
+                silo()
+                    .Groups.Replicas.Count(replica =>
+                        replica.IsQuarantined || replica.Loss is not null || silo().Progress.Damage is not null
+                    )
+        );
+        metrics.Show(
+            "orleans-raft-disputed",
+            "{group}",
+            "Groups of the whole cluster whose replicas differ while no majority agrees.",
+            () => silo().Survey.Judge().Disputed.Length
+        );
+    }
+
+    private static void ShowSnapshots(RaftMetrics metrics, Func<SnapshotTraffic> traffic)
     {
         metrics.Show("orleans-raft-snapshots-sending", "{snapshot}", "Snapshots that this silo sends.", () =>
-            traffic.Outgoing.Count.Running
+            traffic().Outgoing.Count.Running
         );
         metrics.Show(
             "orleans-raft-snapshots-receiving",
             "{snapshot}",
             "Snapshots that have their turn to come to this silo.",
-            () => traffic.Incoming.Count.Running
+            () => traffic().Incoming.Count.Running
         );
         metrics.Show(
             "orleans-raft-snapshots-waiting",
             "{snapshot}",
             "Snapshots that wait for a turn on this silo.",
-            () => traffic.Outgoing.Count.Waiting + traffic.Incoming.Count.Waiting
+            () => traffic().Outgoing.Count.Waiting + traffic().Incoming.Count.Waiting
         );
     }
 }

@@ -15,6 +15,12 @@ internal sealed record RaftHealth
     /// <summary>Why the log or the state store has stopped for good, or null.</summary>
     public string? StoreFailure { get; init; }
 
+    /// <summary>True while its data directory is known to be damaged. Its replicas may still work.</summary>
+    public bool IsDamaged { get; init; }
+
+    /// <summary>Why the silo can't renew that directory now, or null.</summary>
+    public string? Kept { get; init; }
+
     /// <summary>
     /// Why the silo accepts no commands although nothing has failed: its disk is full. Null while the disk has room.
     /// </summary>
@@ -69,6 +75,7 @@ internal sealed record RaftHealth
         [
             Rejection,
             StoreFailure is null ? null : $"its store has failed: {StoreFailure}",
+            !IsDamaged ? null : $"its data directory is damaged{(Kept is null ? "" : $", and stays because {Kept}")}",
             Shortage is null ? null : $"it takes no commands until there is more room: {Shortage}",
             !IsStalled ? null : $"its disk hangs: a write to the log waits for {OldestWrite.TotalMilliseconds:0} ms",
             Faulted.Count == 0 ? null : $"{Faulted.Count} replicas have faulted: {faulted}",

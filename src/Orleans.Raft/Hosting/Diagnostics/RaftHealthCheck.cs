@@ -37,6 +37,7 @@ internal sealed class RaftHealthCheck(RaftHost host, bool asksReadiness) : IHeal
         {
             data["underReplicated"] = health.Cluster.UnderReplicated.Length;
             data["withoutMajority"] = health.Cluster.WithoutMajority.Length;
+            data["disputed"] = health.Cluster.Disputed.Length;
         }
 
         var isWell = asksReadiness ? health.IsReady : !health.IsBroken;
@@ -46,7 +47,8 @@ internal sealed class RaftHealthCheck(RaftHost host, bool asksReadiness) : IHeal
         var status =
             isWell
                 ? (
-                    asksReadiness || health is { FewCopies: null, Rejection: null, Cluster.IsWell: true }
+                    asksReadiness
+                    || health is { FewCopies: null, Rejection: null, IsDamaged: false, Cluster.IsWell: true }
                         ? HealthStatus.Healthy
                         : HealthStatus.Degraded
                 )

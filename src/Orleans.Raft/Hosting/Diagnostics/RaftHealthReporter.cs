@@ -35,6 +35,7 @@ internal sealed class RaftHealthReporter(
                 lasting +=
                     replica.StoppedAt is not null
                     || replica.HasUnreadableState
+                    || replica.Loss is not null
                     || progress.Refusal is not null
                     || progress.Void.Contains(replica.Group, replica.Id)
                         ? 1
@@ -44,10 +45,12 @@ internal sealed class RaftHealthReporter(
                 replica.WhyNotReady(GroupRuntime.ReadyLag) is { } why
                 && !replica.IsUntouched
                 && !IsInTransit(replica)
+                && raft.Catalog.Current?.IsUnfinished(replica.Group) is not true
             )
             {
                 // Untouched replicas don't count. A family that an upgrade adds has no leader until a majority is
-                // upgraded, and a rolling upgrade goes on only when this silo is ready.
+                // upgraded, and a rolling upgrade goes on only when this silo is ready. Nor does the new group of a
+                // split count, whose replicas start and take large pages on all its silos at once.
                 notReady[replica.Group.ToString()] = why;
             }
         }
@@ -57,6 +60,8 @@ internal sealed class RaftHealthReporter(
             Silo = silo,
             Waits = progress.Waiting,
             StoreFailure = raft.Disk.Failure,
+            Kept = progress.Damage is null ? null : raft.Audit.Directory.Obstacle,
+            IsDamaged = progress.Damage is not null,
             Shortage = status.Shortage,
             OldestWrite = status.OldestPendingAge,
             IsStalled = raft.Disk.IsHanging,
@@ -122,8 +127,8 @@ internal sealed class RaftHealthReporter(
         return helped.Length == 0
             ? null
             : $"{helped.Length} groups have fewer copies than configured, {helped[0].Key} only on "
-                + $"{string.Join(", ", helped[0].Value)}, {remark}: call IRaftManagementGrain.AddSiloAsync for "
-                + string.Join(", ", silos);
+                + $"{string.Join(", ", helped[0].Value)}, {remark}: run 'orleans-raft silo add SILO', or "
+                + $"call IRaftManagementGrain.AddSiloAsync for {string.Join(", ", silos)}";
     }
 
     private sealed record Lacking(Catalog Catalog, IReadOnlyDictionary<RaftGroupId, string[]> Groups);

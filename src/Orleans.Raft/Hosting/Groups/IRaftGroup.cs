@@ -17,8 +17,9 @@ public interface IRaftGroupFactory
     IRaftGroup GetGroup(string name, int index);
 
     /// <summary>
-    /// How many groups a family has: what was decided when it was created, whatever is configured now. Code that
-    /// spreads keys over groups must use this number. Waits, within the request budget, until the family is created.
+    /// How many groups a family has, whatever is configured now. Code that spreads keys over its own groups must use
+    /// this number, which never changes for them. For grain states, reminders and journals it rises with each split.
+    /// Waits, within the request budget, until the family is created.
     /// </summary>
     ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken);
 }

@@ -21,7 +21,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         RaftActivities.IsObserved
             ? new(ProposeObservedAsync(command, cancellationToken))
             : new(
-                _runtime is { } runtime
+                _runtime is { IsReplaced: false } runtime
                     ? runtime.Client.ProposeAsync(command, cancellationToken)
                     : FindAndProposeAsync(command, cancellationToken)
             );
@@ -32,7 +32,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         RaftReadOptions options,
         CancellationToken cancellationToken
     ) =>
-        _runtime is { } runtime && options != RaftReadOptions.Local && !RaftActivities.IsObserved
+        _runtime is { IsReplaced: false } runtime && options != RaftReadOptions.Local && !RaftActivities.IsObserved
             ? new(runtime.Client.ReadAsync(query, cancellationToken))
             : FindAndReadAsync(query, options, cancellationToken);
 
@@ -43,8 +43,8 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
     )
     {
         // Handles are handed out before the host is open and before the group is made.
-        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
-        if (options == RaftReadOptions.Local && _runtime.Replica is { Fault: null } replica)
+        var runtime = await FindAsync(cancellationToken);
+        if (options == RaftReadOptions.Local && runtime.Replica is { Fault: null } replica)
         {
             try
             {
@@ -66,12 +66,13 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         }
 
         var activity = RaftActivities.Start("read", Id);
-        var operation = _runtime.Client.ReadAsync(query, cancellationToken);
+        var operation = runtime.Client.ReadAsync(query, cancellationToken);
         return await (activity is null ? operation : RaftActivities.UntilAsync(activity, operation));
     }
 
     /// <inheritdoc cref="IGroupAdmission.Reject"/>
-    public Exception? Reject(bool isRead) => _runtime?.Client.Reject(isRead);
+    public Exception? Reject(bool isRead) =>
+        _runtime is { IsReplaced: false } runtime ? runtime.Client.Reject(isRead) : null;
 
     /// <summary>Answers a query on any replica but this silo's own.</summary>
     public async Task<ReadOnlyMemory<byte>> ReadElsewhereAsync(
@@ -79,8 +80,8 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
-        return await _runtime.Client.ReadAsync(query, isElsewhere: true, cancellationToken);
+        var runtime = await FindAsync(cancellationToken);
+        return await runtime.Client.ReadAsync(query, isElsewhere: true, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -90,23 +91,23 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
-        return await _runtime.Client.ReadOnAsync(query, replica, cancellationToken);
+        var runtime = await FindAsync(cancellationToken);
+        return await runtime.Client.ReadOnAsync(query, replica, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task<RaftGroupStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
-        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
-        return await host.Management.GetStatusAsync(_runtime, cancellationToken);
+        var runtime = await FindAsync(cancellationToken);
+        return await host.Management.GetStatusAsync(runtime, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task TransferLeadershipAsync(string silo, CancellationToken cancellationToken)
     {
         ArgumentException.ThrowIfNullOrEmpty(silo);
-        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
-        await host.Management.TransferAsync(_runtime, silo, cancellationToken);
+        var runtime = await FindAsync(cancellationToken);
+        await host.Management.TransferAsync(runtime, silo, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -131,14 +132,19 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     ) => MoveAsync(new PlacementChange(Id, [newSilo], [oldSilo]), progress, cancellationToken);
 
+    private async ValueTask<GroupRuntime> FindAsync(CancellationToken cancellationToken) =>
+        _runtime is { IsReplaced: false } runtime
+            ? runtime
+            : _runtime = await host.Finder.FindAsync(Id, cancellationToken);
+
     private async Task MoveAsync(
         PlacementChange change,
         IProgress<RaftGroupStatus>? progress,
         CancellationToken cancellationToken
     )
     {
-        _runtime ??= await host.Finder.FindAsync(Id, cancellationToken);
-        await host.Management.MoveAsync(change, _runtime, progress, cancellationToken);
+        var runtime = await FindAsync(cancellationToken);
+        await host.Management.MoveAsync(change, runtime, progress, cancellationToken);
     }
 
     // Async, so that Activity.Current is restored on return. Otherwise each span would be the parent of the caller's
@@ -158,8 +164,8 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         CancellationToken cancellationToken
     )
     {
-        _runtime = await host.Finder.FindAsync(Id, cancellationToken);
-        return await _runtime.Client.ProposeAsync(command, cancellationToken);
+        var runtime = await FindAsync(cancellationToken);
+        return await runtime.Client.ProposeAsync(command, cancellationToken);
     }
 }
 
@@ -173,8 +179,11 @@ internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFami
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         ArgumentOutOfRangeException.ThrowIfNegative(index);
-        return _groups.GetOrAdd(new RaftGroupId(name, index), static (id, owner) => new RaftGroup(id, owner), host);
+        return Get(new RaftGroupId(name, index));
     }
+
+    /// <summary>The handle of a group, with the reads that users don't have.</summary>
+    public RaftGroup Get(RaftGroupId id) => _groups.GetOrAdd(id, static (id, owner) => new RaftGroup(id, owner), host);
 
     /// <inheritdoc/>
     public int FeatureLevel => host.Opened.Catalog.Current?.FeatureLevel ?? 0;
@@ -183,7 +192,7 @@ internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFami
     public bool IsCrowded => host.Opened.Admission.IsCrowded;
 
     /// <inheritdoc/>
-    public Exception? Reject(IRaftGroup group, bool isRead) => ((RaftGroup)group).Reject(isRead);
+    public Exception? Reject(IRaftGroup group, bool isRead) => Get(group.Id).Reject(isRead);
 
     /// <inheritdoc/>
     public ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken) =>
@@ -192,4 +201,10 @@ internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFami
     /// <inheritdoc/>
     public ValueTask<CatalogFamily> FindFamilyAsync(string name, CancellationToken cancellationToken) =>
         host.Finder.FindFamilyAsync(name, cancellationToken);
+
+    /// <inheritdoc/>
+    public CatalogFamily? Find(string name) => host.Finder.TryGet(name, out var family) ? family : null;
+
+    /// <inheritdoc/>
+    public (TimeSpan Timeout, TimeProvider Time) BudgetOf(string name) => (host.TimeoutOf(name), host.Time);
 }

@@ -1,4 +1,5 @@
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Hosting;
 
@@ -11,4 +12,8 @@ internal sealed record RaftGroupFamily(
     string Name,
     RaftGroupOptions Options,
     Func<IServiceProvider, GroupOrigin, object> Create
-);
+)
+{
+    /// <inheritdoc cref="FamilySettings.Splitting"/>
+    public FamilySplitting? Splitting { get; init; }
+}

@@ -184,6 +184,16 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     [Alias("UnpinGroup")]
     Task UnpinGroupAsync(string name, int index) => throw new NotSupportedException();
 
+    /// <summary>
+    /// Splits a group of grain states, reminders or journals while it serves: half of its slots move to a new group.
+    /// Returns that group's index once the request is stored; <see cref="GetPlanAsync"/> shows the split until it is
+    /// complete. This works in every mode of the autopilot, and can't be undone.
+    /// </summary>
+    /// <exception cref="RaftException">The group can't be split, or not now. The message says why.</exception>
+    /// <exception cref="OutcomeUnknownException">The request may have been stored.</exception>
+    [Alias("SplitGroup")]
+    Task<int> SplitGroupAsync(string name, int index) => throw new NotSupportedException();
+
     /// <summary>Silos and groups as a table for a terminal.</summary>
     [Alias("Describe")]
     Task<string> DescribeAsync();

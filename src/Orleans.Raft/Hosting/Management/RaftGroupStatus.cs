@@ -39,6 +39,10 @@ public sealed record RaftGroupStatus(
     [Id(1)]
     public bool IsPinned { get; init; }
 
+    /// <summary>The last comparison of its replicas; null before the first.</summary>
+    [Id(40)]
+    public RaftGroupAudit? Audit { get; init; }
+
     /// <summary>
     /// True when the group has a leader and every replica votes, answers and has caught up. With three replicas or more
     /// any one of them can be lost then, and the group goes on.

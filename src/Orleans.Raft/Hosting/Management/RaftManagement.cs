@@ -211,7 +211,22 @@ internal sealed class RaftManagement(
         StatusMerge.Of(group, reports) with
         {
             IsPinned = raft.Catalog.Current?.Placements.GetValueOrDefault(group.Id) is { IsPinned: true },
+            Audit = raft.Catalog.Current is { } catalog ? ShowAudit(catalog, group.Id) : null,
         };
+
+    private static RaftGroupAudit? ShowAudit(Catalog catalog, RaftGroupId group) =>
+        catalog.Audits.TryGetValue(group, out var audit) && catalog.PlacementOf(group) is { } placement
+            ? new RaftGroupAudit
+            {
+                Time = audit.Time,
+                Result = (RaftAuditResult)audit.Outcome,
+                Detail = audit.Detail,
+                Damaged =
+                [
+                    .. placement.Replicas.Where(one => audit.Marks(one.Replica, placement)).Select(one => one.Silo),
+                ],
+            }
+            : null;
 
     // Counts by the catalog: a silo that does not answer, or whose replica does not run, must not look empty. Operators
     // stop an empty silo for good, and might lose the only copy with it.

@@ -98,6 +98,10 @@ internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
         host.Opened.Requests.UnpinAsync(host.Groups.GetGroup(name, index).Id, CancellationToken.None);
 
     /// <inheritdoc/>
+    public async Task<int> SplitGroupAsync(string name, int index) =>
+        (await host.Opened.Splits.RequestAsync(host.Groups.GetGroup(name, index).Id, CancellationToken.None)).Index;
+
+    /// <inheritdoc/>
     public async Task<string> DescribeAsync() =>
         StatusTable.Of(await host.Management.GetSilosAsync(), await host.Management.GetStatusAsync());
 

@@ -83,4 +83,16 @@ public enum RaftPlanStepKind
 
     /// <summary>A replica moves to a silo that has fewer.</summary>
     Balance = 12,
+
+    /// <summary>A replica or a data directory was found damaged. The reason says where the evidence is.</summary>
+    Damage = 40,
+
+    /// <summary>A damaged replica is replaced, on another silo or in place.</summary>
+    Rebuild = 41,
+
+    /// <summary>A group's replicas differ, and no majority agrees. Nothing is changed.</summary>
+    Dispute = 42,
+
+    /// <summary>A group gives half of its slots to a new group, or has done so. The reason names both.</summary>
+    Split = 70,
 }

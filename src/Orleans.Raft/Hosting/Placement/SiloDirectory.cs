@@ -65,6 +65,12 @@ internal sealed class SiloDirectory(IServiceProvider services, ILocalSiloDetails
     string? IClusterMembers.Find(string silo) => Find(silo)?.ToParsableString();
 
     /// <inheritdoc/>
+    public IEnumerable<string> Known => Members.Keys;
+
+    /// <inheritdoc/>
+    public Task RefreshAsync() => IsInServiceAsync(local.SiloAddress.ToParsableString());
+
+    /// <inheritdoc/>
     public bool IsActive(string silo) => FindActive(silo) is not null;
 
     /// <inheritdoc/>

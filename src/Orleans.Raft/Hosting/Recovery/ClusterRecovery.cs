@@ -115,7 +115,7 @@ internal sealed class ClusterRecovery
 
         return $"The directories form the new cluster {cluster:N}. With UseRaftClustering, empty the folder 'clustering' "
             + "in each of them now. Start these silos with this release. Start the lost ones with empty directories, or "
-            + "call RemoveSiloAsync for them.";
+            + "remove them with 'orleans-raft silo remove SILO' or RemoveSiloAsync.";
     }
 
     private static RaftException Refused(string reason) => new($"{reason}. Nothing was changed.");
@@ -158,7 +158,8 @@ internal sealed class ClusterRecovery
                 mark.Store.StoreId == silo.Store.Identity.StoreId && mark.Sequence > silo.Store.DurableSequence
             );
 
-    // Adds the silos and families that the catalog has not heard of, and gives it a version above all that were in use.
+    // Adds the silos, families and splits that the catalog has not heard of, and gives it a version above all that were
+    // in use.
     private Catalog Complete(Catalog catalog)
     {
         if (
@@ -190,7 +191,12 @@ internal sealed class ClusterRecovery
                     .Select(static record => Math.Max(record.Family.Incarnation, record.RecoveredAt))
                     .Concat([_control.Meta.Last.Index, _control.Meta.Applied.Position.Index])
                     .Max() + 1,
-            FeatureLevel = Math.Max(catalog.FeatureLevel, FeatureLevels.Holders),
+            FeatureLevel = Math.Max(
+                catalog.FeatureLevel,
+                records.Any(static record => !record.Family.Splits.IsEmpty)
+                    ? FeatureLevels.Splits
+                    : FeatureLevels.Holders
+            ),
 
             // The new cluster must accept the openings of restored copies, too.
             Silos =
@@ -203,9 +209,10 @@ internal sealed class ClusterRecovery
             ],
             Families =
             [
-                .. catalog.Families.UnionBy(records.Select(static record => record.Family), static family =>
-                    family.Name
-                ),
+                .. catalog
+                    .Families.Concat(records.Select(static record => record.Family))
+                    .GroupBy(static family => family.Name)
+                    .Select(static versions => versions.Aggregate(static (one, other) => one.OrLater(other))),
             ],
         };
     }
@@ -215,6 +222,7 @@ internal sealed class ClusterRecovery
         var placement = _catalog.PlacementOf(group)!;
         var copies = CopiesOf(group)
             .Where(copy => !placement.Removed.Contains(copy.Group.Replica) || copy.Summary == chosen)
+            .Select(copy => chosen is null ? copy with { Group = copy.Group.WithMarkOf(_catalog) } : copy)
             .ToArray();
         var best = chosen ?? RecoveryPlanner.Best(copies.Select(static copy => copy.Summary));
         if (best is null)
@@ -235,7 +243,7 @@ internal sealed class ClusterRecovery
         }
 
         _isPartial |= copies.Single(copy => copy.Summary == best).Group.Lack is not null;
-        _lines.Add($"{group} {best.DescribeLoss()}");
+        _lines.Add($"{group} {best.DescribeLoss()}{CatalogSplits.DescribeRecovery(_catalog, group)}");
 
         // Replicas that the catalog has not heard of are removed, too, and their numbers are not used again.
         var present = copies.Select(static copy => new PlacedReplica(
@@ -309,6 +317,7 @@ internal sealed class ClusterRecovery
             new(Silo.Silo, Group.Replica, Group.Last, Group.LacksPayloads)
             {
                 RecoveredAt = Group.Record?.RecoveredAt ?? 0,
+                IsDamaged = Group.IsDamaged,
             };
     }
 }

@@ -53,6 +53,7 @@ internal sealed record SurvivorDirectory(
             groups.Add(
                 new SurvivingGroup(id, log, replica, states.GetApplied(log.Generation), record)
                 {
+                    IsDamaged = !replica.IsNone && replica == (record?.Damaged ?? meta!.Damaged),
                     LacksPayloads =
                         states.Get(log.Generation, StateKeys.OfLocal(WholeNote.Key)) is { } note
                         && !WholeNote.IsWhole(note, home, log.Generation),

@@ -46,6 +46,15 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             );
         }
 
+        foreach (var group in _groups.Where(group => group.WithMarkOf(_catalog!).IsDamaged))
+        {
+            text.AppendLine(
+                CultureInfo.InvariantCulture,
+                $"An audit has found the replica of {group.Id} DAMAGED, so some of its rows are wrong. Take another "
+                    + $"silo if there is one, or recover from all survivors together."
+            );
+        }
+
         if (_meta.IsRecovering)
         {
             text.AppendLine(
@@ -147,7 +156,8 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
     private void AppendRemovalOfOthers(WriteBatch batch, SurvivingGroup group, ConfChangeV2[] former)
     {
         var isReplayed = group.Applied.Position.Index == 0;
-        if (!isReplayed && former.Length == 0)
+        var family = _catalog!.FamilyOf(group.Id.Name);
+        if (!isReplayed && former.Length == 0 && family is not { Splits.IsEmpty: false })
         {
             return;
         }
@@ -156,7 +166,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             ? CatalogGroups.Group(record.Family, group.Id.Index).Members.Select(member => member.Replica)
             : _meta!.Genesis.Silos.Select(founder => founder.Replica);
         var named = former.SelectMany(change => change.Changes.Select(single => single.Replica));
-        group.AppendRemoval(batch, named.Concat(isReplayed ? first : []));
+        group.AppendRemoval(batch, named.Concat(isReplayed ? first : []), family);
     }
 
     /// <summary>Reads the directory, and refuses one that no cluster can start from. Called first.</summary>
@@ -173,8 +183,8 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         if (_meta is null || _meta.Replica.IsNone)
         {
             throw new RaftException(
-                $"The silo {silo} holds no replica of the meta group, so it does not know what the cluster is. "
-                    + $"Recover from a silo that does. Nothing was changed."
+                $"The silo {silo} holds no replica of the meta group, which lists the cluster's groups. "
+                    + $"Recover from a silo that holds one. Nothing was changed."
             );
         }
 
@@ -208,6 +218,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         var strange = _groups.Find(group =>
             catalog.PlacementOf(group.Id)?.Replicas.Any(placed => placed.Replica == group.Replica) is not true
             || group.Record?.RecoveredAt > catalog.PlacementOf(group.Id)!.RecoveredAt
+            || group.Record?.Family.Count > catalog.FamilyOf(group.Id.Name)?.Count
         );
         if (strange is not null)
         {

@@ -31,7 +31,11 @@ internal sealed class RaftEndpoint(
     /// <inheritdoc/>
     public Task DeliverAsync(byte[] batch)
     {
-        _host.Opened.Channels.Receive(batch);
+        if (_host.IsOpen)
+        {
+            _host.Opened.Channels.Receive(batch);
+        }
+
         return Task.CompletedTask;
     }
 
@@ -51,15 +55,21 @@ internal sealed class RaftEndpoint(
 
         if (question.Request is { } request)
         {
-            var answer = await _host.Opened.AnswerAsync(PeerRequest.Parser.ParseFrom(request));
+            var answer = _host.IsOpen
+                ? await _host.Opened.AnswerAsync(PeerRequest.Parser.ParseFrom(request))
+                : new PeerAnswer { Failure = "its data directory is damaged" };
             return new EndpointAnswer(_host.Silo, []) { Answer = answer.ToByteArray() };
         }
 
-        _host.Opened.Router.Refused(
-            question.Silo,
-            DropReason.OtherProtocol,
-            ProtocolVersions.Describe(question.Silo, version: 1)
-        );
+        if (_host.IsOpen)
+        {
+            _host.Opened.Router.Refused(
+                question.Silo,
+                DropReason.OtherProtocol,
+                ProtocolVersions.Describe(question.Silo, version: 1)
+            );
+        }
+
         return NotForFirstRelease(_host.Silo);
     }
 

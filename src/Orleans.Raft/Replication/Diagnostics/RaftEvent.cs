@@ -216,6 +216,36 @@ internal enum RaftEvent
     /// <summary>Options that have changed while the silo runs are invalid.</summary>
     ReloadRejected = 181233,
 
+    /// <summary>An audit has found replicas that differ.</summary>
+    AuditFinding = 181440,
+
+    /// <summary>A replica's quarantine has begun or ended.</summary>
+    Quarantine = 181441,
+
+    /// <summary>A report on a replica was written to the data directory.</summary>
+    EvidenceSaved = 181442,
+
+    /// <summary>A file of the data directory is corrupt or missing.</summary>
+    DirectoryDamaged = 181443,
+
+    /// <summary>A damaged data directory can't be renewed now.</summary>
+    DirectoryKept = 181444,
+
+    /// <summary>A damaged data directory was emptied.</summary>
+    DirectorySetAside = 181445,
+
+    /// <summary>A split is complete.</summary>
+    GroupSplit = 181700,
+
+    /// <summary>A split keeps failing.</summary>
+    SplitWaits = 181701,
+
+    /// <summary>A family is configured with fewer groups than before.</summary>
+    GroupsLowered = 181702,
+
+    /// <summary>A replica does not run, because its state machine can't serve a family that has been split.</summary>
+    SplitRefused = 181703,
+
     /// <summary>A configuration key names no option.</summary>
     UnknownSetting = 181080,
 

@@ -148,6 +148,14 @@ internal sealed class RaftMetrics
     public void Show(string name, string unit, string description, Func<double> figure) =>
         _meter.CreateObservableGauge(name, figure, unit, description);
 
+    /// <summary>Registers a figure that has no series while it is null.</summary>
+    public void ShowIfKnown(string name, string unit, string description, Func<double?> figure)
+    {
+        _meter.CreateObservableGauge<double>(name, Observe, unit, description);
+
+        IEnumerable<Measurement<double>> Observe() => figure() is { } value ? [new Measurement<double>(value)] : [];
+    }
+
     /// <summary>Registers a figure of each peer, read at each observation.</summary>
     public void ShowByPeer(
         string name,

@@ -62,6 +62,12 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// <summary>Commands that the replica passes over, or has promised not to apply, as noted beside its log.</summary>
     public ImmutableArray<SkippedCommand> Skipped { get; set; } = [];
 
+    /// <summary>The replica that is in quarantine, as noted beside its log; none if there is no such note.</summary>
+    public ReplicaId Damaged { get; set; }
+
+    /// <summary>The silo has given up its stores, and knows the group as another object now.</summary>
+    public bool IsReplaced { get; set; }
+
     /// <inheritdoc/>
     public ReplicaId Local => Replica?.Id ?? ReplicaId.None;
 

@@ -63,6 +63,11 @@ internal sealed class ReplicaFactory(
             Silo = silo,
         };
         var replica = new Replica(settings, outlet, clock, Scheduler, group.Client, logger);
+        if (group.Damaged == id)
+        {
+            replica.SetDamaged(true);
+        }
+
         group.Log = log;
         group.Replica = replica;
         Started?.Invoke();

@@ -48,9 +48,9 @@ internal sealed partial class Replica
 
                 Apply(entry, batch);
                 last = entry.Id;
-                if (_mark != default)
+                if (_mark != default || _context.PassedMark is not null)
                 {
-                    // A checksum is taken at this entry; the following entries are applied afterwards.
+                    // A checksum or a view is taken at this entry; the following entries are applied afterwards.
                     break;
                 }
             }
@@ -111,6 +111,13 @@ internal sealed partial class Replica
     private void OnApplied(Message message)
     {
         _applying = null;
+        (_state as StoredReplicaState)?.OnVisible();
+        if (TryOpenMarkedView())
+        {
+            _interrupted = message;
+            return;
+        }
+
         if (_mark != default)
         {
             _applied = Math.Max(_applied, _executed);
@@ -194,6 +201,7 @@ internal sealed partial class Replica
 
     private void ApplyCommands(in Entry entry, in CommandBatch batch)
     {
+        _context.PassedMark = batch.BackupMark == default ? null : new AppliedMark(batch.BackupMark, entry.Index);
         _mark = batch.Mark;
         if (batch.Registration is { } registration)
         {
@@ -233,6 +241,12 @@ internal sealed partial class Replica
         }
 
         _state.Sessions.Advance(command.Session, command.LowWater, entry.Index);
+        if (IsQuarantined)
+        {
+            // Its verdict may not be the group's. The caller gets that from the leader.
+            return;
+        }
+
         var isExpired = verdict == CommandVerdict.Expired;
         if (_tasks is null || !_tasks.Proposals.TryAnswer(command, isExpired, answer))
         {
@@ -248,10 +262,11 @@ internal sealed partial class Replica
         {
             return _state.Apply(new CommandPosition(entry.Term, entry.Index, offset), payload);
         }
-        catch (UnreadableRowException)
+        catch (UnreadableRowException exception)
         {
             // Only this replica stops, and it offers no command to be skipped (docs/safety.md#unreadable-rows).
             HasUnreadableState = true;
+            Loss = exception.InnerException!.Message;
             _handOver.CampaignSuccessor();
             throw;
         }

@@ -96,7 +96,7 @@ internal sealed partial class Replica
     /// <summary>
     /// The last saved state, if a follower that needs what the log no longer has can start from it. Called by the node.
     /// </summary>
-    public Snapshot? OfferSnapshot() => _compaction.Offer(_confState);
+    public Snapshot? OfferSnapshot() => IsQuarantined ? null : _compaction.Offer(_confState);
 
     /// <summary>
     /// Promises not to apply a command; false if the state machine has seen it without throwing. The promise holds for

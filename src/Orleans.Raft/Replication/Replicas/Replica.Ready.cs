@@ -110,7 +110,7 @@ internal sealed partial class Replica
                 var query = ClientCodec.ReadQuery(item.Body);
                 Tasks.Reads.Take(
                     new PendingRead(new ReadId(silo, query.Request, item.FromIncarnation), query.Data),
-                    _applyBlockedReason is not null
+                    WhyNotServing is not null
                 );
                 break;
             case ChannelItemKind.SnapshotPart:

@@ -23,6 +23,15 @@ internal sealed partial class Replica
     /// <summary>Where its rows are, for a state of which another store has a part; else null.</summary>
     public ReplicaPlace? Place => _state.Place;
 
+    /// <summary>
+    /// Its applied rows, for any thread; null while they must not be read. What was read from them is valid only if they
+    /// are still the same object afterwards.
+    /// </summary>
+    public IStateReader? Rows => _fault is null && !IsQuarantined ? (_state as StoredReplicaState)?.Rows : null;
+
+    /// <summary>Completes when further commands have become visible in <see cref="Rows"/>, but not for a snapshot.</summary>
+    public Task? NextChange => (_state as StoredReplicaState)?.NextChange;
+
     /// <summary>True while it leads, roughly; read from any thread.</summary>
     public bool IsLeader => _context.Soft.Role == RaftRole.Leader && _fault is null && !_stopped.Task.IsCompleted;
 
@@ -150,7 +159,7 @@ internal sealed partial class Replica
 
     // True while committed entries can't be applied: the silo must be upgraded, or the backing storage exceeds
     // MaxBacklog or StallLimit.
-    private bool IsApplyStalled => _applyBlockedReason is not null || StalledFor is not null;
+    private bool IsApplyStalled => WhyNotServing is not null || StalledFor is not null;
 
     // How long the backing storage has stalled the apply; TimeSpan.MaxValue for a backlog, which waiting does not cure.
     // Null without a stall.
@@ -165,7 +174,7 @@ internal sealed partial class Replica
 
     // A leader that is held up takes no more commands, so its lag does not show it. Read from any thread.
     private string? WhyStalled =>
-        _applyBlockedReason
+        WhyNotServing
         ?? (
             IsBackingStuck ? $"is blocked by its backing storage: {_state.Refusal ?? "it does not answer"}"
             : StoreWait(_context.Clock.Now) > 5 * Silo.StallLimit ? "is blocked by its silo's state store"

@@ -95,7 +95,15 @@ internal sealed partial class Replica : IReplicaLoop
         if (damage is not null)
         {
             HasUnreadableState = true;
+
+            // These two say that the state is for other binaries or settings, and not that it is damaged.
+            Loss = damage is NotSupportedException or InvalidOperationException ? null : damage.Message;
             Fail($"its saved state can't be read: {damage}");
+        }
+        else if (Node.Fault is { } fault)
+        {
+            // Its state does not fit its log. The first burst faults it.
+            Loss = fault.Message;
         }
     }
 
@@ -178,7 +186,11 @@ internal sealed partial class Replica : IReplicaLoop
     /// <summary>Answers a query from what is applied now.</summary>
     /// <exception cref="StateElsewhereException">This replica can't answer; another one may.</exception>
     public async Task<ReadOnlyMemory<byte>> QueryAsync(ReadOnlyMemory<byte> query) =>
-        await await AskAsync(() => _state.QueryAsync(query).AsTask());
+        await await AskAsync(() =>
+            IsQuarantined
+                ? throw new StateElsewhereException($"it {QuarantineReason}")
+                : _state.QueryAsync(query).AsTask()
+        );
 
     // Unreadable saved state faults this replica only; the silo and its other groups still start.
     private AppliedState Load(long generation, out Exception? damage)
@@ -309,6 +321,7 @@ internal sealed partial class Replica : IReplicaLoop
         }
 
         _handOver.OnTick(_applyBlockedReason, StalledFor, Node.Committed - _applied);
+        HandOverIfQuarantined();
         _appends.StoreCommitWhenQuiet();
         _tasks?.Reads.OnTick();
         _tasks?.Sender.OnTick();
@@ -355,10 +368,7 @@ internal sealed partial class Replica : IReplicaLoop
                 break;
             case ReplicaWorkKind.Read:
                 WakeUp(isLeaderLost: false);
-                Tasks.Reads.Take(
-                    new PendingRead(new ReadId(null, work.Number), work.Data),
-                    _applyBlockedReason is not null
-                );
+                Tasks.Reads.Take(new PendingRead(new ReadId(null, work.Number), work.Data), WhyNotServing is not null);
                 break;
             case ReplicaWorkKind.Written:
                 OnWritten();

@@ -82,6 +82,12 @@ internal sealed class ReplicaContext(
     /// <summary>The term of <see cref="Soft"/>.</summary>
     public long SoftTerm { get; set; }
 
+    /// <summary>The hold of a backup that this replica takes part in, and the term in which it led then.</summary>
+    public HeldTerm? Held { get; set; }
+
+    /// <summary>The backup's mark that was just applied. Later entries wait until it has its view.</summary>
+    public AppliedMark? PassedMark { get; set; }
+
     /// <summary>Which group.</summary>
     public RaftGroupId Group => Settings.Group.Id;
 

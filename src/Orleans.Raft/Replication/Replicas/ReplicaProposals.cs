@@ -53,7 +53,7 @@ internal sealed class ReplicaProposals(
     {
         get
         {
-            if (_gathered.Count == 0)
+            if (_gathered.Count == 0 || context.Held is { Hold.StopsWrites: true })
             {
                 return false;
             }

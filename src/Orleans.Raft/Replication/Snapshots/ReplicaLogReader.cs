@@ -21,7 +21,19 @@ internal sealed class ReplicaLogReader(ILogReader log, ConfState confState, Repl
     public bool TryGetTerm(long index, out long term) => log.TryGetTerm(index, out term);
 
     /// <inheritdoc/>
-    public bool TryRead(long low, long high, long maxBytes, List<Entry> into) => log.TryRead(low, high, maxBytes, into);
+    public bool TryRead(long low, long high, long maxBytes, List<Entry> into)
+    {
+        try
+        {
+            return log.TryRead(low, high, maxBytes, into);
+        }
+        catch (CorruptionException exception)
+        {
+            // The node faults, and keeps only the error's text.
+            replica.Loss = exception.Message;
+            throw;
+        }
+    }
 
     /// <inheritdoc/>
     public bool TryGetSnapshot(out Snapshot snapshot)

@@ -17,6 +17,16 @@ internal sealed class GenerationRows(
     /// <summary>Views that stay open between queries.</summary>
     public OpenViews Views => state.Views;
 
+    /// <summary>Whether each read sees the latest row.</summary>
+    public bool IsLive => view is null;
+
+    /// <summary>Runs a query on rows that are of one moment.</summary>
+    public T AtOneMoment<T>(Func<GenerationRows, T> query)
+    {
+        using var now = view is null ? store.OpenView(generation) : null;
+        return query(now is null ? this : new GenerationRows(store, generation, state, now));
+    }
+
     /// <summary>Opens a view that stays open between queries.</summary>
     /// <exception cref="StateElsewhereException">There are too many, or the replica stops.</exception>
     public QueryView HoldView() => state.Views.Open(generation);

@@ -100,6 +100,19 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
     }
 
     /// <inheritdoc/>
+    public override ComparedRows OpenRows()
+    {
+        if (_machine is not ISnapshotStateMachine saved)
+        {
+            return new(RowForm.None, []);
+        }
+
+        var output = new ArrayBufferWriter<byte>();
+        saved.Snapshot(output);
+        return new(RowForm.Snapshot, [new StateRow([StateKeys.Saved], output.WrittenSpan.ToArray())]);
+    }
+
+    /// <inheritdoc/>
     protected override void Load(IStateView view)
     {
         if (_machine is not ISnapshotStateMachine saved)

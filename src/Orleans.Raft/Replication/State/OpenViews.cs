@@ -11,6 +11,9 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
     /// </summary>
     public const int MaxViews = 8;
 
+    /// <summary>Views of backups at once. They are opened whatever the number of other views is.</summary>
+    public const int MaxMarkedViews = 4;
+
     /// <summary>A view that was not used for so long is closed.</summary>
     public static readonly TimeSpan IdleLimit = TimeSpan.FromMinutes(1);
 
@@ -88,20 +91,55 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
                 );
             }
 
-            if (_reserved + _views.Count == 0)
+            return Add_NeedsGate(Guid.NewGuid(), generation);
+        }
+    }
+
+    /// <summary>Opens the view of a backup, whose id is the mark that the rows stand at.</summary>
+    public void OpenMarked(Guid mark, long generation)
+    {
+        lock (_gate)
+        {
+            if (_isStopped || _views.ContainsKey(mark))
             {
-                Period++;
+                return;
             }
 
-            var view = new QueryView(Guid.NewGuid(), store.OpenView(generation), time);
-            _views.Add(view.Id, view);
-            _timer ??= time.CreateTimer(
-                static views => ((OpenViews)views!).CloseIdle(),
-                this,
-                IdleLimit,
-                IdleLimit / 4
-            );
-            return view;
+            var marked = _views.Values.Where(static view => view.IsMarked).ToArray();
+            var added = Add_NeedsGate(mark, generation);
+            (added.IsMarked, added.MayPause) = (true, true);
+            if (marked.Length >= MaxMarkedViews)
+            {
+                // Views of failed attempts and of replayed marks have no reader.
+                var oldest = marked.MinBy(static view => (view.HasReader, view.Index))!;
+                _views.Remove(oldest.Id);
+                oldest.Dispose();
+            }
+        }
+    }
+
+    /// <summary>Counts as a use of a view; false if it is not open.</summary>
+    public bool TryRenew(Guid id)
+    {
+        lock (_gate)
+        {
+            if (!_views.TryGetValue(id, out var view))
+            {
+                return false;
+            }
+
+            view.Touch();
+            view.HasReader = true;
+            return true;
+        }
+    }
+
+    /// <summary>Whether a view is open.</summary>
+    public bool Contains(Guid id)
+    {
+        lock (_gate)
+        {
+            return _views.ContainsKey(id);
         }
     }
 
@@ -139,6 +177,19 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
 
         Emptied = null;
         CloseAll();
+    }
+
+    private QueryView Add_NeedsGate(Guid id, long generation)
+    {
+        if (_reserved + _views.Count == 0)
+        {
+            Period++;
+        }
+
+        var view = new QueryView(id, store.OpenView(generation), time);
+        _views.Add(id, view);
+        _timer ??= time.CreateTimer(static views => ((OpenViews)views!).CloseIdle(), this, IdleLimit, IdleLimit / 4);
+        return view;
     }
 
     private static bool IsAbandoned(QueryView view) => view.HasReader && !view.MayPause && view.IdleFor >= BetweenPages;
@@ -214,6 +265,9 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
     /// <summary>Up to which entry it shows everything, and nothing beyond.</summary>
     public long Index { get; } = view.Applied.Position.Index;
 
+    /// <summary>True for the view of a backup, which all replicas have under the same id.</summary>
+    public bool IsMarked { get; set; }
+
     /// <summary>True once a page was read, which tells a reader the id.</summary>
     public bool HasReader { get; set; }
 
@@ -225,6 +279,18 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
 
     /// <summary>Notes a use.</summary>
     public void Touch() => Volatile.Write(ref _usedAt, time.GetTimestamp());
+
+    /// <summary>The value of a user row, or null.</summary>
+    /// <exception cref="StateElsewhereException">It was closed meanwhile.</exception>
+    public byte[]? Get(ReadOnlySpan<byte> key)
+    {
+        lock (_gate)
+        {
+            return _isClosed
+                ? throw new StateElsewhereException($"view {Id} is not open any more")
+                : view.Get(StateKeys.OfUser(key));
+        }
+    }
 
     /// <summary>Reads user rows from a key on for as long as they are wanted.</summary>
     /// <exception cref="StateElsewhereException">It was closed meanwhile.</exception>

@@ -11,14 +11,39 @@ internal sealed class StateMarks
 {
     // Marks whose checksum was not requested yet.
     private const int MaxChecksums = 64;
+    private const int ExpectedVersion = 7;
 
     private readonly ConcurrentDictionary<Guid, TaskCompletionSource<StateChecksum>> _checksums = new();
+    private volatile Expectation? _expected;
+
+    /// <summary>
+    /// A mark at which only replicas stop that were told to <see cref="Expect"/> it, so a log that is replayed causes no
+    /// work. Its UUID version distinguishes it from the marks of checksums.
+    /// </summary>
+    public static Guid NewExpectedMark() => Guid.CreateVersion7();
+
+    /// <summary>
+    /// Passes the state at a mark, and the mark's index, to <paramref name="take"/>, which runs on the replica's scheduler.
+    /// Replaces an earlier expectation. May be called from any thread.
+    /// </summary>
+    public void Expect(Guid mark, Action<ReplicaState, long> take) => _expected = new(mark, take);
 
     /// <summary>The checksum at a mark, when the replica has passed it. May be called from any thread.</summary>
     public Task<StateChecksum> GetAsync(Guid mark) => Of(mark).Task;
 
     /// <summary>Takes the checksum of a state that stands at a mark.</summary>
-    public void Take(Guid mark, ReplicaState state, long index) => _ = FinishAsync(Of(mark), state, index);
+    public void Take(Guid mark, ReplicaState state, long index)
+    {
+        if (mark.Version != ExpectedVersion)
+        {
+            _ = FinishAsync(Of(mark), state, index);
+        }
+        else if (_expected is { } expected && expected.Mark == mark)
+        {
+            Interlocked.CompareExchange(ref _expected, null, expected);
+            expected.Take(state, index);
+        }
+    }
 
     private TaskCompletionSource<StateChecksum> Of(Guid mark)
     {
@@ -47,6 +72,8 @@ internal sealed class StateMarks
             checksum.TrySetException(exception);
         }
     }
+
+    private sealed record Expectation(Guid Mark, Action<ReplicaState, long> Take);
 }
 
 /// <summary>Checksum of a replica's state.</summary>

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Replication;
 /// State as rows: rows, sessions, configuration and position change in one batch (docs/safety.md#verdicts,
 /// #applied-index, #overlay).
 /// </summary>
-internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGeneration
+internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGeneration
 {
     // Longer keys are put together on the heap.
     private const int ShortKey = 256;
@@ -22,6 +22,9 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     private volatile ReplicaPlace _place;
     private volatile bool _isStopped;
     private OpenViews? _views;
+
+    // There only while a reader waits for the rows to change.
+    private volatile TaskCompletionSource? _change;
 
     // Made by the first change; it belongs to the store while a commit is under way.
     private StateBatch? _batch;
@@ -59,6 +62,19 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
             }
 
             return _views;
+        }
+    }
+
+    /// <summary>The rows as they are applied, for any thread; null once the replica has stopped.</summary>
+    public GenerationRows? Rows => _isStopped ? null : _place.Rows;
+
+    /// <summary>Completes when further commands have become visible in <see cref="Rows"/>; from any thread.</summary>
+    public Task NextChange
+    {
+        get
+        {
+            var own = _change ?? new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            return (Interlocked.CompareExchange(ref _change, own, null) ?? own).Task;
         }
     }
 
@@ -145,6 +161,15 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
         return new ValueTask(_committing);
     }
 
+    /// <summary>What was committed last is visible now.</summary>
+    public void OnVisible()
+    {
+        if (_change is not null)
+        {
+            Interlocked.Exchange(ref _change, null)?.TrySetResult();
+        }
+    }
+
     /// <inheritdoc/>
     public override void Shrink()
     {
@@ -174,26 +199,27 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     /// <inheritdoc/>
     public override Task<byte[]?> HashAsync()
     {
-        var view = Store.OpenView(Generation);
+        var rows = OpenRows();
         return Task.Run<byte[]?>(() =>
         {
-            using (view)
+            using (rows)
             {
                 using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-                foreach (var row in view.Scan(ReadOnlyMemory<byte>.Empty, new[] { StateKeys.Local }))
+                foreach (var row in rows.Rows)
                 {
-                    SnapshotInstall.Hash(
-                        hash,
-                        row.Key,
-                        _projected is not null && row.Key[0] == StateKeys.User
-                            ? _projected.FactsOf(row.Key[1..], row.Value)
-                            : row.Value
-                    );
+                    SnapshotInstall.Hash(hash, row.Key, row.Value);
                 }
 
                 return hash.GetHashAndReset();
             }
         });
+    }
+
+    /// <inheritdoc/>
+    public override ComparedRows OpenRows()
+    {
+        var view = Store.OpenView(Generation);
+        return new(_projected is null ? RowForm.Stored : RowForm.WithoutPayloads, ScanCompared(view), view);
     }
 
     /// <inheritdoc/>
@@ -231,6 +257,39 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     }
 
     /// <inheritdoc/>
+    void IScannedRows.Delete(ReadOnlySpan<byte> key, int valueBytes)
+    {
+        Batch.Delete(StateKeys.OfUser(key));
+        Batch.FreedBytes += valueBytes;
+    }
+
+    /// <inheritdoc/>
+    List<StateRow> IScannedRows.Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int maxRows, long maxBytes)
+    {
+        var rows = new List<StateRow>();
+        try
+        {
+            using var view = Store.OpenView(Generation);
+            foreach (var row in BatchScan.Merge(view, Batch, StateKeys.OfUser(from.Span), StateKeys.OfUser(to.Span)))
+            {
+                rows.Add(new StateRow(row.Key[1..], row.Value));
+                maxBytes -= row.Value.Length;
+                if (rows.Count >= maxRows || maxBytes <= 0)
+                {
+                    break;
+                }
+            }
+        }
+        catch (IOException exception)
+        {
+            _unreadable = exception;
+            throw;
+        }
+
+        return rows;
+    }
+
+    /// <inheritdoc/>
     protected override void OnGeneration()
     {
         _batch = null;
@@ -242,6 +301,27 @@ internal sealed class StoredReplicaState : ReplicaState, IStateRows, IRowsOfGene
     protected override void Load(IStateView view)
     {
         Sessions.Read(view);
+    }
+
+    private IEnumerable<StateRow> ScanCompared(IStateView view)
+    {
+        foreach (var row in view.Scan(ReadOnlyMemory<byte>.Empty, new[] { StateKeys.Local }))
+        {
+            yield return _projected is not null && row.Key[0] == StateKeys.User ? FactsOf(_projected, row) : row;
+        }
+    }
+
+    private static StateRow FactsOf(IProjectedStateMachine projected, StateRow row)
+    {
+        try
+        {
+            return row with { Value = projected.FactsOf(row.Key[1..], row.Value) };
+        }
+        catch (Exception)
+        {
+            // A row that can't be decoded is compared as it is, and so differs from the intact ones.
+            return row;
+        }
     }
 
     private ValueTask<ReadOnlyMemory<byte>> QueryAsideAsync(ColdRows cold, QueryReach reach, ReadOnlyMemory<byte> query)

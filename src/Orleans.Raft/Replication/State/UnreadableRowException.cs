@@ -8,8 +8,8 @@ namespace Orleans.Raft.Replication;
 internal sealed class UnreadableRowException(IOException cause)
     : IOException(
         "the state on this silo's disk is damaged or can't be read. The command and the state machine are not at "
-            + "fault, and the group's other replicas are not affected. Check the disk, then start this silo "
-            + "with an empty data directory: the damaged file also holds rows of other replicas. If the group has no "
-            + "other replica, restore a backup.",
+            + "fault, and the group's other replicas are not affected. Check the disk. Unless the autopilot repairs "
+            + "the silo, start it with an empty data directory: the damaged file also holds rows of other replicas. "
+            + "If the group has no other replica, restore a backup.",
         cause
     );

@@ -12,6 +12,9 @@ internal struct CommandBatch(List<Command> commands)
     /// <summary>Set where the entry registers a session instead.</summary>
     public SessionRegistration? Registration { get; set; }
 
+    /// <summary>Set where the entry is the mark of a backup instead.</summary>
+    public Guid BackupMark { get; set; }
+
     /// <summary>Set where the entry is a mark for checksums instead.</summary>
     public Guid Mark { get; set; }
 }

@@ -25,6 +25,7 @@ internal static class CommandCodec
     private const int CommandsField = 2;
     private const int RegistrationField = 3;
     private const int MarkField = 4;
+    private const int BackupMarkField = 50;
 
     /// <summary>Encoded length of a command within a batch: what limits an entry's size.</summary>
     public static int Size(in Command command) => WireWriter.BytesFieldSize(WireWriter.Size(command, WriteCommand));
@@ -51,6 +52,10 @@ internal static class CommandCodec
     /// </summary>
     public static byte[] EncodeMark(Guid mark) =>
         new Schema.CommandBatch { Format = FirstFormat, Mark = mark.ToBytes() }.ToByteArray();
+
+    /// <summary>Encodes the mark of a backup. To binaries that don't know it, it is an entry without commands.</summary>
+    public static byte[] EncodeBackupMark(Guid mark) =>
+        new Schema.CommandBatch { Format = FirstFormat, BackupMark = mark.ToBytes() }.ToByteArray();
 
     /// <summary>
     /// Reads all data of an entry at once, so that no entry is applied in part. Leaders call it before they propose,
@@ -85,6 +90,9 @@ internal static class CommandCodec
                         reader.Bytes(),
                         static read => new(read.Nonce.ToIdentity(), read.Silo)
                     );
+                    break;
+                case BackupMarkField:
+                    batch.BackupMark = reader.Identity();
                     break;
                 case MarkField:
                     batch.Mark = reader.Identity();

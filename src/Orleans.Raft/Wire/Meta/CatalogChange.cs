@@ -20,13 +20,20 @@ internal abstract record CatalogStep
     private CatalogStep() { }
 
     /// <summary>The feature level from which on the step may be applied.</summary>
-    public int Level =>
+    public virtual int Level =>
         this is Declare or Create or Move or Admit or Retire or Forget or Recover or SetControlFactor
             ? FeatureLevels.Holders
             : FeatureLevels.Autopilot;
 
     /// <summary>Notes what a silo's configuration says about holding replicas, if the process is still its own.</summary>
     internal sealed record Declare(string Silo, Guid Process, HolderClaim Claim) : CatalogStep;
+
+    /// <summary>Sets <see cref="Catalog.BackupNotes"/>.</summary>
+    internal sealed record SetBackupNotes(string Notes) : CatalogStep
+    {
+        /// <inheritdoc/>
+        public override int Level => FeatureLevels.Backups;
+    }
 
     /// <summary>Creates a family on exactly the silos that it lists.</summary>
     internal sealed record Create(CatalogFamily Family) : CatalogStep;
@@ -60,6 +67,27 @@ internal abstract record CatalogStep
 
     /// <summary>Sets <see cref="GroupPlacement.IsPinned"/>.</summary>
     internal sealed record Pin(RaftGroupId Group, bool IsPinned) : CatalogStep;
+
+    /// <summary>Records a group's audit in place of its last one.</summary>
+    internal sealed record SetAudit(GroupAudit Audit) : CatalogStep
+    {
+        /// <inheritdoc/>
+        public override int Level => FeatureLevels.Audits;
+    }
+
+    /// <summary>Appends to a family's splits, which adds a group.</summary>
+    internal sealed record Split(string Family, GroupSplit Added) : CatalogStep
+    {
+        /// <inheritdoc/>
+        public override int Level => FeatureLevels.Splits;
+    }
+
+    /// <summary>Notes that the split that made a group is done.</summary>
+    internal sealed record EndSplit(RaftGroupId Target) : CatalogStep
+    {
+        /// <inheritdoc/>
+        public override int Level => FeatureLevels.Splits;
+    }
 
     /// <summary>Lets a leaving replica stay (docs/safety.md#autopilot).</summary>
     internal sealed record Keep(RaftGroupId Group, ReplicaId Replica) : CatalogStep;

@@ -66,6 +66,7 @@ internal static partial class MetaCodec
                     Claim = (uint)declare.Claim,
                 },
             },
+            CatalogStep.SetBackupNotes set => new() { BackupNotes = set.Notes },
             CatalogStep.Create create => new() { Create = ToSchema(create.Family) },
             CatalogStep.Move move => new() { Move = ToSchema(move.Change) },
             CatalogStep.Admit admit => new() { Admit = admit.Silo },
@@ -89,6 +90,12 @@ internal static partial class MetaCodec
             {
                 Dead = new() { Silo = set.Silo, IsDead = set.IsDead },
             },
+            CatalogStep.SetAudit set => new() { Audit = ToSchema(set.Audit) },
+            CatalogStep.Split add => new()
+            {
+                Split = new() { Family = add.Family, Split = ToSchema(add.Added) },
+            },
+            CatalogStep.EndSplit end => new() { EndSplit = end.Target.ToString() },
             CatalogStep.SetTarget set => new() { Target = ToSchema(set.Target) },
             CatalogStep.Pin pin => new()
             {
@@ -110,6 +117,7 @@ internal static partial class MetaCodec
                 read.Declare.Process.ToIdentity(),
                 ToClaim(read.Declare.Claim)
             ),
+            Schema.CatalogStep.StepOneofCase.BackupNotes => new CatalogStep.SetBackupNotes(read.BackupNotes),
             Schema.CatalogStep.StepOneofCase.Create => new CatalogStep.Create(ToValue(read.Create)),
             Schema.CatalogStep.StepOneofCase.Move => new CatalogStep.Move(ToValue(read.Move)),
             Schema.CatalogStep.StepOneofCase.Admit => new CatalogStep.Admit(read.Admit),
@@ -125,6 +133,12 @@ internal static partial class MetaCodec
             ),
             Schema.CatalogStep.StepOneofCase.Locate => new CatalogStep.Locate(read.Locate.Silo, read.Locate.Zone),
             Schema.CatalogStep.StepOneofCase.Dead => new CatalogStep.SetDead(read.Dead.Silo, read.Dead.IsDead),
+            Schema.CatalogStep.StepOneofCase.Audit => new CatalogStep.SetAudit(ToValue(read.Audit)),
+            Schema.CatalogStep.StepOneofCase.Split => new CatalogStep.Split(
+                read.Split.Family,
+                ToValue(read.Split.Split ?? new())
+            ),
+            Schema.CatalogStep.StepOneofCase.EndSplit => new CatalogStep.EndSplit(ToGroup(read.EndSplit)),
             Schema.CatalogStep.StepOneofCase.Target => new CatalogStep.SetTarget(ToValue(read.Target)),
             Schema.CatalogStep.StepOneofCase.Pin => new CatalogStep.Pin(ToGroup(read.Pin.Group), read.Pin.IsPinned),
             Schema.CatalogStep.StepOneofCase.Keep => new CatalogStep.Keep(

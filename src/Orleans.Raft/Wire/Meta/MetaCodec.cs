@@ -19,6 +19,7 @@ internal static partial class MetaCodec
         {
             Cluster = value.Cluster.ToBytes(),
             Version = (ulong)value.Version,
+            BackupNotes = value.BackupNotes,
             Silos = { value.Silos.Select(ToSchema) },
             Families = { value.Families.Select(ToSchema) },
             Placements =
@@ -27,27 +28,10 @@ internal static partial class MetaCodec
             },
             FeatureLevel = (uint)value.FeatureLevel,
             Skipped = { value.Skipped.Select(ToSchema) },
+            Audits = { value.Audits.Values.OrderBy(audit => audit.Group, RaftGroupId.Order).Select(ToSchema) },
             ControlFactor = (uint)value.ControlFactor,
             Targets = { value.Targets.Select(ToSchema) },
             Events = { value.Events.Select(ToSchema) },
-        }.ToByteArray();
-
-    /// <summary>Encodes a command.</summary>
-    public static byte[] Encode(MetaCommand value) =>
-        new Schema.MetaCommand
-        {
-            Create = value.Create is null ? null : ToSchema(value.Create),
-            Announce = value.Announce is null ? null : ToSchema(value.Announce),
-            Former = value.Former.ToBytes(),
-            Changes = { value.Changes.Select(ToSchema) },
-            Retire = value.Retire,
-            Admit = value.Admit,
-            Left = value.Left.IsDefault ? "" : value.Left.ToString(),
-            LeftReplica = ToSchema(value.LeftReplica),
-            Skip = value.Skip is null ? null : ToSchema(value.Skip),
-            SkipAgreed = ToSchema(value.SkipAgreed),
-            SkipRefused = ToSchema(value.SkipRefused),
-            IsGone = value.IsGone,
         }.ToByteArray();
 
     /// <summary>Encodes a silo's own record.</summary>
@@ -61,6 +45,7 @@ internal static partial class MetaCodec
             IsRecovering = value.IsRecovering,
             Introduced = (ulong)(value.Introduced + 1 ?? 0),
             Copies = value.Copies.ToSchema(),
+            Damaged = ToSchema(value.Damaged),
         }.ToByteArray();
 
     /// <summary>Encodes what is kept beside a group's log.</summary>
@@ -72,6 +57,7 @@ internal static partial class MetaCodec
             Members = { value.Members.Select(ToSchema) },
             Skipped = { value.Skipped.Select(ToSchema) },
             RecoveredAt = (ulong)value.RecoveredAt,
+            Damaged = ToSchema(value.Damaged),
         }.ToByteArray();
 
     /// <summary>Reads a genesis.</summary>
@@ -83,11 +69,6 @@ internal static partial class MetaCodec
     /// <exception cref="WireFormatException">The bytes are malformed.</exception>
     public static Catalog ReadCatalog(ReadOnlyMemory<byte> input) =>
         SchemaBytes.Read<Schema.Catalog, Catalog>(input, ToValue);
-
-    /// <summary>Reads a command.</summary>
-    /// <exception cref="WireFormatException">The bytes are malformed.</exception>
-    public static MetaCommand ReadCommand(ReadOnlyMemory<byte> input) =>
-        SchemaBytes.Read<Schema.MetaCommand, MetaCommand>(input, ToValue);
 
     /// <summary>Reads a silo's own record.</summary>
     /// <exception cref="WireFormatException">The bytes are malformed.</exception>
@@ -102,18 +83,22 @@ internal static partial class MetaCodec
                 IsRecovering = read.IsRecovering,
                 Introduced = read.Introduced == 0 ? null : read.Introduced.ToNumber() - 1,
                 Copies = CopyNotes.Of(read.Copies),
+                Damaged = ToReplica(read.Damaged),
             });
 
     /// <summary>Reads what is kept beside a group's log.</summary>
     /// <exception cref="WireFormatException">The bytes are malformed.</exception>
     public static GroupRecord ReadGroupRecord(ReadOnlyMemory<byte> input) =>
-        SchemaBytes.Read<Schema.GroupRecord, GroupRecord>(input, static read =>
-            new(ToValue(read.Family ?? new()), ToReplica(read.Replica), [.. read.Members.Select(ToValue)])
+        SchemaBytes.Read<Schema.GroupRecord, GroupRecord>(input, static read => new(
+                ToValue(read.Family ?? new()),
+                ToReplica(read.Replica),
+                [.. read.Members.Select(ToValue)]
+            )
             {
                 Skipped = [.. read.Skipped.Select(ToValue)],
                 RecoveredAt = read.RecoveredAt.ToNumber(),
-            }
-        );
+                Damaged = ToReplica(read.Damaged),
+            });
 
     private static Schema.Genesis ToSchema(Genesis value) =>
         new()
@@ -147,27 +132,14 @@ internal static partial class MetaCodec
         )
         {
             FeatureLevel = read.FeatureLevel.ToCount(),
+            BackupNotes = read.BackupNotes,
             Skipped = [.. read.Skipped.Select(ToValue)],
+            Audits = ImmutableDictionary<RaftGroupId, GroupAudit>.Empty.SetItems(
+                read.Audits.Select(ToValue).Select(audit => KeyValuePair.Create(audit.Group, audit))
+            ),
             ControlFactor = read.ControlFactor.ToCount(),
             Targets = [.. read.Targets.Select(ToValue)],
             Events = [.. read.Events.Select(ToValue)],
-        };
-
-    private static MetaCommand ToValue(Schema.MetaCommand read) =>
-        new()
-        {
-            Create = read.Create is null ? null : ToValue(read.Create),
-            Announce = read.Announce is null ? null : ToValue(read.Announce),
-            Former = read.Former.ToIdentity(),
-            Changes = [.. read.Changes.Select(ToValue)],
-            Retire = read.Retire,
-            Admit = read.Admit,
-            Left = read.Left.Length == 0 ? default : ToGroup(read.Left),
-            LeftReplica = ToReplica(read.LeftReplica),
-            Skip = read.Skip is null ? null : ToValue(read.Skip),
-            SkipAgreed = ToReplica(read.SkipAgreed),
-            SkipRefused = ToReplica(read.SkipRefused),
-            IsGone = read.IsGone,
         };
 
     private static Schema.SiloBinding ToSchema(SiloBinding value) =>
@@ -214,6 +186,7 @@ internal static partial class MetaCodec
             Incarnation = (ulong)value.Incarnation,
             Silos = { value.Silos },
             SlotRule = (uint)value.SlotRule,
+            Splits = { value.Splits.Select(ToSchema) },
         };
 
     private static CatalogFamily ToValue(Schema.CatalogFamily read) =>
@@ -226,6 +199,7 @@ internal static partial class MetaCodec
         )
         {
             SlotRule = (SlotRule)read.SlotRule.ToCount(),
+            Splits = read.Splits.Count == 0 ? [] : [.. read.Splits.Select(ToValue)],
         };
 
     private static Schema.PlacedReplica ToSchema(PlacedReplica value) =>

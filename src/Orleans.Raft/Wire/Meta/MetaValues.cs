@@ -60,14 +60,14 @@ internal sealed record Genesis(Guid Incarnation, ImmutableArray<SiloBinding> Sil
     public int FeatureLevel { get; init; }
 }
 
-/// <summary>A family of groups as it was created.</summary>
+/// <summary>A family of groups as it was created, and its splits since.</summary>
 /// <param name="Name">Its name.</param>
-/// <param name="Groups">Number of groups.</param>
+/// <param name="Groups">Number of groups at its creation.</param>
 /// <param name="ReplicationFactor">Replicas of each.</param>
 /// <param name="Incarnation">Incarnation of its groups: the index of the meta group's entry that created it.</param>
 /// <param name="Silos">Silos over which the groups' first replicas are spread in turn. A silo's position in the list,
 /// counted from 1, is its replica number in all these groups.</param>
-internal sealed record CatalogFamily(
+internal sealed partial record CatalogFamily(
     string Name,
     int Groups,
     int ReplicationFactor,
@@ -77,6 +77,9 @@ internal sealed record CatalogFamily(
 {
     /// <summary>How slots follow from grains, in families of grain states.</summary>
     public SlotRule SlotRule { get; init; }
+
+    /// <summary>Its splits, the oldest first. Each has added one group.</summary>
+    public ImmutableArray<GroupSplit> Splits { get; init; } = [];
 }
 
 /// <summary>A replica as the meta group has placed it.</summary>
@@ -139,6 +142,9 @@ internal sealed record Catalog(
     /// </summary>
     public int FeatureLevel { get; init; }
 
+    /// <summary>What the silos' backup services share. The control group only stores it.</summary>
+    public string BackupNotes { get; init; } = "";
+
     /// <summary>Commands that groups skip, and requests to skip that are not decided yet.</summary>
     public ImmutableArray<SkippedCommand> Skipped { get; init; } = [];
 
@@ -150,6 +156,10 @@ internal sealed record Catalog(
 
     /// <summary>The last steps of the planner and of operators, the oldest first.</summary>
     public ImmutableArray<PlanEvent> Events { get; init; } = [];
+
+    /// <summary>The last audit of each group that has had one.</summary>
+    public ImmutableDictionary<RaftGroupId, GroupAudit> Audits { get; init; } =
+        ImmutableDictionary<RaftGroupId, GroupAudit>.Empty;
 
     /// <summary>A family's replication factor; null while it is the one with which it was created.</summary>
     public FamilyTarget? TargetOf(string family) => Targets.FirstOrDefault(target => target.Family == family);
@@ -194,63 +204,10 @@ internal sealed record SkippedCommand(RaftGroupId Group, long Index, int Offset)
 /// <param name="Leave">Silos whose replica goes.</param>
 internal sealed record PlacementChange(RaftGroupId Group, ImmutableArray<string> Add, ImmutableArray<string> Leave);
 
-/// <summary>
-/// A command of the meta group that all releases know. The parts that are set say what it does. Logs are replayed, so
-/// its verdicts never change and it gets no new parts: new rules are steps of a <see cref="CatalogChange"/>.
-/// </summary>
-internal sealed record MetaCommand
-{
-    /// <summary>
-    /// Creates a family, unless one of that name exists. The state machine sets its incarnation and silos.
-    /// </summary>
-    public CatalogFamily? Create { get; init; }
-
-    /// <summary>A silo reports its store and opening. A new name is thereby bound to the store.</summary>
-    public SiloBinding? Announce { get; init; }
-
-    /// <summary>
-    /// The store that <see cref="Announce"/> replaces, if it is still the one that is bound
-    /// (docs/safety.md#replacement).
-    /// </summary>
-    public Guid Former { get; init; }
-
-    /// <summary>Moves replicas: all of it, or nothing where one of the changes is impossible.</summary>
-    public ImmutableArray<PlacementChange> Changes { get; init; } = [];
-
-    /// <summary>A silo that is retired with the changes; empty for none.</summary>
-    public string Retire { get; init; } = "";
-
-    /// <summary>
-    /// With <see cref="Retire"/>: the silo is retired only because it is gone. With <see cref="Admit"/>: the silo is
-    /// admitted only if it was retired for that reason.
-    /// </summary>
-    public bool IsGone { get; init; }
-
-    /// <summary>A silo that is in service again with the changes; empty for none.</summary>
-    public string Admit { get; init; } = "";
-
-    /// <summary>A group whose configuration no longer contains one of its leaving replicas.</summary>
-    public RaftGroupId Left { get; init; }
-
-    /// <summary>That replica.</summary>
-    public ReplicaId LeftReplica { get; init; }
-
-    /// <summary>
-    /// A command to skip: a request, or with <see cref="SkipAgreed"/> or <see cref="SkipRefused"/> an answer.
-    /// </summary>
-    public SkippedCommand? Skip { get; init; }
-
-    /// <summary>A replica that will not apply it.</summary>
-    public ReplicaId SkipAgreed { get; init; }
-
-    /// <summary>A replica that has applied it.</summary>
-    public ReplicaId SkipRefused { get; init; }
-}
-
 /// <summary>What a silo keeps beside the meta group's log.</summary>
 /// <param name="Genesis">The bootstrap of the cluster.</param>
-/// <param name="CreatedFamilies">Families whose first replicas the silo has created. A missing log of such a replica
-/// was lost, and must not be created again.</param>
+/// <param name="CreatedFamilies">Families, and groups made by splits, whose first replicas the silo has created. A
+/// missing log of such a replica was lost, and must not be created again.</param>
 /// <param name="Replica">Its replica of the meta group; none if it holds none.</param>
 /// <param name="Members">Replicas of the meta group as last known.</param>
 internal sealed record MetaRecord(
@@ -272,10 +229,13 @@ internal sealed record MetaRecord(
 
     /// <summary>What is noted about restored copies, of this directory and of others.</summary>
     public CopyNotes Copies { get; init; } = CopyNotes.None;
+
+    /// <summary>The silo's replica while it is in quarantine; else none, or an earlier replica.</summary>
+    public ReplicaId Damaged { get; init; }
 }
 
 /// <summary>What a silo keeps beside a group's log.</summary>
-/// <param name="Family">The family as it was created.</param>
+/// <param name="Family">The family as it was when this was written.</param>
 /// <param name="Replica">The silo's replica.</param>
 /// <param name="Members">Replicas of the group as last known.</param>
 internal sealed record GroupRecord(CatalogFamily Family, ReplicaId Replica, ImmutableArray<PlacedReplica> Members)
@@ -285,4 +245,7 @@ internal sealed record GroupRecord(CatalogFamily Family, ReplicaId Replica, Immu
 
     /// <summary>The <see cref="GroupPlacement.RecoveredAt"/> that this replica's log is in accord with.</summary>
     public long RecoveredAt { get; init; }
+
+    /// <summary>The silo's replica while it is in quarantine; else none, or an earlier replica.</summary>
+    public ReplicaId Damaged { get; init; }
 }

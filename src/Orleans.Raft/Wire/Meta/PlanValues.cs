@@ -56,6 +56,18 @@ internal enum StepKind
 
     /// <summary>A replica moves to a silo that has fewer.</summary>
     Balance = 12,
+
+    /// <summary>A replica or a data directory was found damaged.</summary>
+    Damage = 40,
+
+    /// <summary>A damaged replica is replaced.</summary>
+    Rebuild = 41,
+
+    /// <summary>A group's replicas differ, and no majority agrees.</summary>
+    Dispute = 42,
+
+    /// <summary>A group is split, or its split is complete.</summary>
+    Split = 70,
 }
 
 /// <summary>A step as operators see it, and as the catalog's list of events keeps it.</summary>

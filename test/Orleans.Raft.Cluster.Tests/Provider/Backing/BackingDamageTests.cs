@@ -4,6 +4,7 @@ using Orleans.Hosting;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Runtime;
 using Orleans.Storage;

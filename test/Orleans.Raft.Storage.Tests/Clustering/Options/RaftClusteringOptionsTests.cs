@@ -15,8 +15,10 @@ public sealed class RaftClusteringOptionsTests
     public static TheoryData<string, Action<RaftClusteringOptions>, string> Wrong =>
         new()
         {
-            { "Voters", static options => options.Voters.Clear(), "found 0 voters; expected one, three or five" },
-            { "Voters", static options => options.Voters.Remove("s3"), "found 2 voters; expected one, three or five" },
+            { "Voters", static options => options.Voters.Clear(), "found 0 voters; expected one to nine" },
+            { "Voters", static options => options.Voters = Many(10), "found 10 voters; expected one to nine" },
+            { "VoterCount", static options => options.VoterCount = 2, "found 2 with 3 silos in Voters; expected 1, 3" },
+            { "VoterCount", static options => options.VoterCount = 5, "found 5 with 3 silos in Voters; expected 1, 3" },
             {
                 "Voters",
                 static options => options.Voters["s1"] = "nowhere",
@@ -172,6 +174,19 @@ public sealed class RaftClusteringOptionsTests
         Assert.Contains("s1", settings.Voters.Keys);
     }
 
+    [Theory]
+    [InlineData(1, null, 1)]
+    [InlineData(2, null, 1)]
+    [InlineData(4, null, 3)]
+    [InlineData(9, null, 5)]
+    [InlineData(9, 3, 3)]
+    public void As_many_vote_as_the_list_allows_unless_a_count_is_set(int listed, int? count, int expected)
+    {
+        var options = new RaftClusteringOptions { Voters = Many(listed), VoterCount = count };
+        new RaftClusteringOptionsValidator(options, "s1", isSilo: true).ValidateConfiguration();
+        Assert.Equal(expected, VoterList.Of(options).Count);
+    }
+
     [Fact]
     public void A_silo_needs_a_name_and_a_client_does_not()
     {
@@ -203,7 +218,7 @@ public sealed class RaftClusteringOptionsTests
     {
         var options = Valid();
         (options.Voters["s1"], options.BindAddress) = (own, bind);
-        Assert.Equal(expected, VoterOf(options)!.Listen.ToString());
+        Assert.Equal(expected, VoterOf(options)!.Listen!.ToString());
     }
 
     [Theory]
@@ -271,6 +286,9 @@ public sealed class RaftClusteringOptionsTests
         await using var node = new ClusteringNode(settings, opener: null, TimeProvider.System, new LogLines());
         Assert.Contains("name=host:port", node.DescribeWaiting(), StringComparison.Ordinal);
     }
+
+    private static Dictionary<string, string> Many(int voters) =>
+        Enumerable.Range(1, voters).ToDictionary(static i => $"s{i}", static i => $"a:{i}");
 
     private static RaftClusteringOptions Read(string voters)
     {

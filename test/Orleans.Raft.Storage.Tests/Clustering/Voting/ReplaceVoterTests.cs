@@ -92,10 +92,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Stores.Hold(others[1], gate.Task);
         var last = silo.Record.Log.Reader.LastIndex;
         var binding = new SiloBinding(default, lost, newcomer.Store, newcomer.OpenCounter, newcomer.Process);
-        var introducing = silo.Control.TryProposeAsync(
-            new MetaCommand { Announce = binding, Former = former },
-            _limit.Token
-        );
+        var introducing = silo.Control.TryProposeAsync(new MetaCommand.Announce(binding, former), _limit.Token);
         await Until.TrueAsync(() => silo.Record.Log.Reader.LastIndex > last, "the introduction is proposed");
         var replacing = ReplaceAsync(leader, lost, lost);
         await Until.TrueAsync(() => silo.Record.Log.Reader.LastIndex > last + 1, "the replacement is proposed");
@@ -246,13 +243,10 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         await _cluster.StartAsync("s1", Known("s1", "s2", "s3"));
         await Until.TrueAsync(
             async () =>
-                (await CheckAsync(_cluster["s1"])).Description!.Contains(
-                    "To let it replace one",
-                    StringComparison.Ordinal
-                ),
+                (await CheckAsync(_cluster["s1"])).Description!.Contains("is a spare", StringComparison.Ordinal),
             "it says that it has no vote any more"
         );
-        Assert.Equal(HealthStatus.Degraded, (await CheckAsync(_cluster["s1"])).Status);
+        Assert.Equal(HealthStatus.Healthy, (await CheckAsync(_cluster["s1"])).Status);
 
         // Configured with the old voter alone, which asks the others.
         var client = await _cluster.ClientAsync(voters: Known("s1"));
@@ -289,10 +283,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Add("s4");
         _cluster.Add("s5");
         await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
-        await Until.TrueAsync(
-            () => _cluster["s4"].Voter!.Trouble.Contains("not one of the current voters", StringComparison.Ordinal),
-            "s4 has introduced itself"
-        );
+        await Until.TrueAsync(() => _cluster["s4"].Voter!.IsSpare, "s4 has introduced itself");
         _cluster.Stores.Hang("s4");
         var replacing = ReplaceAsync("s3", "s1", "s4");
         await _cluster.SeesAsync("s3", static view => view.Voters.Count == 4, "s4 has a place");

@@ -58,14 +58,9 @@ public sealed class LocalGroupsJsonContract(ITestOutputHelper output) : LocalGro
     }
 }
 
-/// <summary>In a family as this release creates it, and with slots that have moved to other groups.</summary>
-public sealed class LocalGroupsMovedContract(ITestOutputHelper output) : LocalGroupsContract(output)
+/// <summary>In a family as this release creates it.</summary>
+public sealed class LocalGroupsByGrainContract(ITestOutputHelper output) : LocalGroupsContract(output)
 {
     private protected override FakeRaftGroups Groups { get; } =
-        new()
-        {
-            FeatureLevel = FeatureLevels.SlotsOfGrains,
-            SlotRule = SlotRule.Grain,
-            Birth = static index => LocalGroup.BirthOf((index + 1) % 16, 16),
-        };
+        new() { FeatureLevel = FeatureLevels.SlotsOfGrains, SlotRule = SlotRule.Grain };
 }

@@ -1,6 +1,7 @@
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Reminders;
+using Orleans.Raft.Storage.Rows;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Provider;
@@ -26,10 +27,10 @@ public sealed class UnreadablePageTests : IStateStore, IStateView
     public void A_first_page_that_fails_leaves_no_view_open(bool areReminders)
     {
         IStoredStateMachine machine = areReminders
-            ? new ReminderStateMachine(LocalGroup.Single)
+            ? new SlotMachine(LocalGroup.Single, new ReminderMachine())
             : new GrainStateMachine(LocalGroup.Single);
         var query = areReminders
-            ? new ReminderQuery(KeyRange.Of(0, 0), PageBytes: 1000, IsExport: true).Encode()
+            ? new RowQuery(KeyRange.Of(0, 0), PageBytes: 1000, IsExport: true).Encode()
             : GrainQuery.Export(default, default, 1000).Encode();
         var state = ReplicaState.Of(machine, this, 1);
         state.Load(1);

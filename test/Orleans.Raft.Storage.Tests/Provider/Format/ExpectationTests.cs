@@ -1,4 +1,5 @@
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Provider;

@@ -1,5 +1,6 @@
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
 using Xunit;
 
@@ -143,7 +144,7 @@ public sealed class FormatTests
     public void The_bytes_of_rows_never_change()
     {
         Assert.Equal("010004636172740001733432", Convert.ToHexString(RecordRow.KeyOf(Key)));
-        Assert.Equal("00", Convert.ToHexString(RecordRow.FactsKey));
+        Assert.Equal("00", Convert.ToHexString(GroupFacts.Key));
         var record = new GrainRecord(Version, Operation, true, 5, new byte[] { 1, 2 });
         Assert.Equal(
             "01"

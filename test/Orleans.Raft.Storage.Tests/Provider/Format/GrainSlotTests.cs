@@ -1,4 +1,5 @@
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
 using Xunit;
 
@@ -65,7 +66,7 @@ public sealed class GrainSlotTests
         foreach (var groups in new[] { 1, 3, 16, 17, 100, 4096 })
         {
             var sizes = new int[groups];
-            for (var slot = 0; slot < GrainSlot.Count; slot++)
+            for (var slot = 0; slot < SlotMap.Count; slot++)
             {
                 sizes[SlotMap.GroupOf((ushort)slot, groups)]++;
             }

@@ -21,6 +21,7 @@ internal sealed class ModelCluster
     private readonly Dictionary<string, ModelSilo> _silos = [];
     private readonly Dictionary<RaftGroupId, (HashSet<long> Voters, long Bytes, string Name)> _groups = [];
     private readonly Dictionary<string, int> _factors = [];
+    private readonly HashSet<(RaftGroupId, ReplicaId)> _unreadable = [];
     private string? _leader;
 
     /// <summary>Founds a cluster on the first three silos, and starts the others.</summary>
@@ -53,6 +54,12 @@ internal sealed class ModelCluster
 
     /// <summary>While true, no copy finishes.</summary>
     public bool HoldsCopies { get; set; }
+
+    /// <summary>The size of the rows that leaders report for each slot of their groups.</summary>
+    public long BytesPerSlot { get; set; }
+
+    /// <summary>If set, leaders keep reporting a measurement of so many slots.</summary>
+    public int? MeasuredSlots { get; set; }
 
     /// <summary>The last plan; null if the control group had no leader.</summary>
     public ClusterPlan? Plan { get; private set; }
@@ -113,7 +120,7 @@ internal sealed class ModelCluster
             {
                 FeatureLevel = silo.Level,
             };
-            Assert.Null(Scene.Apply(new MetaCommand { Announce = binding, Former = Scene[name].Store }));
+            Assert.Null(Scene.Apply(new MetaCommand.Announce(binding, Scene[name].Store)));
         }
 
         Scene.Start(name, silo.Claim, silo.Level);
@@ -136,6 +143,26 @@ internal sealed class ModelCluster
         _silos[name].Claim = HolderClaim.Declines;
         Scene.Do(new CatalogStep.Declare(name, Scene[name].Process, HolderClaim.Declines));
     }
+
+    /// <summary>A replica faults, because it can't read its log or its state.</summary>
+    public void MakeUnreadable(RaftGroupId group, string silo) =>
+        _unreadable.Add((group, Catalog.PlacementOf(group)!.StayingOn(silo)!.Replica));
+
+    /// <summary>An audit finds that the replicas on some silos differ from the others.</summary>
+    public void Audit(RaftGroupId group, AuditOutcome outcome, params string[] damaged)
+    {
+        var placement = Catalog.PlacementOf(group)!;
+        var audit = new GroupAudit(group, outcome, DateTimeOffset.UnixEpoch + Now)
+        {
+            Damaged = [.. damaged.Select(silo => placement.StayingOn(silo)!.Replica)],
+            NextReplica = placement.NextReplica,
+        };
+        Scene.Do(new CatalogStep.SetAudit(audit));
+    }
+
+    /// <summary>A group as the planner would see it now.</summary>
+    public PlannedGroup Picture(RaftGroupId group) =>
+        new ClusterPicture(Catalog, Observe()).Groups.Single(one => one.Id == group);
 
     public void Run(TimeSpan time)
     {
@@ -172,6 +199,7 @@ internal sealed class ModelCluster
     {
         Now += Round;
         CarryOut();
+        FinishSplits();
         var round = Observe();
         var occupied = CatalogGroups.Occupied(Catalog);
         foreach (var silo in Silos.Where(static silo => silo.Works))
@@ -187,6 +215,7 @@ internal sealed class ModelCluster
             var before = Catalog;
             Assert.Null(Scene.Apply(change));
             Stored.AddRange(Plan.Due.Select(step => (Now, step.Event)));
+            CatalogGroups.All(Catalog).Except(_groups.Keys).ToList().ForEach(Track);
             CheckLimits(before, Plan);
         }
     }
@@ -200,9 +229,11 @@ internal sealed class ModelCluster
         foreach (var placement in CatalogGroups.Placements(Catalog))
         {
             var ((voters, bytes, name), leader) = (_groups[placement.Group], FindLeader(placement));
-            foreach (var replica in placement.Replicas.Where(Runs))
+            var slots = BytesPerSlot == 0 ? 0 : MeasuredSlots ?? SlotsOf(placement.Group);
+            foreach (var replica in placement.Replicas.Where(IsThere))
             {
                 var isVoter = voters.Contains(replica.Replica.Value);
+                var (isLost, isMarked) = (!Runs(placement, replica), IsMarked(placement, replica));
                 reports[replica.Silo]
                     .Replicas.Add(
                         new ReplicaReport
@@ -212,10 +243,15 @@ internal sealed class ModelCluster
                             Role = (int)(replica == leader ? RaftRole.Leader : RaftRole.Follower),
                             Voters = { voters },
                             HeldUp =
-                                !isVoter ? "has no vote yet"
+                                isMarked ? "is damaged"
+                                : !isVoter ? "has no vote yet"
                                 : leader is null ? "knows no leader"
                                 : "",
                             Bytes = isVoter ? bytes : 0,
+                            RowSlots = slots,
+                            RowBytes = slots * BytesPerSlot,
+                            Fault = isLost ? "has faulted" : "",
+                            Damage = isLost || isMarked ? "is damaged" : "",
                         }
                     );
             }
@@ -251,7 +287,7 @@ internal sealed class ModelCluster
         {
             Assert.Equal(factor, placement.Replicas.Length);
             Assert.All(placement.Replicas, replica =>
-                Assert.True(Runs(replica), $"{placement.Group} is on {replica.Silo}")
+                Assert.True(IsIntact(placement, replica), $"{placement.Group} is on {replica.Silo}")
             );
             Assert.Equal(
                 placement.Staying().Select(static replica => replica.Replica.Value).Order(),
@@ -297,6 +333,8 @@ internal sealed class ModelCluster
             SettleTicks = SettleTime.Ticks,
             MovesPerSilo = MovesPerSilo,
             Factors = { silo.Factors },
+            Splitting = { silo.Splitting },
+            MaxGroupBytes = PlacementSettings.Default.MaxGroupBytes,
             IsInService = true,
             SteadyTicks = (Now - silo.Since).Ticks,
             Failure = silo.Failure,
@@ -306,6 +344,19 @@ internal sealed class ModelCluster
         };
     }
 
+    private int SlotsOf(RaftGroupId group) => Catalog.FamilyOf(group.Name)?.Slots()[group.Index].Count ?? 0;
+
+    private void FinishSplits()
+    {
+        foreach (var family in Catalog.Families)
+        {
+            foreach (var (_, target) in family.Unfinished.Where(_ => Random.Next(3) == 0))
+            {
+                Scene.Do(new CatalogStep.EndSplit(new(family.Name, target)));
+            }
+        }
+    }
+
     private void Track(RaftGroupId group) =>
         _groups[group] = (
             [.. Catalog.PlacementOf(group)!.Replicas.Select(static replica => replica.Replica.Value)],
@@ -313,16 +364,26 @@ internal sealed class ModelCluster
             group.ToString()
         );
 
-    private bool Runs(PlacedReplica replica) =>
+    private bool IsThere(PlacedReplica replica) =>
         _silos[replica.Silo].Works && Scene[replica.Silo].Store == replica.Store;
+
+    private bool Runs(GroupPlacement placement, PlacedReplica replica) =>
+        IsThere(replica) && !_unreadable.Contains((placement.Group, replica.Replica));
+
+    private bool IsMarked(GroupPlacement placement, PlacedReplica replica) =>
+        Catalog.Audits.GetValueOrDefault(placement.Group)?.Marks(replica.Replica, placement) is true;
+
+    private bool IsIntact(GroupPlacement placement, PlacedReplica replica) =>
+        Runs(placement, replica) && !IsMarked(placement, replica);
 
     private PlacedReplica? FindLeader(GroupPlacement placement)
     {
         var voters = _groups[placement.Group].Voters;
         var running = placement
-            .Replicas.Where(replica => voters.Contains(replica.Replica.Value) && Runs(replica))
+            .Replicas.Where(replica => voters.Contains(replica.Replica.Value) && Runs(placement, replica))
             .ToArray();
-        return running.Length > voters.Count / 2 ? running[placement.Group.Index % running.Length] : null;
+        var able = Array.FindAll(running, replica => !IsMarked(placement, replica));
+        return running.Length > voters.Count / 2 && able.Length > 0 ? able[placement.Group.Index % able.Length] : null;
     }
 
     // One step in each group, in the order of MembershipPlanner.
@@ -338,10 +399,11 @@ internal sealed class ModelCluster
                 continue;
             }
 
-            var going = leaving.Where(replica => voters.Contains(replica.Replica.Value)).OrderBy(Runs).ToArray();
+            var runs = (PlacedReplica replica) => Runs(placement, replica);
+            var going = leaving.Where(replica => voters.Contains(replica.Replica.Value)).OrderBy(runs).ToArray();
             if (
                 coming.FirstOrDefault(replica =>
-                    Runs(replica) && _silos[replica.Silo].OtherBytes < _silos[replica.Silo].DiskBytes
+                    runs(replica) && _silos[replica.Silo].OtherBytes < _silos[replica.Silo].DiskBytes
                 ) is
                 { } copied
             )
@@ -352,12 +414,12 @@ internal sealed class ModelCluster
                     voters.Remove(going.FirstOrDefault()?.Replica.Value ?? 0);
                 }
             }
-            else if (coming.Length == 0 && placement.Staying().Count(Runs) > placement.Staying().Count() / 2)
+            else if (coming.Length == 0 && placement.Staying().Count(runs) > placement.Staying().Count() / 2)
             {
                 voters.ExceptWith(going.Select(static replica => replica.Replica.Value));
                 foreach (var left in leaving)
                 {
-                    Scene.Apply(new MetaCommand { Left = placement.Group, LeftReplica = left.Replica });
+                    Scene.Apply(new MetaCommand.Forget(placement.Group, left.Replica));
                 }
             }
         }
@@ -385,7 +447,7 @@ internal sealed class ModelCluster
                 );
             }
 
-            // Only a copy that was never made, or one beyond the factor, goes without a successor.
+            // Only a copy that was never made, a damaged one, or one beyond the factor, goes without a successor.
             var factor =
                 old.Group == CatalogGroups.MetaId
                     ? (step.Kind is StepKind.Drain ? _factors.Values.Max() : 3)
@@ -393,7 +455,8 @@ internal sealed class ModelCluster
             Assert.True(
                 next.Staying().Count() >= old.Staying().Count()
                     || step.Kind is StepKind.Redirect
-                    || next.Staying().Count(Runs) >= factor,
+                    || next.Staying().Count(replica => IsIntact(next, replica))
+                        >= (step.Kind is StepKind.Rebuild ? (old.Staying().Count() / 2) + 1 : factor),
                 $"{step}, which leaves too few replicas"
             );
         }
@@ -401,6 +464,7 @@ internal sealed class ModelCluster
 
     private bool IsCopiedTo(GroupPlacement placement, string silo) =>
         placement.StayingOn(silo) is { } replica
+        && !_unreadable.Contains((placement.Group, replica.Replica))
         && !_groups[placement.Group].Voters.Contains(replica.Replica.Value)
         && FindLeader(placement) is not null;
 }

@@ -17,6 +17,9 @@ internal sealed class ModelSilo(string name)
     /// <summary>The configured factor of each family that it has registered.</summary>
     public Dictionary<string, int> Factors { get; } = [];
 
+    /// <summary>What it reports of each family whose rows are in slots.</summary>
+    public Dictionary<string, SplitFacts> Splitting { get; } = [];
+
     public int Level { get; set; } = FeatureLevels.Known;
 
     public long DiskBytes { get; set; } = 1_000_000;

@@ -532,6 +532,45 @@ public sealed class PlannerScheduleTests
     }
 
     [Fact]
+    public void The_checks_count_the_voters_that_a_move_of_votes_will_leave_or_make()
+    {
+        var cluster = Resting(3);
+        var seen = cluster.Observe();
+        void Report(string[] voters, string[] staying, int count) => Array.ForEach(["s0", "s1", "s2"], silo => seen[
+                    silo
+                ]
+                    .Report!
+                    .Facts
+                    .Vote = new()
+                {
+                    Name = silo,
+                    Voters = { voters },
+                    Staying = { staying },
+                    Candidates = { "s0", "s1", "s2" },
+                    Count = count,
+                    IsWorking = voters.Contains(silo),
+                });
+        bool MayGetVote() =>
+            Departures
+                .WhyNotRemove(cluster.Catalog, seen, "s1")
+                .Any(static why => why.Contains("a vote", StringComparison.Ordinal));
+
+        Report(["s0", "s1", "s2"], ["s0"], count: 1);
+        Assert.NotEmpty(Departures.WhyNotStop(cluster.Catalog, seen, "s0", static _ => false));
+        Assert.Empty(Departures.WhyNotStop(cluster.Catalog, seen, "s1", static _ => false));
+        Report(["s0"], ["s0"], count: 1);
+        Assert.False(MayGetVote());
+        Report(["s0"], ["s0"], count: 3);
+        Assert.True(MayGetVote());
+        Report(["s0"], ["s0"], count: 1);
+        seen["s0"].Report!.Facts.Vote.Candidates.Remove("s0");
+        Assert.True(MayGetVote());
+        Report(["s0"], ["s0"], count: 1);
+        seen["s0"].Report!.Facts.Failure = "its disk hangs";
+        Assert.True(MayGetVote());
+    }
+
+    [Fact]
     public void A_holder_that_lacks_a_family_gets_none_of_it()
     {
         var cluster = Resting(3);

@@ -43,6 +43,7 @@ public sealed class PlannerSeedTests(ITestOutputHelper output)
         for (var i = 0; i < events; i++)
         {
             Disturb(cluster, ref factor);
+            Damage(cluster);
             cluster.Run(ModelCluster.Round * cluster.Random.Next(1, 40));
         }
 
@@ -62,6 +63,29 @@ public sealed class PlannerSeedTests(ITestOutputHelper output)
         }
 
         output.WriteLine($"{cluster.Moves.Count()} moves in {cluster.Now}");
+    }
+
+    // Replicas of a few groups, the control group among them, are found to differ or can't be read.
+    private static void Damage(ModelCluster cluster)
+    {
+        var groups = new ClusterPicture(cluster.Catalog, cluster.Observe()).Groups;
+        foreach (var group in cluster.Random.GetItems(groups, 3).Distinct())
+        {
+            var silo = group.Staying[cluster.Random.Next(group.Staying.Length)].Name;
+            if (!group.IsSafeWithout(silo, static other => other.IsRunning) || group.Replicas.Any(group.IsMarked))
+            {
+                continue;
+            }
+
+            if (group.IsMoving || cluster.Random.Next(2) == 0)
+            {
+                cluster.MakeUnreadable(group.Id, silo);
+            }
+            else
+            {
+                cluster.Audit(group.Id, AuditOutcome.Damaged, silo);
+            }
+        }
     }
 
     // No group loses its majority for good: a silo dies or is wiped only when it could be stopped. Each silo that goes

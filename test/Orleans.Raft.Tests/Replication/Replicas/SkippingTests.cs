@@ -140,7 +140,7 @@ public sealed class SkippingTests
         Found(FeatureLevels.SkippedCommands);
         var cluster = new MiniCluster();
         cluster.Finish(cluster.AddAsync(1, 1));
-        Apply(new MetaCommand { Skip = new SkippedCommand(Group, 1_000, 0) });
+        Apply(new MetaCommand.Skip(new SkippedCommand(Group, 1_000, 0)));
         var wish = Assert.Single(_meta.Catalog.Skipped);
         var replica = cluster.Silos[1].Replica!;
         var before = _meta.Catalog with { Version = wish.RequestIndex - 1, Skipped = [] };
@@ -148,7 +148,7 @@ public sealed class SkippingTests
         Assert.True(cluster.Finish(replica.PromiseAsync(wish)));
         Assert.False(replica.HasWithdrawnPromise(_meta.Catalog));
         Assert.False(replica.HasWithdrawnPromise(before));
-        Apply(new MetaCommand { Skip = wish, SkipRefused = new ReplicaId(2) });
+        Apply(new MetaCommand.RefuseToSkip(wish, new ReplicaId(2)));
         Assert.True(replica.HasWithdrawnPromise(_meta.Catalog));
     }
 
@@ -157,30 +157,30 @@ public sealed class SkippingTests
     {
         Found(FeatureLevels.SkippedCommands);
         var wish = new SkippedCommand(Group, 17, 2);
-        Assert.Null(Apply(new MetaCommand { Skip = wish }));
+        Assert.Null(Apply(new MetaCommand.Skip(wish)));
         var first = Assert.Single(_meta.Catalog.Skipped);
         Assert.Contains(
             "not decided yet",
-            Apply(new MetaCommand { Skip = wish with { Index = 18 } }),
+            Apply(new MetaCommand.Skip(wish with { Index = 18 })),
             StringComparison.Ordinal
         );
 
         // One has applied it: the wish is gone, and what another one promised for it counts for no later one.
-        Apply(new MetaCommand { Skip = first, SkipRefused = new ReplicaId(2) });
+        Apply(new MetaCommand.RefuseToSkip(first, new ReplicaId(2)));
         Assert.Empty(_meta.Catalog.Skipped);
-        Assert.Null(Apply(new MetaCommand { Skip = wish }));
-        Apply(new MetaCommand { Skip = first, SkipAgreed = new ReplicaId(1) });
+        Assert.Null(Apply(new MetaCommand.Skip(wish)));
+        Apply(new MetaCommand.AgreeToSkip(first, new ReplicaId(1)));
         var second = Assert.Single(_meta.Catalog.Skipped);
         Assert.Empty(second.Agreed);
 
         for (var replica = 1; replica <= 3; replica++)
         {
             Assert.False(_meta.Catalog.Skipped[0].IsDecided);
-            Apply(new MetaCommand { Skip = second, SkipAgreed = new ReplicaId(replica) });
+            Apply(new MetaCommand.AgreeToSkip(second, new ReplicaId(replica)));
         }
 
         Assert.True(_meta.Catalog.Skipped[0].IsDecided);
-        Apply(new MetaCommand { Skip = second, SkipRefused = new ReplicaId(2) });
+        Apply(new MetaCommand.RefuseToSkip(second, new ReplicaId(2)));
         var read = Assert.Single(MetaCodec.ReadCatalog(MetaCodec.Encode(_meta.Catalog)).Skipped);
         Assert.Equal(
             (Group, 17, 2, second.RequestIndex, true),
@@ -193,22 +193,26 @@ public sealed class SkippingTests
     public void A_replica_whose_directory_was_lost_is_not_waited_for_and_its_successor_is()
     {
         Found(FeatureLevels.SkippedCommands);
-        Apply(new MetaCommand { Skip = new SkippedCommand(Group, 17, 0) });
+        Apply(new MetaCommand.Skip(new SkippedCommand(Group, 17, 0)));
         var lost = _meta.Catalog.Silos[2];
         Apply(
-            new MetaCommand
-            {
-                Announce = lost with { Store = Guid.NewGuid(), OpenCounter = 1, Process = Guid.NewGuid() },
-                Former = lost.Store,
-            }
+            new MetaCommand.Announce(
+                lost with
+                {
+                    Store = Guid.NewGuid(),
+                    OpenCounter = 1,
+                    Process = Guid.NewGuid(),
+                },
+                lost.Store
+            )
         );
         foreach (var replica in (long[])[1, 2])
         {
-            Apply(new MetaCommand { Skip = _meta.Catalog.Skipped[0], SkipAgreed = new ReplicaId(replica) });
+            Apply(new MetaCommand.AgreeToSkip(_meta.Catalog.Skipped[0], new ReplicaId(replica)));
         }
 
         Assert.False(_meta.Catalog.Skipped[0].IsDecided);
-        Apply(new MetaCommand { Skip = _meta.Catalog.Skipped[0], SkipAgreed = new ReplicaId(4) });
+        Apply(new MetaCommand.AgreeToSkip(_meta.Catalog.Skipped[0], new ReplicaId(4)));
         Assert.True(_meta.Catalog.Skipped[0].IsDecided);
     }
 
@@ -218,18 +222,18 @@ public sealed class SkippingTests
         Found(FeatureLevels.First);
         Assert.Contains(
             "older binaries",
-            Apply(new MetaCommand { Skip = new SkippedCommand(Group, 17, 0) }),
+            Apply(new MetaCommand.Skip(new SkippedCommand(Group, 17, 0))),
             StringComparison.Ordinal
         );
         Found(FeatureLevels.SkippedCommands);
         Assert.Contains(
             "no group",
-            Apply(new MetaCommand { Skip = new SkippedCommand(new RaftGroupId("orders", 9), 17, 0) }),
+            Apply(new MetaCommand.Skip(new SkippedCommand(new RaftGroupId("orders", 9), 17, 0))),
             StringComparison.Ordinal
         );
         Assert.Contains(
             "no group",
-            Apply(new MetaCommand { Skip = new SkippedCommand(CatalogGroups.MetaId, 17, 0) }),
+            Apply(new MetaCommand.Skip(new SkippedCommand(CatalogGroups.MetaId, 17, 0))),
             StringComparison.Ordinal
         );
         Assert.Empty(_meta.Catalog.Skipped);
@@ -283,19 +287,18 @@ public sealed class SkippingTests
 
     private void Found(int level)
     {
-        Apply(new MetaCommand { Create = new CatalogFamily("orders", 1, 3, 0, []) });
+        Apply(new MetaCommand.Create(new CatalogFamily("orders", 1, 3, 0, [])));
         foreach (var silo in _meta.Catalog.Silos)
         {
             Apply(
-                new MetaCommand
-                {
-                    Announce = silo with
+                new MetaCommand.Announce(
+                    silo with
                     {
                         OpenCounter = silo.OpenCounter + 1,
                         Process = Guid.NewGuid(),
                         FeatureLevel = level,
-                    },
-                }
+                    }
+                )
             );
         }
     }
@@ -304,7 +307,7 @@ public sealed class SkippingTests
         MetaMachine.RefusalOf(
             _meta.Apply(
                 new CommandPosition(1, ++_index, 0),
-                MetaCodec.Encode(MetaCodec.ReadCommand(MetaCodec.Encode(command)))
+                MetaCodec.Encode(MetaCodec.ReadCommands(MetaCodec.Encode(command)))
             )
         );
 }

@@ -48,7 +48,9 @@ internal static class FactorRules
         )
         {
             var obstacle =
-                group.Placement.IsPinned ? "they were placed by hand. Call AddReplicaAsync or UnpinGroupAsync"
+                group.Placement.IsPinned
+                    ? "they were placed by hand. Run 'orleans-raft group add-replica GROUP SILO', or hand the group back "
+                        + "with 'orleans-raft group unpin GROUP'"
                 : restoring is not null ? $"{restoring.Name} is replacing the replicas of its restored directory"
                 : Grow(draft, group);
             if (obstacle is not null && group.Staying.Length < draft.FactorOf(group))

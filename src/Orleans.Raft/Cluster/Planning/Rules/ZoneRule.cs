@@ -58,7 +58,10 @@ internal static class ZoneRule
         }
         else if (group.Placement.IsPinned)
         {
-            draft.Hinder($"{risk}: they were placed by hand. Move one, or call UnpinGroupAsync", group.Id);
+            draft.Hinder(
+                $"{risk}: they were placed by hand. Move one, or run 'orleans-raft group unpin GROUP'",
+                group.Id
+            );
         }
         else
         {

@@ -1,0 +1,238 @@
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>Takes, lists, verifies, fetches, deletes and restores backups of the whole cluster.</summary>
+internal sealed class BackupRoutes : IAdminRoutes
+{
+    // A backup contains all states.
+    private const AdminRights WithStates = AdminRights.Change | AdminRights.States;
+
+    public IEnumerable<AdminRoute> Routes =>
+        [
+            AdminRoute.Get("backups", ListAsync),
+            new("POST", "backups", WithStates, Create),
+            AdminRoute.Post("backups/{name}/verify", Verify),
+            new("POST", "backups/{name}/download", WithStates, DownloadAsync),
+            new("POST", "backups/{name}/delete", WithStates, DeleteAsync),
+            new("POST", "backups/{name}/restore", WithStates, Restore),
+            new("POST", "jobs/{id}/transfer/next", WithStates, NextAsync),
+            new("POST", "jobs/{id}/transfer/file", WithStates, ServeAsync) { StreamsBody = true },
+        ];
+
+    /// <summary>What the cluster's status says about backups and restores.</summary>
+    public static Finding[] Diagnose(AdminSilo admin) =>
+        admin.Services.GetService<BackupService>() switch
+        {
+            { Silo.Ledger.WhyClosed: { } reason } =>
+            [
+                new(Verdict.Unavailable, reason, "See 'orleans-raft job list' and 'orleans-raft restore --help'."),
+            ],
+            { Condition: { IsOverdue: true } late } =>
+            [
+                new(Verdict.Degraded, late.Description, "See the silos' logs, and try 'orleans-raft backup create'."),
+            ],
+            _ => [],
+        };
+
+    private static async Task<object?> ListAsync(AdminCall call)
+    {
+        if (call.Silo.Services.GetService<BackupService>() is not { Silo: var silo } service)
+        {
+            return new { IsEnabled = false, Backups = Array.Empty<object>() };
+        }
+
+        var families = call.Silo.Status.Known.Select(id => id.Name).Where(name => name[0] != '$').Distinct().ToArray();
+        var (places, notes) = (await service.Peers.ListAsync(), silo.Ledger.Known);
+        return new
+        {
+            IsEnabled = true,
+            silo.ServiceId,
+            silo.Opened.Catalog.Current?.Cluster,
+            Place = service.Sink?.ToString(),
+            IntervalSeconds = silo.Options.Interval?.TotalSeconds,
+            silo.Options.Keep,
+            Included = silo.Families.Select(family => family.Name),
+            LeftOut = families.Except(silo.Families.Select(family => family.Name)).Order(StringComparer.Ordinal),
+            notes.LastGood,
+            AgeSeconds = service.Condition?.Age?.TotalSeconds,
+            service.Condition?.IsOverdue,
+            service.Condition?.Description,
+            Restore = notes.Restore is { } restore
+                ? new
+                {
+                    restore.Name,
+                    restore.Silo,
+                    restore.Stage,
+                }
+                : null,
+            silo.Ledger.WhyClosed,
+            Places = places.Select(place => new
+            {
+                place.Silo,
+                place.Place,
+                place.Failure,
+            }),
+            Backups = places
+                .SelectMany(place => place.Backups.Select(backup => (place.Silo, Backup: backup)))
+                .GroupBy(found => (found.Backup.Name, found.Backup.Id, found.Backup.Problem))
+                .OrderByDescending(same => same.First().Backup.Time)
+                .Select(same => Describe(same.First().Backup, same.Select(found => found.Silo), notes)),
+        };
+    }
+
+    private static JsonNode Describe(RaftBackup backup, IEnumerable<string> silos, BackupNotes notes)
+    {
+        var node = JsonSerializer.SerializeToNode(backup, AdminJson.Options)!;
+        node["storedOn"] = JsonSerializer.SerializeToNode(silos.Order(StringComparer.Ordinal), AdminJson.Options);
+        node["isDamaged"] = notes.IsDamaged(backup.Name);
+        return node;
+    }
+
+    private static Task<object?> Create(AdminCall call)
+    {
+        var (service, transfer) = (ServiceOf(call), TransferOf(call, isUpload: false));
+        var name = call.Optional("name") is { } given ? BackupNames.Require(given) : null;
+        var sink = transfer ?? service.Silo.RequireSink();
+        var place = transfer is null ? $", in {sink} on {service.Silo.Name}" : "";
+        return Start(call, "backup-create", "Back up the cluster", transfer, "No backup was taken.", async job =>
+        {
+            var backup = await service.CreateAsync(name, sink, job, job.Token);
+            return (backup, $"The backup {backup.Name} has {Contents(backup)}{place}.{Omissions(backup)}");
+        });
+    }
+
+    private static Task<object?> Verify(AdminCall call)
+    {
+        var (service, name, id) = (ServiceOf(call), NameOf(call), IdOf(call));
+        return Start(call, "backup-verify", $"Verify the backup {name}", null, "Nothing was changed.", async job =>
+        {
+            var backup = await service.VerifyAsync(name, id, job, job.Token);
+            return (backup, $"The backup {name} is intact. It has {Contents(backup)}.");
+        });
+    }
+
+    private static async Task<object?> DownloadAsync(AdminCall call)
+    {
+        var (name, transfer) = (NameOf(call), new BackupTransfer(isUpload: false, call.Silo.Time));
+        var source = await ServiceOf(call).Peers.FindAsync(name, IdOf(call), call.Aborted);
+        return await Start(call, "backup-download", $"Download the backup {name}", transfer, "", async job =>
+        {
+            var backup = await source.CopyAsync(name, transfer, job, job.Token);
+            return (backup, $"The backup {name} is copied and intact. It has {Contents(backup)}.");
+        });
+    }
+
+    private static async Task<object?> DeleteAsync(AdminCall call)
+    {
+        var name = NameOf(call);
+        await ServiceOf(call).DeleteAsync(name, IdOf(call), call.Aborted);
+        return new { Name = name, Message = $"The backup {name} is deleted." };
+    }
+
+    private static Task<object?> Restore(AdminCall call)
+    {
+        const string Aftermath = "If it had begun to write, grains are rejected until you run it again.";
+        var (service, name, transfer) = (ServiceOf(call), NameOf(call), TransferOf(call, isUpload: true));
+        var (skip, id) = (call.Words("skip"), IdOf(call));
+        return Start(call, "restore", $"Restore the backup {name}", transfer, Aftermath, async job =>
+        {
+            try
+            {
+                var source = transfer ?? await service.Peers.FindAsync(name, id, job.Token);
+                var backup = await service.RestoreAsync(name, source, skip, job, job.Token);
+                return (backup, $"The backup {name} is restored: {Contents(backup)}.{Omissions(backup)}");
+            }
+            catch (Exception exception)
+                when (!job.Token.IsCancellationRequested
+                    && service.Silo.Ledger.Known.Restore is { Stage: not RestoreStage.Complete }
+                )
+            {
+                throw new AdminException(409, $"{exception.Message} Grains are rejected until a restore completes.");
+            }
+        });
+    }
+
+    private static async Task<object?> NextAsync(AdminCall call) =>
+        await TransferOfJob(call).NextAsync(call.Optional("failure"), call.Aborted);
+
+    private static async Task<object?> ServeAsync(AdminCall call)
+    {
+        await TransferOfJob(call).ServeAsync(call.Context);
+        return Results.Empty;
+    }
+
+    private static Task<object?> Start(
+        AdminCall call,
+        string kind,
+        string title,
+        BackupTransfer? transfer,
+        string aftermath,
+        Func<Job, Task<(RaftBackup Backup, string Message)>> work
+    )
+    {
+        call.Silo.Jobs.RequireRoom();
+        var started = call.StartJob(kind, title, async job =>
+        {
+            job.Aftermath = aftermath;
+            try
+            {
+                var (backup, message) = await work(job);
+                job.SetResult(backup);
+                job.Report(job.View.Total, job.View.Total, message);
+            }
+            finally
+            {
+                transfer?.End();
+            }
+        });
+        started.Transfer = transfer;
+        return Task.FromResult<object?>(started);
+    }
+
+    private static BackupService ServiceOf(AdminCall call) =>
+        call.Silo.Services.GetService<BackupService>()
+        ?? throw new AdminException(409, "This silo has neither Raft grain storage nor Raft reminders to back up.");
+
+    private static string NameOf(AdminCall call) => BackupNames.Require(call.Required("name"));
+
+    private static Guid? IdOf(AdminCall call) =>
+        call.Optional("id") is not { } text ? null
+        : Guid.TryParse(text, out var id) ? id
+        : throw new AdminException(400, "The argument 'id' must be the id of a backup, as the list of backups has it.");
+
+    private static BackupTransfer? TransferOf(AdminCall call, bool isUpload) =>
+        call.Optional("transfer") switch
+        {
+            null or "false" => null,
+            "true" => new BackupTransfer(isUpload, call.Silo.Time),
+            _ => throw new AdminException(400, "The argument 'transfer' must be true or false."),
+        };
+
+    private static BackupTransfer TransferOfJob(AdminCall call) =>
+        call.Silo.Jobs.Find(call.Required("id"))?.Transfer
+        ?? throw new AdminException(
+            404,
+            $"The silo {call.Silo.Host.Silo} has no such job that transfers files. All requests of a transfer must reach "
+                + "the same silo, so use one silo's address instead of a load balancer's."
+        );
+
+    private static string Contents(RaftBackup backup) =>
+        string.Join(
+            " and ",
+            backup
+                .Parts.GroupBy(part => part.Kind)
+                .Select(kind => Words.Count(kind.Sum(part => part.Records), kind.Key.TrimEnd('s')))
+                .DefaultIfEmpty("nothing")
+        ) + string.Create(CultureInfo.InvariantCulture, $" as of {backup.Time.UtcDateTime:s}Z");
+
+    private static string Omissions(RaftBackup backup) =>
+        backup.LeftOut.Count == 0
+            ? ""
+            : $" The application's own groups are not in the backup: {string.Join(", ", backup.LeftOut)}.";
+}

@@ -1,0 +1,110 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Serialization;
+using Orleans.Storage;
+
+namespace Orleans.Raft;
+
+/// <summary>
+/// An event of the change feed: one write or clear in a Raft grain storage that has the option <c>ChangeFeedProvider</c>.
+/// The changes of a state are in their stream exactly once, and in the order in which they were applied.
+/// </summary>
+[GenerateSerializer, Immutable, Alias("Orleans.Raft.StateChange")]
+[SerializationCallbacks(typeof(OnDeserializedCallbacks))]
+public sealed class RaftStateChange : IOnDeserialized
+{
+    /// <summary>With a grain type's name after it, the namespace of that type's <see cref="StreamOf">stream</see>.</summary>
+    public const string NamespacePrefix = "raft-changes.";
+
+    // The mark of Orleans' binary serializer.
+    private const uint Binary = 1;
+
+    [Id(6)]
+    private readonly uint _serializer;
+
+    [NonSerialized]
+    private IServiceProvider? _services;
+
+    internal RaftStateChange(
+        string storageName,
+        GrainId grainId,
+        string stateName,
+        RaftStateChangeKind kind,
+        string? etag,
+        ReadOnlyMemory<byte> payload,
+        uint serializer
+    ) =>
+        (StorageName, GrainId, StateName, Kind, ETag, Payload, _serializer) = (
+            storageName,
+            grainId,
+            stateName,
+            kind,
+            etag,
+            payload,
+            serializer
+        );
+
+    /// <summary>The name of the grain storage provider.</summary>
+    [Id(0)]
+    public string StorageName { get; }
+
+    /// <summary>The grain that owns the state.</summary>
+    [Id(1)]
+    public GrainId GrainId { get; }
+
+    /// <summary>The state's name.</summary>
+    [Id(2)]
+    public string StateName { get; }
+
+    /// <summary>Whether the state was written or cleared.</summary>
+    [Id(3)]
+    public RaftStateChangeKind Kind { get; }
+
+    /// <summary>The ETag that the change gave the state. It may be null after a clear with <c>DeleteStateOnClear</c>.</summary>
+    [Id(4)]
+    public string? ETag { get; }
+
+    /// <summary>The state as the provider's serializer wrote it; empty after a clear.</summary>
+    [Id(5)]
+    public ReadOnlyMemory<byte> Payload { get; }
+
+    /// <summary>The stream that gets the changes of a grain type by default. Its key is <c>all</c>.</summary>
+    /// <param name="grainType">The type, such as <c>GrainType.Create("order")</c> for a class <c>OrderGrain</c>.</param>
+    public static StreamId StreamOf(GrainType grainType) => StreamId.Create($"{NamespacePrefix}{grainType}", "all");
+
+    /// <summary>The written state; the default value after a clear.</summary>
+    /// <typeparam name="T">The type that the grain declares.</typeparam>
+    /// <exception cref="InvalidOperationException">This process is a client, or lacks the storage provider, and the state
+    /// is not in Orleans' binary format. Use the overload that takes a serializer.</exception>
+    public T? GetState<T>() => Kind is RaftStateChangeKind.Cleared ? default : GetState<T>(FindSerializer());
+
+    /// <summary>The written state, read with a given serializer; the default value after a clear.</summary>
+    /// <typeparam name="T">The type that the grain declares.</typeparam>
+    /// <param name="serializer">A serializer like the one of the storage provider.</param>
+    public T? GetState<T>(IGrainStorageSerializer serializer)
+    {
+        ArgumentNullException.ThrowIfNull(serializer);
+        return Kind is RaftStateChangeKind.Cleared ? default : serializer.Deserialize<T>(new BinaryData(Payload));
+    }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Kind} {GrainId} {StateName} {ETag}";
+
+    /// <inheritdoc/>
+    void IOnDeserialized.OnDeserialized(DeserializationContext context) => _services = context.ServiceProvider;
+
+    private IGrainStorageSerializer FindSerializer() =>
+        _serializer == Binary && _services is not null
+            ? new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>())
+            : _services?.GetKeyedService<IMarkedSerializers>(StorageName)?.SerializerOf(_serializer)
+                ?? throw new InvalidOperationException(
+                    $"The state '{StateName}' of grain {GrainId} is not in Orleans' binary format, and this process has no "
+                        + $"Raft grain storage '{StorageName}' that could read it. Pass its serializer to {nameof(GetState)}."
+                );
+}
+
+/// <summary>The serializers of a grain storage provider. A service whose key is the provider's name.</summary>
+internal interface IMarkedSerializers
+{
+    /// <summary>The serializer with a mark.</summary>
+    IGrainStorageSerializer SerializerOf(uint mark);
+}

@@ -1,0 +1,67 @@
+using System.Buffers.Binary;
+using Orleans.Configuration;
+using Orleans.Serialization;
+
+namespace Orleans.Raft;
+
+/// <summary>
+/// The events of one call to publish, as they are stored. Little-endian: number of events (4), the request context
+/// (4 + n), the events. Both are in Orleans' binary format, and silos pass the events on without deserializing them.
+/// </summary>
+internal readonly record struct EventPayload(int Count, ReadOnlyMemory<byte> Context, ReadOnlyMemory<byte> Events)
+{
+    /// <summary>The most bytes of a stream's namespace and key.</summary>
+    public const int MaxStreamIdBytes = 8 << 10;
+
+    private const int HeaderSize = 2 * sizeof(int);
+
+    /// <summary>Serializes events, of which there must be at least one.</summary>
+    public static byte[] Encode(Serializer serializer, object?[] events, Dictionary<string, object>? requestContext)
+    {
+        var context = requestContext is { Count: > 0 } ? serializer.SerializeToArray(requestContext) : [];
+        var content = serializer.SerializeToArray(events);
+        var bytes = new byte[HeaderSize + context.Length + content.Length];
+        BinaryPrimitives.WriteInt32LittleEndian(bytes, events.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(sizeof(int)), context.Length);
+        context.CopyTo(bytes, HeaderSize);
+        content.CopyTo(bytes, HeaderSize + context.Length);
+        return bytes;
+    }
+
+    /// <summary>Takes a payload apart. Bytes that are no payload have no events.</summary>
+    public static EventPayload Decode(ReadOnlyMemory<byte> bytes)
+    {
+        if (bytes.Length < HeaderSize)
+        {
+            return default;
+        }
+
+        var count = BinaryPrimitives.ReadInt32LittleEndian(bytes.Span);
+        var context = BinaryPrimitives.ReadInt32LittleEndian(bytes.Span[sizeof(int)..]);
+        return count > 0 && context >= 0 && context <= bytes.Length - HeaderSize
+            ? new EventPayload(count, bytes.Slice(HeaderSize, context), bytes[(HeaderSize + context)..])
+            : default;
+    }
+
+    /// <summary>Rejects what a provider cannot store.</summary>
+    /// <exception cref="RaftException">The payload or the stream's id is too large.</exception>
+    public static void RequireFit(string provider, StreamId stream, int bytes, long limit)
+    {
+        if (stream.FullKey.Length is 0 or > MaxStreamIdBytes)
+        {
+            throw new RaftException(
+                $"The id of a stream of '{provider}' has {stream.FullKey.Length} bytes; it must have 1 to "
+                    + $"{MaxStreamIdBytes}. Nothing was published."
+            );
+        }
+
+        if (bytes > limit)
+        {
+            throw new RaftException(
+                $"An event or batch for the stream {stream} is too large: it is {bytes} bytes serialized, and '{provider}' "
+                    + $"takes up to {limit} ({nameof(RaftStreamOptions)}.{nameof(RaftStreamOptions.MaxEventSize)}, and "
+                    + $"at most half of {nameof(RaftStreamOptions.MaxQueueBytes)}). Nothing was published."
+            );
+        }
+    }
+}

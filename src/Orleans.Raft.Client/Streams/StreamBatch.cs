@@ -1,0 +1,97 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Providers.Streams.Common;
+using Orleans.Serialization;
+using Orleans.Streams;
+
+namespace Orleans.Raft;
+
+/// <summary>Some events of one entry of a queue.</summary>
+/// <param name="Number">The entry's number.</param>
+/// <param name="First">The place of the first event that is included.</param>
+/// <param name="Last">The place of the last one.</param>
+/// <param name="Events">All events of the entry, serialized.</param>
+[GenerateSerializer, Immutable, Alias("Orleans.Raft.BatchPart")]
+internal readonly record struct BatchPart(
+    [property: Id(0)] long Number,
+    [property: Id(1)] int First,
+    [property: Id(2)] int Last,
+    [property: Id(3)] ReadOnlyMemory<byte> Events
+);
+
+/// <summary>What a subscriber gets in one call. The events stay bytes until they have reached it.</summary>
+[GenerateSerializer, Immutable, Alias("Orleans.Raft.StreamBatch")]
+[SerializationCallbacks(typeof(OnDeserializedCallbacks))]
+internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
+{
+    [Id(0)]
+    private readonly StreamId _stream;
+
+    [Id(1)]
+    private readonly BatchPart[] _parts;
+
+    [Id(2)]
+    private readonly ReadOnlyMemory<byte> _context;
+
+    [NonSerialized]
+    private Serializer _serializer;
+
+    [NonSerialized]
+    private bool _isUsed;
+
+    public StreamBatch(StreamId stream, BatchPart[] parts, ReadOnlyMemory<byte> context, Serializer serializer) =>
+        (_stream, _parts, _context, _serializer) = (stream, parts, context, serializer);
+
+    /// <inheritdoc/>
+    public StreamId StreamId => _stream;
+
+    /// <summary>The token of the last event: Orleans skips a batch whose token is not after a subscriber's.</summary>
+    public StreamSequenceToken SequenceToken => new EventSequenceTokenV2(_parts[^1].Number, _parts[^1].Last);
+
+    /// <summary>The number of the first entry.</summary>
+    public long FirstNumber => _parts[0].Number;
+
+    /// <summary>Whether Orleans has tried to deliver it, as opposed to skipping it because of its token.</summary>
+    public bool IsUsed => _isUsed;
+
+    /// <inheritdoc/>
+    public IEnumerable<Tuple<T, StreamSequenceToken>> GetEvents<T>()
+    {
+        _isUsed = true;
+        var found = new List<Tuple<T, StreamSequenceToken>>();
+        foreach (var (number, first, last, bytes) in _parts)
+        {
+            if (bytes.IsEmpty)
+            {
+                continue;
+            }
+
+            var events = _serializer.Deserialize<object?[]>(bytes.Span)!;
+            for (var place = first; place <= last && place < events.Length; place++)
+            {
+                // As with Orleans' own providers, a subscriber gets only the events of its type.
+                if (events[place] is T || (events[place] is null && default(T) is null))
+                {
+                    found.Add(new((T)events[place]!, new EventSequenceTokenV2(number, place)));
+                }
+            }
+        }
+
+        return found;
+    }
+
+    /// <inheritdoc/>
+    public bool ImportRequestContext()
+    {
+        _isUsed = true;
+        if (!_context.IsEmpty)
+        {
+            RequestContextExtensions.Import(_serializer.Deserialize<Dictionary<string, object>>(_context.Span));
+        }
+
+        return !_context.IsEmpty;
+    }
+
+    /// <inheritdoc/>
+    void IOnDeserialized.OnDeserialized(DeserializationContext context) =>
+        _serializer = context.ServiceProvider.GetRequiredService<Serializer>();
+}

@@ -1,0 +1,39 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>Whether the cluster has a recent backup, and no incomplete restore.</summary>
+internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
+{
+    /// <inheritdoc/>
+    public Task<HealthCheckResult> CheckHealthAsync(
+        HealthCheckContext context,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(context);
+        var failure = context.Registration.FailureStatus;
+        try
+        {
+            return Task.FromResult(
+                service is null ? new(failure, "This silo has neither Raft grain storage nor Raft reminders.")
+                : service.Silo.Ledger.WhyClosed is { } reason ? new(failure, reason)
+                : service.Condition is { } condition ? ResultOf(condition, failure)
+                : new(failure, "This silo has not joined its cluster yet.")
+            );
+        }
+        catch (RaftUnavailableException exception)
+        {
+            return Task.FromResult(new HealthCheckResult(failure, exception.Message));
+        }
+    }
+
+    private static HealthCheckResult ResultOf(BackupCondition condition, HealthStatus failure) =>
+        condition.Age is { } age
+            ? new(
+                condition.IsOverdue ? failure : HealthStatus.Healthy,
+                condition.Description,
+                data: new Dictionary<string, object> { ["ageSeconds"] = age.TotalSeconds }
+            )
+            : new(failure, condition.Description);
+}

@@ -1,0 +1,110 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// Reads and changes the <see cref="BackupNotes"/> in the catalog, and tells providers whether grains may use them
+/// (docs/safety.md#restoring).
+/// </summary>
+internal sealed class BackupLedger(RaftHost host, IOptions<RaftBackupOptions> options)
+{
+    private const int MaxAttempts = 20;
+
+    private readonly bool _waitsForRestore = options.Value.WaitForRestore;
+    private volatile Parsed _parsed = new("", BackupNotes.None);
+
+    /// <summary>The notes as this silo knows them.</summary>
+    /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
+    public BackupNotes Known
+    {
+        get
+        {
+            // After a renewal of its directory, the silo serves grains for a moment without a catalog.
+            var parsed = _parsed;
+            var text = host.Opened.Catalog.Current?.BackupNotes ?? parsed.Text;
+            return ReferenceEquals(text, parsed.Text)
+                ? parsed.Notes
+                : (_parsed = new(text, BackupNotes.Parse(text))).Notes;
+        }
+    }
+
+    /// <summary>Why grains must not use states and reminders now; null if they may.</summary>
+    public string? WhyClosed =>
+        Known.Restore switch
+        {
+            { Stage: RestoreStage.Complete } => null,
+            { } restore => $"The restore of the backup '{restore.Name}' is not complete, so states and reminders are "
+                + $"unavailable. If it is no longer running on {restore.Silo}, run it again.",
+            null when _waitsForRestore => "States and reminders are unavailable until a backup has been restored, "
+                + $"because {nameof(RaftBackupOptions)}.{nameof(RaftBackupOptions.WaitForRestore)} is set.",
+            null => null,
+        };
+
+    /// <summary>The silo's ledger; null where a test supplies the groups, and there is no catalog.</summary>
+    public static BackupLedger? Of(IServiceProvider services) =>
+        services.GetRequiredService<IRaftGroupFactory>() is RaftGroupFactory
+            ? services.GetService<BackupLedger>()
+            : null;
+
+    /// <summary>Call it after the family was found: until then the silo may have no catalog.</summary>
+    /// <exception cref="RaftUnavailableException">Grains must not use states and reminders now.</exception>
+    public void RequireOpen()
+    {
+        if (WhyClosed is { } reason)
+        {
+            throw new RaftUnavailableException(reason);
+        }
+    }
+
+    /// <summary>The notes as decided by now.</summary>
+    public async Task<BackupNotes> ReadAsync(CancellationToken cancellationToken) =>
+        BackupNotes.Parse((await ReadCatalogAsync(cancellationToken)).BackupNotes);
+
+    /// <summary>Changes the notes atomically, and returns them with the catalog's version.</summary>
+    /// <param name="change">Computes the new notes. It is applied until it changes nothing, so it must recognize its own
+    /// result.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<(BackupNotes Notes, long Version)> ChangeAsync(
+        Func<BackupNotes, BackupNotes> change,
+        CancellationToken cancellationToken
+    )
+    {
+        for (var attempt = 0; attempt < MaxAttempts; attempt++)
+        {
+            var catalog = await ReadCatalogAsync(cancellationToken);
+            var notes = BackupNotes.Parse(catalog.BackupNotes);
+            var next = change(notes);
+            if (next == notes)
+            {
+                return (notes, catalog.Version);
+            }
+
+            try
+            {
+                var step = new CatalogStep.SetBackupNotes(next.Encode());
+                await host.Opened.Control.ProposeAsync(new CatalogChange(catalog.Version, [step]), cancellationToken);
+            }
+            catch (OutcomeUnknownException)
+            {
+                // The next read shows whether it was stored.
+            }
+        }
+
+        throw new OutcomeUnknownException(
+            "The cluster's catalog kept changing while a backup or restore was recorded."
+        );
+    }
+
+    private async Task<Catalog> ReadCatalogAsync(CancellationToken cancellationToken)
+    {
+        var catalog = await host.Opened.Control.ReadAsync(cancellationToken);
+        host.Opened.Catalog.Take(catalog);
+        return catalog;
+    }
+
+    private sealed record Parsed(string Text, BackupNotes Notes);
+}

@@ -1,0 +1,96 @@
+using System.Text.Json;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// What all silos must know about backups, also after restarts. It is stored in the catalog as JSON, so names and numbers
+/// must not change.
+/// </summary>
+/// <param name="LastGood">The newest complete backup.</param>
+/// <param name="Turn">The latest scheduled backup.</param>
+/// <param name="Restore">The latest restore.</param>
+internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn = null, RestoreNote? Restore = null)
+{
+    private const int MaxDamaged = 32;
+
+    public static BackupNotes None { get; } = new();
+
+    /// <summary>
+    /// The names of the latest backups that have failed a verification, separated by spaces. A listing can't tell them.
+    /// </summary>
+    public string Damaged { get; init; } = "";
+
+    public static BackupNotes Parse(string text) =>
+        text.Length == 0 ? None : JsonSerializer.Deserialize<BackupNotes>(text, JsonSerializerOptions.Web)!;
+
+    public string Encode() => JsonSerializer.Serialize(this, JsonSerializerOptions.Web);
+
+    public bool IsDamaged(string name) => Damaged.Split(' ').Contains(name);
+
+    public BackupNotes WithDamage(string name, bool isDamaged)
+    {
+        var others = Damaged.Split(' ', StringSplitOptions.RemoveEmptyEntries).Where(other => other != name);
+        return this with { Damaged = string.Join(' ', isDamaged ? others.Append(name).TakeLast(MaxDamaged) : others) };
+    }
+
+    /// <summary>The notes with the newest usable one of some backups as the last good one, in place of a lost one.</summary>
+    public BackupNotes Without(string lost, IEnumerable<RaftBackup> backups)
+    {
+        var next = backups.Where(one => one.Problem is null && !IsDamaged(one.Name)).MaxBy(static one => one.Time);
+        return LastGood?.Name == lost ? this with { LastGood = next is null ? null : GoodBackup.Of(next) } : this;
+    }
+
+    /// <summary>The notes with a backup as the last good one, unless a newer one is known.</summary>
+    public BackupNotes With(RaftBackup backup, DateTimeOffset now) =>
+        // A time in the future is from a clock that was wrong, and would hide that backups fail.
+        LastGood?.Time > backup.Time
+        && LastGood.Time <= now
+            ? this
+            : this with
+            {
+                LastGood = GoodBackup.Of(backup),
+            };
+}
+
+/// <summary>A complete backup, and the silo that took it.</summary>
+internal sealed record GoodBackup(Guid Id, string Name, DateTimeOffset Time, string Silo)
+{
+    public static GoodBackup Of(RaftBackup backup) => new(backup.Id, backup.Name, backup.Time, backup.Silo);
+}
+
+/// <summary>A silo's claim to take the backup of one period.</summary>
+/// <param name="Period">When the period began.</param>
+/// <param name="Silo">The silo.</param>
+/// <param name="Run">Tells the claim from the silo's others.</param>
+/// <param name="Ended">When the backup succeeded or failed; null while it runs, or if the silo has died.</param>
+/// <param name="Failure">Why the latest scheduled backup that has ended has failed; null if it succeeded.</param>
+internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, DateTimeOffset? Ended, string? Failure);
+
+/// <summary>A restore.</summary>
+/// <param name="Backup">The backup's id.</param>
+/// <param name="Name">Its name.</param>
+/// <param name="Silo">The silo that has run the restore last.</param>
+/// <param name="Run">Tells that run from others.</param>
+/// <param name="Stage">How far it is.</param>
+/// <param name="Files">The files of the parts that it writes, separated by spaces.</param>
+/// <param name="Before">While it is closing, the note that applies again if it is given up.</param>
+internal sealed record RestoreNote(
+    Guid Backup,
+    string Name,
+    string Silo,
+    Guid Run,
+    RestoreStage Stage,
+    string Files,
+    RestoreNote? Before
+);
+
+internal enum RestoreStage
+{
+    /// <summary>Grains are rejected, and nothing is written yet.</summary>
+    Closing = 0,
+
+    /// <summary>Grains are rejected, and the cluster was empty.</summary>
+    Writing = 1,
+
+    Complete = 2,
+}

@@ -1,0 +1,300 @@
+using System.Text.Json;
+using Google.Protobuf;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Wire;
+using Kind = Orleans.Raft.Wire.BackupRequest.Types.Kind;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>The backups in one silo's sink.</summary>
+/// <param name="Silo">The silo.</param>
+/// <param name="Place">Its directory, or the name of its sink; null if it did not answer.</param>
+/// <param name="Backups">The backups.</param>
+/// <param name="Failure">Why they could not be listed.</param>
+internal sealed record SiloBackups(
+    string Silo,
+    string? Place,
+    IReadOnlyList<RaftBackup> Backups,
+    string? Failure = null
+);
+
+/// <summary>
+/// The requests between the silos' backup services, both ends. Silos need not share their backup directory, so each
+/// serves its files to the others, and any silo can list, verify and restore a backup that another one has.
+/// </summary>
+internal sealed class BackupPeers(BackupSilo silo)
+{
+    private const int ChunkBytes = 512 * 1024;
+
+    private static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan WorkTimeout = TimeSpan.FromSeconds(25);
+    private static readonly TimeSpan ApplyLimit = TimeSpan.FromSeconds(5);
+
+    /// <summary>Asks all running silos. The answer of a silo without Raft is null.</summary>
+    public Task<(string Silo, PeerAnswer? Answer)[]> AskAllAsync(BackupRequest request, TimeSpan? timeout = null) =>
+        Task.WhenAll(silo.Running.Select(async other => (other, await AskAsync(other, request, timeout))));
+
+    /// <summary>Whether a silo is still at a backup or restore; null if it does not answer and may be alive.</summary>
+    public async Task<bool?> IsRunningAsync(string other, Guid run) =>
+        await AskAsync(other, new BackupRequest { Kind = Kind.Describe }) switch
+        {
+            null => false,
+            { Backup: { } answer } => answer.Runs.Contains(run.ToBytes()),
+            _ => silo.IsGone(other) ? false : null,
+        };
+
+    /// <summary>Makes all running silos act on a version of the catalog. Returns null, or which silo has not.</summary>
+    public async Task<string?> FollowAsync(long version) =>
+        (await AskAllAsync(new BackupRequest { Kind = Kind.Follow, Number = version }, WorkTimeout))
+            .Where(static one => one.Answer is { Backup: null })
+            .Select(static one =>
+                $"the silo {one.Silo} has not confirmed the restore: {one.Answer!.Failure.TrimEnd('.')}"
+            )
+            .FirstOrDefault();
+
+    /// <summary>The backups of each running silo that has a sink or does not answer, beginning with this silo.</summary>
+    public async Task<SiloBackups[]> ListAsync() =>
+        [
+            .. (await AskAllAsync(new BackupRequest { Kind = Kind.List }, ListTimeout))
+                .Where(static one => one.Answer is { Backup: null or { HasData: true } })
+                .Select(static one =>
+                    one.Answer!.Backup is { } listed
+                        ? JsonSerializer.Deserialize<SiloBackups>(listed.Data.Span, JsonSerializerOptions.Web)!
+                        : new SiloBackups(one.Silo, null, [], one.Answer.Failure)
+                ),
+        ];
+
+    /// <summary>A silo that is writing or restoring a backup; null if none says so.</summary>
+    public async Task<string?> FindUserAsync(Guid backup) =>
+        (await AskAllAsync(new BackupRequest { Kind = Kind.Describe }))
+            .Where(one => one.Answer?.Backup?.Runs.Contains(backup.ToBytes()) is true)
+            .Select(static one => one.Silo)
+            .FirstOrDefault();
+
+    /// <summary>The sink that has a backup: this silo's own if possible.</summary>
+    /// <inheritdoc cref="LocateAsync"/>
+    public async Task<IRaftBackupSink> FindAsync(string name, Guid? id, CancellationToken cancellationToken)
+    {
+        var (holder, _) = (await LocateAsync(name, id, cancellationToken))[0];
+        return holder == silo.Name ? silo.RequireSink() : new PeerSink(this, holder);
+    }
+
+    /// <summary>The copies of one backup, usable ones first.</summary>
+    /// <exception cref="RaftException">No running silo has it, or there is no id and several have the name.</exception>
+    public async Task<(string Silo, RaftBackup Backup)[]> LocateAsync(
+        string name,
+        Guid? id,
+        CancellationToken cancellationToken
+    )
+    {
+        BackupNames.Require(name);
+
+        // The own sink is asked for this one name, because a listing of a slow sink may time out.
+        var own = silo.Sink is { } sink ? await sink.DescribeAsync(name, cancellationToken) : null;
+        var places = await ListAsync();
+        (string Silo, RaftBackup Backup)[] copies =
+        [
+            .. places
+                .Where(place => place.Silo != silo.Name)
+                .Prepend(new SiloBackups(silo.Name, null, own is null ? [] : [own]))
+                .SelectMany(place => place.Backups.Select(backup => (place.Silo, Backup: backup)))
+                .Where(copy => copy.Backup.Name == name && (id is null || copy.Backup.Id == id))
+                .OrderBy(static copy => copy.Backup.Problem is not null),
+        ];
+        string[] different =
+        [
+            .. copies
+                .Where(static copy => copy.Backup.Id != default)
+                .DistinctBy(static copy => copy.Backup.Id)
+                .Select(static copy => $"{copy.Backup.Id} on {copy.Silo}, as of {copy.Backup.Time:u}"),
+        ];
+        return copies.Length == 0 ? throw NotFound(id is null ? $"'{name}'" : $"'{name}' with the id {id}", places)
+            : different.Length > 1
+                ? throw new RaftException(
+                    $"Several backups have the name '{name}': {string.Join("; ", different)}. Choose one with --id."
+                )
+            : copies;
+    }
+
+    /// <summary>Deletes a backup from a silo's sink.</summary>
+    public Task DeleteAsync(string other, string name) =>
+        RequireAsync(other, new BackupRequest { Kind = Kind.Delete, Backup = name });
+
+    /// <summary>Answers another silo, or this one.</summary>
+    public async Task<BackupAnswer> AnswerAsync(BackupRequest request)
+    {
+        using var limit = new CancellationTokenSource(WorkTimeout, silo.Time);
+        return request.Kind switch
+        {
+            Kind.Describe => new BackupAnswer
+            {
+                Families = { silo.Families.Select(static family => family.Name) },
+                Runs = { silo.Runs.Keys.Union(silo.Runs.Values).Select(static run => run.ToBytes()) },
+            },
+            Kind.Follow => await FollowHereAsync(request.Number, limit.Token),
+            Kind.List => await ListHereAsync(limit.Token),
+            Kind.Read => await ReadHereAsync(request, limit.Token),
+            Kind.Delete => await DeleteHereAsync(request.Backup, limit.Token),
+        };
+    }
+
+    private static RaftException NotFound(string backup, SiloBackups[] places) =>
+        new(
+            $"No running silo has a backup {backup}. "
+                + string.Concat(
+                    places.Select(static place =>
+                        place.Failure is null
+                            ? $"{place.Silo} has looked in {place.Place}. "
+                            : $"{place.Silo} could not look: {place.Failure.TrimEnd('.')}. "
+                    )
+                )
+                + (places.Length == 0 ? "No silo has the setting Orleans:Raft:Backup:Directory. " : "")
+                + "If the backup is on your own machine, add '--from DIRECTORY' to the command."
+        );
+
+    private async Task<BackupAnswer> FollowHereAsync(long version, CancellationToken cancellationToken)
+    {
+        // A silo without a catalog serves no grain, and gets a newer one first.
+        if (silo.Opened.Record.Genesis is null)
+        {
+            return new BackupAnswer();
+        }
+
+        // With the commit index on disk, the silo knows of the restore after a restart even before an election.
+        if (silo.Opened.Groups.ReplicaOf(CatalogGroups.MetaId) is { } replica)
+        {
+            await silo.WaitAsync(() => replica.HasApplied(version), ApplyLimit, cancellationToken);
+            replica.PostStoreCommit();
+        }
+
+        if (!(silo.Opened.Catalog.Current?.Version >= version))
+        {
+            await silo.Ledger.ReadAsync(cancellationToken);
+        }
+
+        if (silo.Ledger.WhyClosed is null)
+        {
+            silo.Families.ToList().ForEach(static family => family.OnRestored());
+        }
+        else if (!await silo.WaitAsync(HasNoWrites, 2 * ApplyLimit, cancellationToken))
+        {
+            throw new RaftUnavailableException("it still has writes under way");
+        }
+
+        return new BackupAnswer();
+    }
+
+    private bool HasNoWrites() =>
+        silo.Opened.Groups.All.All(group =>
+            group.Client.WaitingCount == 0 || silo.Families.All(family => family.Name != group.Descriptor.Id.Name)
+        );
+
+    private async Task<BackupAnswer> ListHereAsync(CancellationToken cancellationToken)
+    {
+        if (silo.Sink is not { } sink)
+        {
+            return new BackupAnswer();
+        }
+
+        var backups = new SiloBackups(silo.Name, sink.ToString(), await sink.ListBackupsAsync(cancellationToken));
+        var json = JsonSerializer.SerializeToUtf8Bytes(backups, JsonSerializerOptions.Web);
+        return new BackupAnswer { Data = UnsafeByteOperations.UnsafeWrap(json) };
+    }
+
+    private async Task<BackupAnswer> ReadHereAsync(BackupRequest request, CancellationToken cancellationToken)
+    {
+        var (backup, file) = (BackupNames.Require(request.Backup), BackupNames.Require(request.File));
+        await using var stream = await silo.RequireSink().OpenReadAsync(backup, file, cancellationToken);
+        if (stream is null)
+        {
+            return new BackupAnswer();
+        }
+
+        if (request.Number > 0)
+        {
+            stream.Position = stream.CanSeek
+                ? request.Number
+                : throw new RaftException("its sink can't seek. Send the request to that silo itself");
+        }
+
+        var chunk = new byte[ChunkBytes];
+        var length = await stream.ReadAtLeastAsync(chunk, chunk.Length, throwOnEndOfStream: false, cancellationToken);
+        return new BackupAnswer { Data = UnsafeByteOperations.UnsafeWrap(chunk.AsMemory(0, length)) };
+    }
+
+    private async Task<BackupAnswer> DeleteHereAsync(string name, CancellationToken cancellationToken)
+    {
+        await silo.RequireSink().DeleteBackupAsync(name, cancellationToken);
+        return new BackupAnswer();
+    }
+
+    private Task<PeerAnswer?> AskAsync(string other, BackupRequest request, TimeSpan? timeout = null) =>
+        silo.Opened.Peers.AskAsync(other, new PeerRequest { Backup = request }, timeout);
+
+    private async Task<BackupAnswer> RequireAsync(string other, BackupRequest request)
+    {
+        var answer = await AskAsync(other, request, WorkTimeout);
+        return answer?.Backup
+            ?? throw new RaftUnavailableException(
+                $"The silo {other}, which has the backup '{request.Backup}', failed: {answer?.Failure.TrimEnd('.')}."
+            );
+    }
+
+    /// <summary>Another silo's sink, for reading.</summary>
+    private sealed class PeerSink(BackupPeers peers, string other) : IRaftBackupSink
+    {
+        public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
+        {
+            var first = await ReadAsync(0).WaitAsync(cancellationToken);
+            return first.HasData ? new PeerStream(first.Data.Memory, ReadAsync) : null;
+
+            Task<BackupAnswer> ReadAsync(long offset) =>
+                peers.RequireAsync(
+                    other,
+                    new()
+                    {
+                        Kind = Kind.Read,
+                        Backup = backup,
+                        File = file,
+                        Number = offset,
+                    }
+                );
+        }
+
+        public Task WriteAsync(string backup, string file, Stream content, CancellationToken cancellationToken) =>
+            throw new NotSupportedException();
+
+        public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
+            throw new NotSupportedException();
+
+        public Task DeleteAsync(string backup, string file, CancellationToken cancellationToken) =>
+            throw new NotSupportedException();
+
+        public override string ToString() => $"the backups of the silo {other}";
+    }
+
+    private sealed class PeerStream(ReadOnlyMemory<byte> first, Func<long, Task<BackupAnswer>> read) : ForwardStream
+    {
+        private ReadOnlyMemory<byte> _rest = first;
+        private bool _isLast = first.Length < ChunkBytes;
+        private long _offset;
+
+        public override async ValueTask<int> ReadAsync(
+            Memory<byte> buffer,
+            CancellationToken cancellationToken = default
+        )
+        {
+            if (_rest.IsEmpty && !_isLast)
+            {
+                _rest = (await read(_offset).WaitAsync(cancellationToken)).Data.Memory;
+                _isLast = _rest.Length < ChunkBytes;
+            }
+
+            var length = Math.Min(buffer.Length, _rest.Length);
+            _rest[..length].CopyTo(buffer);
+            _rest = _rest[length..];
+            _offset += length;
+            return length;
+        }
+    }
+}

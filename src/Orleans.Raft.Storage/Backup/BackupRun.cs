@@ -1,0 +1,336 @@
+using System.IO.Pipelines;
+using Orleans.Configuration;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// Takes one backup. A <see cref="BackupBarrier"/> gives every group a view as of one moment. Each family then writes its
+/// views into one file, and the manifest comes last. If all replicas of a group lose their view, the backup starts again
+/// with a new moment.
+/// </summary>
+internal sealed class BackupRun(
+    BackupSilo silo,
+    BackupPeers peers,
+    IRaftBackupSink sink,
+    IProgress<RaftBackupProgress>? progress
+)
+{
+    private const int MaxStarts = 3;
+    private const int PipeBytes = 1 << 20;
+
+    private static readonly TimeSpan CleanupLimit = TimeSpan.FromSeconds(5);
+
+    private readonly BackupBarrier _barrier = new(silo.Opened.Peers, () => silo.Running, silo.Time);
+    private readonly BackupGroups _owners = new(silo);
+
+    // All groups, in the order in which they are written, and how many are finished.
+    private RaftGroupId[] _groups = [];
+    private volatile int _done;
+
+    public async Task<RaftBackup> RunAsync(string name, bool isScheduled, CancellationToken cancellationToken)
+    {
+        var plan = await PlanAsync(name, isScheduled, cancellationToken);
+        silo.Runs[plan.Id] = plan.Id;
+        try
+        {
+            await BackupManifest.WriteAsync(sink, plan, BackupManifest.Incomplete, cancellationToken);
+            return await WriteOrCleanUpAsync(plan, cancellationToken);
+        }
+        finally
+        {
+            silo.Runs.TryRemove(plan.Id, out _);
+        }
+    }
+
+    private async Task<RaftBackup> WriteOrCleanUpAsync(RaftBackup plan, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // A sink that only passes files on, such as the one of the command-line tool, shows none of them.
+            var showsFiles = await IsListedAsync();
+            var backup = await WriteWithRetriesAsync(plan, cancellationToken);
+            if (plan.IsScheduled)
+            {
+                // Older backups are deleted for this one, so it has no manifest until it has been read back.
+                await sink.ReadPartsAsync(backup, "Verifying", use: null, progress, cancellationToken);
+            }
+
+            if (showsFiles && !await IsListedAsync())
+            {
+                throw new RaftException($"The backup '{plan.Name}' was deleted while it was being written.");
+            }
+
+            await BackupManifest.WriteAsync(sink, backup, BackupManifest.Complete, cancellationToken);
+            await sink.DeleteAsync(plan.Name, BackupManifest.Incomplete, cancellationToken);
+            return plan.IsScheduled ? await sink.GetCompleteAsync(plan.Name, cancellationToken) : backup;
+        }
+        catch (Exception)
+        {
+            await CleanUpAsync(plan);
+            throw;
+        }
+
+        async Task<bool> IsListedAsync() => (await sink.FindAsync(plan.Name, cancellationToken))?.Id == plan.Id;
+    }
+
+    private async Task<RaftBackup> PlanAsync(string name, bool isScheduled, CancellationToken cancellationToken)
+    {
+        var catalog = await silo.RequireLevelAsync(cancellationToken);
+        RequireNoRestore(silo.Ledger.Known.Restore);
+        RaftBackupPart[] parts = [.. silo.Families.Select(PartOf)];
+        await RequireUnusedAsync(name, parts, cancellationToken);
+        _groups = await _owners.ListAsync(cancellationToken);
+        string[] leftOut = [.. catalog.Families.Select(one => one.Name).Except(silo.Families.Select(one => one.Name))];
+        await RequireUnknownElsewhereAsync(leftOut);
+        return new RaftBackup
+        {
+            Name = name,
+            Id = Guid.NewGuid(),
+            Time = silo.Time.GetUtcNow(),
+            ServiceId = silo.ServiceId,
+            Cluster = catalog.Cluster,
+            Silo = silo.Name,
+            IsScheduled = isScheduled,
+            Parts = parts,
+            LeftOut = leftOut,
+        };
+
+        static RaftBackupPart PartOf(IBackupFamily family, int place) =>
+            new()
+            {
+                Name = family.Name,
+                Kind = family.Kind,
+                File = BackupNames.FileOf(place + 1, family.Name),
+            };
+    }
+
+    // A failed backup deletes these files, so none of them may be there before.
+    private async Task RequireUnusedAsync(string name, RaftBackupPart[] parts, CancellationToken cancellationToken)
+    {
+        string[] files = [BackupManifest.Complete, BackupManifest.Incomplete, .. parts.Select(part => part.File)];
+        foreach (var file in files)
+        {
+            if (await sink.HasAsync(name, file, cancellationToken))
+            {
+                throw new RaftException($"There is already a backup '{name}' in {sink}. Choose another name.");
+            }
+        }
+    }
+
+    // The catalog does not say what a family holds, so a provider that only other silos have looks like an application's
+    // own groups.
+    private async Task RequireUnknownElsewhereAsync(string[] leftOut)
+    {
+        foreach (var (other, answer) in leftOut.Length == 0 ? [] : await peers.AskAllAsync(new BackupRequest()))
+        {
+            if (answer?.Backup?.Families.FirstOrDefault(family => leftOut.Contains(family)) is { } missing)
+            {
+                throw new RaftException(
+                    $"The backup would lack '{missing}', which {other} has and {silo.Name} does not. Register the same "
+                        + "Raft grain storage providers and reminders on all silos."
+                );
+            }
+        }
+    }
+
+    private async Task<RaftBackup> WriteWithRetriesAsync(RaftBackup plan, CancellationToken cancellationToken)
+    {
+        for (var start = 1; ; start++)
+        {
+            var moment = await FixMomentAsync(cancellationToken);
+            try
+            {
+                return await WriteAsync(plan, moment, cancellationToken);
+            }
+            catch (RaftUnavailableException exception) when (start < MaxStarts)
+            {
+                progress?.Report(new(0, 0, $"Starting again. {exception.Message}"));
+                foreach (var part in plan.Parts)
+                {
+                    await sink.DeleteAsync(plan.Name, part.File, cancellationToken);
+                }
+            }
+        }
+    }
+
+    private async Task<BackupMoment> FixMomentAsync(CancellationToken cancellationToken)
+    {
+        progress?.Report(new(0, 0, $"Marking one moment in {_groups.Length} groups."));
+        BackupMoment? moment = null;
+        var failure = await silo.RetryAsync(TryAsync, progress, cancellationToken);
+        return moment
+            ?? throw new RaftUnavailableException(
+                $"No backup was taken, because all attempts within {silo.Options.RetryTimeout} to mark one moment in all "
+                    + $"groups failed. In the last one, {failure}. Every group needs a leader. If all have one, raise "
+                    + $"{nameof(RaftBackupOptions)}.{nameof(RaftBackupOptions.MaxHold)}, which is "
+                    + $"{silo.Options.MaxHold.TotalMilliseconds} ms."
+            );
+
+        async Task<string?> TryAsync()
+        {
+            // A restore writes only after every silo knows of it, this one included.
+            var restore = silo.Ledger.Known.Restore;
+            RequireNoRestore(restore);
+            var (found, reason) = await TryMarkAsync(cancellationToken);
+            moment = restore == silo.Ledger.Known.Restore ? found : null;
+            return moment is null ? reason ?? "a restore has begun" : null;
+        }
+    }
+
+    private async Task<(BackupMoment? Moment, string? Failure)> TryMarkAsync(CancellationToken cancellationToken)
+    {
+        (BackupMoment? moment, string? failure) = (null, null);
+        try
+        {
+            _groups = await _owners.ListAsync(cancellationToken);
+            (moment, failure) = await _barrier.TryAsync(_groups, silo.Options.MaxHold);
+            failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.Mark, cancellationToken);
+        }
+        catch (RaftException exception) when (exception is RaftUnavailableException or RaftBusyException)
+        {
+            failure = exception.Message.TrimEnd('.');
+        }
+
+        if (moment is not null && failure is not null)
+        {
+            _barrier.Keep(moment.Mark, []);
+        }
+
+        return (failure is null ? moment : null, failure);
+    }
+
+    private async Task<RaftBackup> WriteAsync(RaftBackup plan, BackupMoment moment, CancellationToken cancellationToken)
+    {
+        _done = 0;
+        try
+        {
+            // A sink that hangs may ignore the cancellation, and must not keep the views open then.
+            await using var renewal = silo.Time.CreateTimer(
+                _ => _barrier.Keep(moment.Mark, cancellationToken.IsCancellationRequested ? [] : _groups.Skip(_done)),
+                state: null,
+                TimeSpan.Zero,
+                OpenViews.IdleLimit / 6
+            );
+            var parts = new List<RaftBackupPart>();
+            foreach (var (family, part) in silo.Families.Zip(plan.Parts))
+            {
+                parts.Add(await WritePartAsync(plan.Name, family, part, moment.Mark, cancellationToken));
+            }
+
+            return plan with
+            {
+                Time = moment.Time,
+                Parts = parts,
+            };
+        }
+        finally
+        {
+            _barrier.Keep(moment.Mark, []);
+        }
+    }
+
+    // The family writes into a pipe while the sink reads from it.
+    private async Task<RaftBackupPart> WritePartAsync(
+        string name,
+        IBackupFamily family,
+        RaftBackupPart part,
+        Guid mark,
+        CancellationToken cancellationToken
+    )
+    {
+        var pipe = new Pipe(
+            new PipeOptions(
+                pauseWriterThreshold: PipeBytes,
+                resumeWriterThreshold: PipeBytes / 2,
+                minimumSegmentSize: PipeBytes / 8,
+                useSynchronizationContext: false
+            )
+        );
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        await using var content = new ChecksumStream(pipe.Reader.AsStream());
+        var producing = ProduceAsync(family, mark, pipe.Writer, stop.Token);
+        try
+        {
+            await sink.WriteAsync(name, part.File, content, cancellationToken);
+            if (content.Sha256 is null)
+            {
+                throw new IOException($"The backup sink {sink} returned before it had read all of {part.File}.");
+            }
+        }
+        catch (Exception) when (producing.IsFaulted || producing.IsCanceled)
+        {
+            // The family's own exception is thrown below, whatever the sink has made of it.
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await ((Task)producing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        var (records, largest) = await producing;
+        return part with
+        {
+            Records = records,
+            LargestRecord = largest,
+            Bytes = content.Bytes,
+            Sha256 = content.Sha256!,
+        };
+    }
+
+    private Task<(long Records, int Largest)> ProduceAsync(
+        IBackupFamily family,
+        Guid mark,
+        PipeWriter writer,
+        CancellationToken cancellationToken
+    )
+    {
+        MarkedGroup[] groups = [.. _groups.Where(id => id.Name == family.Name).Select(id => _owners.Open(id, mark))];
+        var (before, message) = (_done, $"Saving the {family.Kind} of '{family.Name}'.");
+        var producing = family.WriteAsync(writer.AsStream(leaveOpen: true), groups, Report, cancellationToken);
+
+        // The pipe ends only after the task has, so that a sink's failure can be told from the family's.
+        producing
+            .ConfigureAwait(false)
+            .GetAwaiter()
+            .OnCompleted(() =>
+                writer.Complete(
+                    producing.IsCompletedSuccessfully
+                        ? null
+                        : new IOException("The backup has failed.", producing.Exception)
+                )
+            );
+        return producing;
+
+        void Report(int finished)
+        {
+            _done = before + finished;
+            progress?.Report(new(_done, _groups.Length, message));
+        }
+    }
+
+    private async Task CleanUpAsync(RaftBackup plan)
+    {
+        try
+        {
+            using var limit = new CancellationTokenSource(CleanupLimit, silo.Time);
+            await sink.DeleteIncompleteAsync(plan, limit.Token).WaitAsync(limit.Token);
+        }
+        catch (Exception exception)
+        {
+            BackupEvents.LogNotDeleted(silo.Logger, exception, plan.Name);
+        }
+    }
+
+    private static void RequireNoRestore(RestoreNote? restore)
+    {
+        if (restore is { Stage: not RestoreStage.Complete })
+        {
+            throw new RaftException(
+                $"No backup was taken, because the restore of '{restore.Name}' is not complete. Finish it first."
+            );
+        }
+    }
+}

@@ -1,0 +1,97 @@
+using Orleans.Configuration;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>The decisions of the schedule: when a backup is due, which ones are deleted, and when they are too old.</summary>
+internal static class BackupSchedule
+{
+    private static readonly TimeSpan MaxHeadStart = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxRetryPause = TimeSpan.FromMinutes(1);
+
+    /// <summary>The start of the period that a time is in.</summary>
+    public static DateTimeOffset PeriodOf(DateTimeOffset now, RaftBackupOptions options) =>
+        now.AddTicks(-((now - DateTimeOffset.UnixEpoch - options.Offset).Ticks % options.Interval!.Value.Ticks));
+
+    /// <summary>Whether a silo should claim a backup, after one that has ended.</summary>
+    public static bool IsDue(BackupTurn last, string silo, DateTimeOffset now, RaftBackupOptions options)
+    {
+        var (interval, period, isOwn) = (options.Interval!.Value, PeriodOf(now, options), last.Silo == silo);
+        if (last.Ended > now + interval + MaxRetryPause)
+        {
+            // That silo's clock was wrong. Waiting for its time to come might take years.
+            return true;
+        }
+
+        // After a failure the other silos try first, since the cause may be one silo's disk. After a success the same silo
+        // goes first, so that the backups stay together where the silos do not share their directory.
+        return last.Failure is not null
+            ? now - last.Ended >= Shorter(interval / 2, MaxRetryPause) * (isOwn ? 2 : 1)
+            : period > last.Period && (isOwn || now - period >= Shorter(interval / 2, MaxHeadStart));
+    }
+
+    /// <summary>
+    /// The backups to delete once a new one is verified (docs/safety.md#backup-retention): scheduled ones of the same
+    /// cluster that are incomplete, or older than the newest <paramref name="keep"/> that are not known to be damaged.
+    /// </summary>
+    public static IEnumerable<RaftBackup> Expired(
+        IEnumerable<RaftBackup> all,
+        RaftBackup verified,
+        int keep,
+        BackupNotes notes
+    )
+    {
+        // A cluster that replaces a lost one has the same configuration, and is empty until it is restored.
+        var own = all.Where(backup => backup.IsScheduled && backup.Cluster == verified.Cluster)
+            .Where(backup => backup.Id != verified.Id)
+            .ToLookup(static backup => backup.Problem is null);
+        var kept = 1;
+        foreach (var backup in own[true].OrderByDescending(static backup => backup.Time))
+        {
+            if (kept >= keep)
+            {
+                yield return backup;
+            }
+
+            kept += notes.IsDamaged(backup.Name) ? 0 : 1;
+        }
+
+        foreach (var backup in own[false])
+        {
+            yield return backup;
+        }
+    }
+
+    /// <summary>How things stand, for the health check and the console.</summary>
+    public static BackupCondition Judge(
+        BackupNotes notes,
+        DateTimeOffset now,
+        TimeSpan uptime,
+        RaftBackupOptions options
+    )
+    {
+        var limit = options.MaxAge ?? (2 * options.Interval);
+        var failure = notes.Turn?.Failure is { } reason ? $" The last scheduled backup failed: {reason}" : "";
+        if (notes.LastGood is not { } good)
+        {
+            var isOverdue = uptime > limit || (limit is not null && failure.Length > 0);
+            return new(null, isOverdue, $"The cluster has no backup.{failure}");
+        }
+
+        // A time in the future is from a clock that was wrong, and must not make the backup look fresh.
+        var age = TimeSpan.FromSeconds(Math.Floor((now - good.Time).Duration().TotalSeconds));
+        var excess = age > limit ? $", and should be at most {limit} old" : "";
+        return new(
+            age,
+            age > limit,
+            $"The last good backup, '{good.Name}' by {good.Silo}, is {age} old{excess}.{failure}"
+        );
+    }
+
+    private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
+}
+
+/// <summary>How current the cluster's backups are.</summary>
+/// <param name="Age">The age of the last good backup; null if there is none.</param>
+/// <param name="IsOverdue">Whether it is too old, or the first one has failed or is late.</param>
+/// <param name="Description">The same in words.</param>
+internal sealed record BackupCondition(TimeSpan? Age, bool IsOverdue, string Description);

@@ -1,0 +1,132 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>What the parts of a silo's backup service have in common.</summary>
+internal sealed class BackupSilo(IServiceProvider services, RaftHost host, SiloDirectory members, BackupLedger ledger)
+{
+    private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+
+    public IServiceProvider Services => services;
+
+    public RaftHost Host => host;
+
+    public RaftSilo Opened => host.Opened;
+
+    public string Name => host.Silo;
+
+    public BackupLedger Ledger => ledger;
+
+    public RaftBackupOptions Options { get; } = services.GetRequiredService<IOptions<RaftBackupOptions>>().Value;
+
+    public TimeProvider Time { get; } = services.GetRequiredService<TimeProvider>();
+
+    public ILogger Logger { get; } = services.GetRequiredService<ILogger<BackupService>>();
+
+    public string ServiceId => services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+
+    /// <summary>The turns, backups and restores that this silo is running, each with the id of what it works on.</summary>
+    public ConcurrentDictionary<Guid, Guid> Runs { get; } = new();
+
+    /// <summary>The configured directory or the registered sink; null if there is neither.</summary>
+    public IRaftBackupSink? Sink =>
+        field ??= string.IsNullOrEmpty(Options.Directory)
+            ? services.GetService<IRaftBackupSink>()
+            : new RaftBackupDirectory(Options.Directory);
+
+    public IReadOnlyList<IBackupFamily> Families =>
+        field ??= [
+            .. services
+                .GetServices<IBackupFamily>()
+                .DistinctBy(static family => family.Name)
+                .OrderBy(static family => family.Name, StringComparer.Ordinal),
+        ];
+
+    /// <summary>The silos that are not dead, beginning with this one. Grains also write while their silo shuts down.</summary>
+    public IEnumerable<string> Running =>
+        members
+            .Members.Where(member => member.Key != Name && member.Value.Status != SiloStatus.Dead)
+            .Select(static member => member.Key)
+            .Prepend(Name);
+
+    /// <summary>Whether membership no longer shows a silo as living.</summary>
+    public bool IsGone(string silo) => members.IsGone(silo);
+
+    /// <exception cref="RaftException">This silo has no sink.</exception>
+    public IRaftBackupSink RequireSink() =>
+        Sink
+        ?? throw new RaftException(
+            $"The silo {Name} has no place for backups. Set {RaftBackupOptionsValidator.Section}:Directory on the silos "
+                + $"or register an {nameof(IRaftBackupSink)}, or bring the backup to your own machine with "
+                + "'orleans-raft backup create --to DIRECTORY'."
+        );
+
+    /// <summary>Waits for the feature level of backups, which a new cluster reaches within moments.</summary>
+    /// <exception cref="RaftException">The cluster does not have it.</exception>
+    public async Task<Catalog> RequireLevelAsync(CancellationToken cancellationToken) =>
+        await WaitAsync(
+            () => Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Backups,
+            LevelLimit,
+            cancellationToken
+        )
+            ? Opened.Catalog.Current!
+        : Opened.Catalog.Current is null
+            ? throw new RaftUnavailableException($"The silo {Name} has not joined its cluster yet. Try again.")
+        : throw new RaftException(
+            "Backups of the whole cluster need this release on all silos. Upgrade the others, or remove those that are "
+                + "gone. Until then, back up each provider with IRaftStorageCatalog.BackupAsync."
+        );
+
+    /// <summary>Waits for a condition; false if it does not hold in time.</summary>
+    public async Task<bool> WaitAsync(Func<bool> condition, TimeSpan limit, CancellationToken cancellationToken)
+    {
+        var began = Time.GetTimestamp();
+        while (!condition())
+        {
+            if (Time.GetElapsedTime(began) > limit)
+            {
+                return false;
+            }
+
+            await Task.Delay(PollInterval, Time, cancellationToken);
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// Repeats an attempt until it returns null, with growing pauses, for <see cref="RaftBackupOptions.RetryTimeout"/>.
+    /// Returns the last failure.
+    /// </summary>
+    public async Task<string?> RetryAsync(
+        Func<Task<string?>> attempt,
+        IProgress<RaftBackupProgress>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var began = Time.GetTimestamp();
+        for (var count = 1; ; count++)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            var failure = await attempt();
+            if (failure is null || Time.GetElapsedTime(began) > Options.RetryTimeout)
+            {
+                return failure;
+            }
+
+            // Writes get at least twice the time for which they were held. Chance keeps two backups from colliding again.
+            progress?.Report(new(0, 0, $"Trying again, because {failure}."));
+            var pause =
+                (2 * Options.MaxHold) + TimeSpan.FromMilliseconds(Random.Shared.Next(Math.Min(count, 10) * 100));
+            await Task.Delay(pause, Time, cancellationToken);
+        }
+    }
+}

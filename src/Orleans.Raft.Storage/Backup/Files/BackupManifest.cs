@@ -1,0 +1,104 @@
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// The file that describes a backup, in JSON: the format's number, a <see cref="RaftBackup"/>, and the SHA-256 checksum
+/// of that object's text. It is written last, so a backup with a manifest is complete. Until then a file of the same
+/// form names the parts, so that what an interrupted backup has left can be deleted without touching other files.
+/// </summary>
+internal static class BackupManifest
+{
+    /// <summary>The manifest of a complete backup.</summary>
+    public const string Complete = "manifest.json";
+
+    /// <summary>The manifest of a backup that is being written, or was interrupted.</summary>
+    public const string Incomplete = "incomplete.json";
+
+    private const int Format = 1;
+    private const int MaxBytes = 1 << 20;
+
+    public static JsonSerializerOptions Json { get; } =
+        new(JsonSerializerDefaults.Web)
+        {
+            WriteIndented = true,
+            NewLine = "\n",
+            RespectNullableAnnotations = true,
+            DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+        };
+
+    public static async Task WriteAsync(
+        IRaftBackupSink sink,
+        RaftBackup backup,
+        string file,
+        CancellationToken cancellationToken
+    )
+    {
+        var text = JsonSerializer.Serialize(backup, Json);
+        var whole = $"{{\"format\": {Format}, \"sha256\": \"{ChecksumOf(text)}\", \"backup\": {text}}}\n";
+        using var content = new MemoryStream(Encoding.UTF8.GetBytes(whole), writable: false);
+        await sink.WriteAsync(backup.Name, file, content, cancellationToken);
+    }
+
+    /// <summary>Reads a manifest, with the name that the backup had when it was taken; null if there is none.</summary>
+    /// <exception cref="InvalidDataException">It is damaged, or of a later release.</exception>
+    public static async Task<RaftBackup?> ReadAsync(
+        IRaftBackupSink sink,
+        string name,
+        string file,
+        CancellationToken cancellationToken
+    )
+    {
+        await using var stream = await sink.OpenReadAsync(BackupNames.Require(name), file, cancellationToken);
+        if (stream is null)
+        {
+            return null;
+        }
+
+        var (bytes, buffer) = (new MemoryStream(), new byte[4096]);
+        while (bytes.Length <= MaxBytes && await stream.ReadAsync(buffer, cancellationToken) is > 0 and var read)
+        {
+            bytes.Write(buffer, 0, read);
+        }
+
+        try
+        {
+            return Parse(name, bytes.ToArray());
+        }
+        catch (Exception exception)
+            when (exception is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
+        {
+            throw Damaged(name, $"{file} can't be read: {exception.Message.TrimEnd('.')}");
+        }
+    }
+
+    public static InvalidDataException Damaged(string name, string what) =>
+        new($"The backup '{name}' is damaged: {what}. Copy it again, or use another backup.");
+
+    private static RaftBackup Parse(string name, byte[] bytes)
+    {
+        using var document = JsonDocument.Parse(bytes);
+        var root = document.RootElement;
+        if (root.GetProperty("format").GetInt32() is not Format and var format)
+        {
+            throw new InvalidDataException(
+                $"The backup '{name}' has format {format}, and this release reads format {Format}. Use the release that "
+                    + "wrote it."
+            );
+        }
+
+        var text = root.GetProperty("backup").GetRawText();
+        return ChecksumOf(text) != root.GetProperty("sha256").GetString()
+                ? throw new JsonException("it does not match its checksum")
+            : JsonSerializer.Deserialize<RaftBackup>(text, Json) is { } backup
+            && backup.Parts.All(static part => BackupNames.IsValid(part?.File))
+                ? backup
+            : throw new JsonException("it names a file outside the backup");
+    }
+
+    private static string ChecksumOf(string text) =>
+        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
+}

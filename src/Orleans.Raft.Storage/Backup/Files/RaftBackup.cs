@@ -1,0 +1,63 @@
+namespace Orleans.Raft;
+
+/// <summary>A backup of a cluster, as its manifest describes it.</summary>
+public sealed record RaftBackup
+{
+    /// <summary>The name under which its sink has it.</summary>
+    public string Name { get; init; } = "";
+
+    /// <summary>Identifies the backup, whatever its copies are named.</summary>
+    public Guid Id { get; init; }
+
+    /// <summary>The moment as of which it has all states and reminders.</summary>
+    public DateTimeOffset Time { get; init; }
+
+    /// <summary>The <c>ClusterOptions.ServiceId</c> of the cluster that it was taken from.</summary>
+    public string ServiceId { get; init; } = "";
+
+    /// <summary>The identity of that cluster. A new cluster with the same configuration has another one.</summary>
+    public Guid Cluster { get; init; }
+
+    /// <summary>The silo that took it.</summary>
+    public string Silo { get; init; } = "";
+
+    /// <summary>True if the schedule took it, and will delete it when there are enough newer ones.</summary>
+    public bool IsScheduled { get; init; }
+
+    /// <summary>One part for each grain storage provider, and one for reminders.</summary>
+    public IReadOnlyList<RaftBackupPart> Parts { get; init; } = [];
+
+    /// <summary>The cluster's families of groups that are not in it: those of the application's own state machines.</summary>
+    public IReadOnlyList<string> LeftOut { get; init; } = [];
+
+    /// <summary>
+    /// Why it cannot be restored, as far as a listing shows: it is incomplete, or its manifest is unreadable. Otherwise
+    /// null. Only a verification finds damage in the parts.
+    /// </summary>
+    public string? Problem { get; init; }
+}
+
+/// <summary>The part of a <see cref="RaftBackup"/> that holds one family of groups.</summary>
+public sealed record RaftBackupPart
+{
+    /// <summary>The family's name: that of the grain storage provider, or <c>orleans-reminders</c>.</summary>
+    public string Name { get; init; } = "";
+
+    /// <summary>What its records are: <c>states</c> or <c>reminders</c>.</summary>
+    public string Kind { get; init; } = "";
+
+    /// <summary>The name of its file.</summary>
+    public string File { get; init; } = "";
+
+    /// <summary>The number of states or reminders.</summary>
+    public long Records { get; init; }
+
+    /// <summary>The serialized size of the largest record, in bytes.</summary>
+    public int LargestRecord { get; init; }
+
+    /// <summary>The length of the file.</summary>
+    public long Bytes { get; init; }
+
+    /// <summary>The SHA-256 checksum of the file, in lower-case hexadecimal.</summary>
+    public string Sha256 { get; init; } = "";
+}

@@ -1,0 +1,92 @@
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Engine;
+
+namespace Orleans.Raft;
+
+/// <summary>
+/// Keeps each backup in a folder of a directory. It never overwrites a file, and rejects names that could lead out of the
+/// directory with an <see cref="ArgumentException"/>.
+/// </summary>
+public sealed class RaftBackupDirectory : IRaftBackupSink
+{
+    private const int CopyBytes = 256 * 1024;
+
+    private readonly string _path;
+
+    /// <summary>Uses a directory, which is created with the first backup.</summary>
+    public RaftBackupDirectory(string path)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(path);
+        _path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+    }
+
+    /// <inheritdoc/>
+    public async Task WriteAsync(string backup, string file, Stream content, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(content);
+        var (folder, path) = PathsOf(backup, file);
+        Directory.CreateDirectory(folder);
+        var stream = new FileStream(path, FileMode.CreateNew, FileAccess.Write, FileShare.Read, 0);
+        try
+        {
+            await using (stream)
+            {
+                await content.CopyToAsync(stream, CopyBytes, cancellationToken);
+                stream.Flush(flushToDisk: true);
+            }
+        }
+        catch (Exception)
+        {
+            await DeleteAsync(backup, file, CancellationToken.None);
+            throw;
+        }
+
+        NativeFile.SyncDirectory(folder);
+        NativeFile.SyncDirectory(_path);
+    }
+
+    /// <inheritdoc/>
+    public Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var (path, sharing) = (PathsOf(backup, file).File, FileShare.ReadWrite | FileShare.Delete);
+            return Task.FromResult<Stream?>(new FileStream(path, FileMode.Open, FileAccess.Read, sharing));
+        }
+        catch (IOException exception) when (exception is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return Task.FromResult<Stream?>(null);
+        }
+    }
+
+    /// <inheritdoc/>
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<string>>(
+            Directory.Exists(_path) ? [.. new DirectoryInfo(_path).EnumerateDirectories().Select(one => one.Name)] : []
+        );
+
+    /// <summary>Deletes a file, and the backup's folder if nothing else is in it.</summary>
+    public Task DeleteAsync(string backup, string file, CancellationToken cancellationToken)
+    {
+        var (folder, path) = PathsOf(backup, file);
+        if (File.Exists(path))
+        {
+            File.Delete(path);
+            if (!Directory.EnumerateFileSystemEntries(folder).Any())
+            {
+                Directory.Delete(folder);
+            }
+        }
+
+        return Task.CompletedTask;
+    }
+
+    /// <summary>The directory's full path.</summary>
+    public override string ToString() => _path;
+
+    private (string Folder, string File) PathsOf(string backup, string file)
+    {
+        var folder = Path.Combine(_path, BackupNames.Require(backup));
+        return (folder, Path.Combine(folder, BackupNames.Require(file)));
+    }
+}

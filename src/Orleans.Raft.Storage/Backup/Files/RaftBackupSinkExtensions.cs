@@ -1,0 +1,249 @@
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft;
+
+/// <summary>Lists, verifies and deletes the backups in a sink. None of this needs a cluster.</summary>
+public static class RaftBackupSinkExtensions
+{
+    /// <summary>Reads the manifests of all backups, newest first. Folders without a manifest are left out.</summary>
+    public static async Task<IReadOnlyList<RaftBackup>> ListBackupsAsync(
+        this IRaftBackupSink sink,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(sink);
+        var backups = new List<RaftBackup>();
+        foreach (var name in (await sink.ListAsync(cancellationToken)).Where(BackupNames.IsValid).Distinct())
+        {
+            backups.AddRange(await sink.DescribeAsync(name, cancellationToken) is { } found ? [found] : []);
+        }
+
+        return [.. backups.OrderByDescending(static backup => backup.Time)];
+    }
+
+    /// <summary>Reads a whole backup, and compares each file's length and checksum with the manifest.</summary>
+    /// <param name="sink">Where it is.</param>
+    /// <param name="name">Its name.</param>
+    /// <param name="progress">Counts bytes.</param>
+    /// <param name="cancellationToken">Ends the verification.</param>
+    /// <exception cref="InvalidDataException">The backup is damaged or incomplete.</exception>
+    /// <exception cref="RaftException">It does not exist.</exception>
+    public static async Task<RaftBackup> VerifyAsync(
+        this IRaftBackupSink sink,
+        string name,
+        IProgress<RaftBackupProgress>? progress = null,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(sink);
+        var backup = await sink.GetCompleteAsync(name, cancellationToken);
+        await sink.ReadPartsAsync(backup, "Verifying", use: null, progress, cancellationToken);
+        return backup;
+    }
+
+    /// <summary>Deletes a backup's manifest and the files that it names. Other files are kept.</summary>
+    /// <exception cref="InvalidDataException">The manifest is unreadable, so nothing was deleted.</exception>
+    public static async Task DeleteBackupAsync(
+        this IRaftBackupSink sink,
+        string name,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(sink);
+        RaftBackup? backup;
+        try
+        {
+            backup = await sink.FindAsync(name, cancellationToken);
+        }
+        catch (InvalidDataException exception)
+        {
+            // An unreadable file that marks a backup as incomplete is the first and only one that its silo wrote.
+            backup = await sink.HasAsync(name, BackupManifest.Complete, cancellationToken)
+                ? throw new InvalidDataException(
+                    $"Nothing was deleted, because the manifest of '{name}' does not tell which files belong to it. "
+                        + $"Delete them in {sink} yourself.",
+                    exception
+                )
+                : new RaftBackup { Name = name, Problem = exception.Message };
+        }
+
+        if (backup is not null)
+        {
+            await sink.DeleteFilesAsync(backup, cancellationToken);
+        }
+    }
+
+    /// <summary>Deletes a backup so that it is listed as incomplete if the deletion is interrupted.</summary>
+    internal static async Task DeleteFilesAsync(
+        this IRaftBackupSink sink,
+        RaftBackup backup,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            if (backup.Problem is null)
+            {
+                await sink.DeleteAsync(backup.Name, BackupManifest.Incomplete, cancellationToken);
+                await BackupManifest.WriteAsync(sink, backup, BackupManifest.Incomplete, cancellationToken);
+            }
+        }
+        catch (Exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            // A full sink takes no file, and needs the deletion most. The manifest then names the parts to the end.
+            foreach (var part in backup.Parts)
+            {
+                await sink.DeleteAsync(backup.Name, part.File, cancellationToken);
+            }
+        }
+
+        await sink.DeleteIncompleteAsync(backup, cancellationToken);
+    }
+
+    internal static async Task DeleteIncompleteAsync(
+        this IRaftBackupSink sink,
+        RaftBackup backup,
+        CancellationToken cancellationToken
+    )
+    {
+        string[] files =
+        [
+            BackupManifest.Complete,
+            .. backup.Parts.Select(part => part.File),
+            BackupManifest.Incomplete,
+        ];
+        foreach (var file in files)
+        {
+            await sink.DeleteAsync(backup.Name, file, cancellationToken);
+        }
+    }
+
+    internal static async Task<bool> HasAsync(
+        this IRaftBackupSink sink,
+        string name,
+        string file,
+        CancellationToken cancellationToken
+    )
+    {
+        await using var stream = await sink.OpenReadAsync(name, file, cancellationToken);
+        return stream is not null;
+    }
+
+    /// <summary>A backup as a listing shows it; null if there is none.</summary>
+    internal static async Task<RaftBackup?> DescribeAsync(
+        this IRaftBackupSink sink,
+        string name,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            return await sink.FindAsync(name, cancellationToken);
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            return new RaftBackup { Name = name, Problem = exception.Message };
+        }
+    }
+
+    /// <summary>A complete or incomplete backup; null if there is none.</summary>
+    internal static async Task<RaftBackup?> FindAsync(
+        this IRaftBackupSink sink,
+        string name,
+        CancellationToken cancellationToken
+    )
+    {
+        InvalidDataException? damage = null;
+        try
+        {
+            if (await BackupManifest.ReadAsync(sink, name, BackupManifest.Complete, cancellationToken) is { } complete)
+            {
+                // A backup that was renamed or copied by hand is no longer the schedule's to delete.
+                return complete with { Name = name, IsScheduled = complete.IsScheduled && complete.Name == name };
+            }
+        }
+        catch (InvalidDataException exception)
+        {
+            // The manifest may be half written.
+            damage = exception;
+        }
+
+        return await BackupManifest.ReadAsync(sink, name, BackupManifest.Incomplete, cancellationToken) is { } begun
+                ? begun with
+                {
+                    Name = name,
+                    IsScheduled = begun.IsScheduled && begun.Name == name,
+                    Problem = $"The backup '{name}' is incomplete: it is still being written, or was interrupted.",
+                }
+            : damage is null ? null
+            : throw damage;
+    }
+
+    internal static async Task<RaftBackup> GetCompleteAsync(
+        this IRaftBackupSink sink,
+        string name,
+        CancellationToken cancellationToken
+    ) =>
+        await sink.FindAsync(name, cancellationToken) switch
+        {
+            null => throw new RaftException($"There is no backup '{name}' with a {BackupManifest.Complete} in {sink}."),
+            { Problem: { } problem } => throw new InvalidDataException(problem),
+            var backup => backup,
+        };
+
+    /// <summary>Copies a backup, and verifies it on the way.</summary>
+    internal static async Task<RaftBackup> CopyAsync(
+        this IRaftBackupSink source,
+        string name,
+        IRaftBackupSink target,
+        IProgress<RaftBackupProgress>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var backup = await source.GetCompleteAsync(name, cancellationToken);
+        await source.ReadPartsAsync(
+            backup,
+            "Copying",
+            (part, content) => target.WriteAsync(name, part.File, content, cancellationToken),
+            progress,
+            cancellationToken
+        );
+        await BackupManifest.WriteAsync(target, backup, BackupManifest.Complete, cancellationToken);
+        return backup;
+    }
+
+    /// <summary>Hands each part to a function, and compares it with the manifest afterwards.</summary>
+    internal static async Task ReadPartsAsync(
+        this IRaftBackupSink sink,
+        RaftBackup backup,
+        string activity,
+        Func<RaftBackupPart, Stream, Task>? use,
+        IProgress<RaftBackupProgress>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var (done, total) = (0L, backup.Parts.Sum(static part => part.Bytes));
+        foreach (var part in backup.Parts)
+        {
+            await using var file = await sink.OpenReadAsync(backup.Name, part.File, cancellationToken)
+                ?? throw BackupManifest.Damaged(backup.Name, $"{part.File} is missing");
+            var message = $"{activity} {part.File}.";
+            await using var content = new ChecksumStream(file, read =>
+                progress?.Report(new(done + read, total, message))
+            );
+            try
+            {
+                await (use?.Invoke(part, content) ?? Task.CompletedTask);
+            }
+            catch (InvalidDataException)
+            {
+                // If the file is damaged, that is the better explanation.
+                await content.RequireAsync(backup.Name, part, cancellationToken);
+                throw;
+            }
+
+            await content.RequireAsync(backup.Name, part, cancellationToken);
+            done += part.Bytes;
+        }
+    }
+}

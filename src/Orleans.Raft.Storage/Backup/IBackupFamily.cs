@@ -1,0 +1,121 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// A family of groups that is part of every backup. A family joins by registering this service; its state machine only
+/// has to answer queries from the view whose id is <see cref="MarkedGroup.Mark"/>. The moment, the manifest, checksums,
+/// sinks and the schedule are the same for all families.
+/// </summary>
+internal interface IBackupFamily
+{
+    /// <summary>The family's name.</summary>
+    string Name { get; }
+
+    /// <summary>What its records are, in the plural. Stored in manifests, so it must never change.</summary>
+    string Kind { get; }
+
+    /// <summary>Writes the groups' records in a form that does not depend on the number of groups.</summary>
+    /// <param name="destination">The family's file.</param>
+    /// <param name="groups">All its groups, in order.</param>
+    /// <param name="onProgress">Gets the number of finished groups.</param>
+    /// <param name="cancellationToken">Ends the backup.</param>
+    Task<(long Records, int Largest)> WriteAsync(
+        Stream destination,
+        IReadOnlyList<MarkedGroup> groups,
+        Action<int> onProgress,
+        CancellationToken cancellationToken
+    );
+
+    /// <summary>Whether the family has no records.</summary>
+    Task<bool> IsEmptyAsync(CancellationToken cancellationToken);
+
+    /// <summary>Why this cluster can't take a part, with the remedy; null if it can.</summary>
+    string? WhyUnfit(RaftBackupPart part);
+
+    /// <summary>Reads a part without writing anything, and returns the number of its records.</summary>
+    /// <exception cref="InvalidDataException">This release can't read it.</exception>
+    Task<long> CountAsync(Stream source, CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Writes the records that the family lacks, so it can be repeated. It overwrites only a record that differs from the
+    /// backup's, and only the version that it found before the approval, so a late write of an earlier run does no harm.
+    /// </summary>
+    /// <param name="part">What the manifest says.</param>
+    /// <param name="source">The family's file.</param>
+    /// <param name="onProgress">Gets the number of records so far, and may throw to end the restore.</param>
+    /// <param name="approve">Gets the description of a record before it is overwritten, and may throw.</param>
+    /// <param name="cancellationToken">Ends the restore.</param>
+    Task RestoreAsync(
+        RaftBackupPart part,
+        Stream source,
+        Action<long> onProgress,
+        Func<string, Task> approve,
+        CancellationToken cancellationToken
+    );
+
+    /// <summary>Called on each silo when grains are admitted again after a restore.</summary>
+    void OnRestored();
+}
+
+/// <summary>
+/// Reads from a group's view at a backup's mark. All replicas have the same view under the same id, so a page can come
+/// from any of them, and the loss of a replica costs nothing that was read before.
+/// </summary>
+internal sealed class MarkedGroup(IReplicaReads group, Guid mark, TimeProvider time)
+{
+    private const int MaxAttempts = 3;
+
+    // How long the replica that gave the last page has for the next one, before any replica may answer.
+    private static readonly TimeSpan OwnTurn = TimeSpan.FromSeconds(3);
+
+    private ReplicaId _last;
+
+    public RaftGroupId Id => group.Id;
+
+    /// <summary>The id of the view.</summary>
+    public Guid Mark => mark;
+
+    /// <summary>Answers a query that names the view.</summary>
+    /// <exception cref="RaftUnavailableException">No replica that has the view answers.</exception>
+    public async Task<ReadOnlyMemory<byte>> ReadAsync(ReadOnlyMemory<byte> query, CancellationToken cancellationToken)
+    {
+        // BackupGroups has made sure that the views of all groups together have each slot once.
+        var answer = await AskAsync(query, cancellationToken);
+        SplitCodec.TryUnlabel(ref answer, out _);
+        return answer;
+    }
+
+    private async Task<ReadOnlyMemory<byte>> AskAsync(ReadOnlyMemory<byte> query, CancellationToken cancellationToken)
+    {
+        if (!_last.IsNone)
+        {
+            // Otherwise every page would first go to a replica that lacks the view, such as one that has restarted.
+            using var limit = new CancellationTokenSource(OwnTurn, time);
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.Token);
+            try
+            {
+                return (await group.ReadOnAsync(query, _last, either.Token)).Answer;
+            }
+            catch (Exception exception) when (exception is RaftException or OperationCanceledException)
+            {
+                // Another replica continues at the same key.
+            }
+        }
+
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                (_last, var answer) = await group.ReadOnAsync(query, ReplicaId.None, cancellationToken);
+                return answer;
+            }
+            catch (RaftUnavailableException) when (attempt < MaxAttempts)
+            {
+                // The read has waited for its whole timeout. An election or an overload may be over by the next one.
+            }
+        }
+    }
+}

@@ -1,0 +1,60 @@
+namespace Orleans.Configuration;
+
+/// <summary>
+/// Options for backups of the whole cluster. Every silo with Raft grain storage or Raft reminders reads them from the
+/// configuration section <c>Orleans:Raft:Backup</c>. Give all silos the same values.
+/// </summary>
+public sealed class RaftBackupOptions
+{
+    /// <summary>
+    /// The directory that gets a folder for each backup. It must be outside the data directory, and should be on another
+    /// volume. A backup is written by one silo, so use a volume that all silos share if you can. Leave it null if you
+    /// register an <see cref="Raft.IRaftBackupSink"/>.
+    /// </summary>
+    public string? Directory { get; set; }
+
+    /// <summary>
+    /// The time between scheduled backups, from one second to 366 days. Null, the default, schedules none. Periods are
+    /// counted from midnight UTC, and one silo takes one backup in each period.
+    /// </summary>
+    public TimeSpan? Interval { get; set; }
+
+    /// <summary>
+    /// Shifts the schedule; at least zero and less than <see cref="Interval"/>. With an interval of one day, an offset
+    /// of two hours means 02:00 UTC. The default is zero.
+    /// </summary>
+    public TimeSpan Offset { get; set; }
+
+    /// <summary>
+    /// How many scheduled backups are kept, at least 1. The default is 7. Older ones are deleted after a new one has been
+    /// verified. Backups that were requested by hand, and those of other clusters, are never deleted.
+    /// </summary>
+    public int Keep { get; set; } = 7;
+
+    /// <summary>
+    /// The age of the last good backup beyond which the health check <c>raft-backup</c> fails. It must be positive.
+    /// Null, the default, means twice <see cref="Interval"/>, or no limit without a schedule.
+    /// </summary>
+    public TimeSpan? MaxAge { get; set; }
+
+    /// <summary>
+    /// The longest time for which leaders hold writes in one attempt to fix a backup's moment, from 1 ms to 1 s. The
+    /// default is 50 ms. It must exceed the round-trip time between the silos.
+    /// </summary>
+    public TimeSpan MaxHold { get; set; } = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>
+    /// How long failed attempts to fix a backup's moment are repeated, and how long a restore waits for a silo that does
+    /// not answer; from one second to one day. The default is two minutes.
+    /// </summary>
+    public TimeSpan RetryTimeout { get; set; } = TimeSpan.FromMinutes(2);
+
+    /// <summary>How long a scheduled backup may take, from one second to 30 days. The default is 12 hours.</summary>
+    public TimeSpan Timeout { get; set; } = TimeSpan.FromHours(12);
+
+    /// <summary>
+    /// Whether this silo rejects grains' reads and writes until a restore has completed in this cluster. Set it on a new
+    /// cluster whose application would otherwise write states before you can restore. The default is false.
+    /// </summary>
+    public bool WaitForRestore { get; set; }
+}

@@ -1,0 +1,66 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Raft;
+
+namespace Orleans.Configuration;
+
+/// <summary>Checks <see cref="RaftBackupOptions"/> when the silo starts.</summary>
+internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IConfigurationValidator
+{
+    /// <summary>The configuration section of the options.</summary>
+    public const string Section = "Orleans:Raft:Backup";
+
+    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+
+    /// <inheritdoc/>
+    public void ValidateConfiguration()
+    {
+        var mistake = FindMistake(
+            services.GetRequiredService<IOptions<RaftBackupOptions>>().Value,
+            services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(IRaftBackupSink)),
+            services.GetRequiredService<IOptions<RaftOptions>>().Value.DataDirectory
+        );
+        if (mistake is not null)
+        {
+            throw new OrleansConfigurationException($"{nameof(RaftBackupOptions)}.{mistake}");
+        }
+    }
+
+    /// <summary>What is wrong with the options, beginning with the option's name; null if they are valid.</summary>
+    public static string? FindMistake(RaftBackupOptions options, bool hasSink, string? dataDirectory) =>
+        FindMistakeInPlace(options, hasSink, dataDirectory)
+        ?? Outside(nameof(options.Interval), options.Interval, Second, TimeSpan.FromDays(366))
+        ?? Outside(nameof(options.MaxHold), options.MaxHold, TimeSpan.FromMilliseconds(1), Second)
+        ?? Outside(nameof(options.RetryTimeout), options.RetryTimeout, Second, TimeSpan.FromDays(1))
+        ?? Outside(nameof(options.Timeout), options.Timeout, Second, TimeSpan.FromDays(30))
+        ?? (
+            options.Keep < 1 ? $"Keep is {options.Keep}, and must be at least 1."
+            : options.MaxAge <= TimeSpan.Zero ? $"MaxAge is {options.MaxAge}, and must be positive."
+            : options.Offset < TimeSpan.Zero || options.Offset >= options.Interval
+                ? $"Offset is {options.Offset}, and must be at least zero and less than Interval."
+            : null
+        );
+
+    private static string? FindMistakeInPlace(RaftBackupOptions options, bool hasSink, string? dataDirectory) =>
+        options.Directory switch
+        {
+            null or "" => options.Interval is null || hasSink
+                ? null
+                : $"Interval is set, but the backups have nowhere to go. Set {Section}:Directory, or register an "
+                    + $"{nameof(IRaftBackupSink)}.",
+            _ when hasSink => $"Directory is set, and an {nameof(IRaftBackupSink)} is registered. Remove one of them.",
+            ['~', ..] => $"Directory is '{options.Directory}', but only a shell expands '~'. Give the full path.",
+            var directory when !string.IsNullOrWhiteSpace(dataDirectory) && IsWithin(directory, dataDirectory) =>
+                $"Directory is '{directory}', which is inside the data directory, and would be lost with it. Choose "
+                    + "another directory.",
+            _ => null,
+        };
+
+    private static bool IsWithin(string inner, string outer) =>
+        Path.GetRelativePath(outer, inner) is var path
+        && !Path.IsPathRooted(path)
+        && path.Split(Path.DirectorySeparatorChar)[0] != "..";
+
+    private static string? Outside(string name, TimeSpan? value, TimeSpan least, TimeSpan most) =>
+        value < least || value > most ? $"{name} is {value}, and must be from {least} to {most}." : null;
+}

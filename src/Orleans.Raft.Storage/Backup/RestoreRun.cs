@@ -1,0 +1,318 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Cluster;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// Restores one backup into an empty cluster (docs/safety.md#restoring). It verifies the backup, notes the restore in the
+/// catalog, waits until every silo rejects grains, checks that the cluster is still empty, writes all records, and notes
+/// that it is complete. The note outlasts this silo, so grains stay away until some run has finished. A later run of the
+/// same backup writes what is missing.
+/// </summary>
+internal sealed class RestoreRun(
+    BackupSilo silo,
+    BackupPeers peers,
+    IRaftBackupSink sink,
+    IProgress<RaftBackupProgress>? progress
+)
+{
+    private static readonly TimeSpan CleanupLimit = TimeSpan.FromSeconds(30);
+
+    private static readonly TimeSpan WatchInterval = TimeSpan.FromSeconds(5);
+
+    private readonly Guid _run = Guid.NewGuid();
+
+    /// <summary>Admits grains again when a restore has ended without writing anything, and has left its note.</summary>
+    public static Task WatchAsync(BackupSilo silo, BackupPeers peers, CancellationToken stopping) =>
+        RoundLoop.RunAsync(
+            WatchInterval,
+            silo.Time,
+            async token =>
+            {
+                if (
+                    silo.Ledger.Known.Restore is { Stage: RestoreStage.Closing } left
+                    && await peers.IsRunningAsync(left.Silo, left.Run) is false
+                )
+                {
+                    var (now, version) = await silo.Ledger.ChangeAsync(
+                        notes => notes.Restore == left ? notes with { Restore = left.Before } : notes,
+                        token
+                    );
+                    if (now.Restore == left.Before)
+                    {
+                        BackupEvents.LogGivenUp(silo.Logger, left.Name);
+                        await peers.FollowAsync(version);
+                    }
+                }
+            },
+            exception => BackupEvents.LogNotScheduled(silo.Logger, exception),
+            stopping
+        );
+
+    public async Task<RaftBackup> RunAsync(
+        string name,
+        IReadOnlyCollection<string> skip,
+        CancellationToken cancellationToken
+    )
+    {
+        await silo.RequireLevelAsync(cancellationToken);
+        var whole = await sink.GetCompleteAsync(name, cancellationToken);
+        var backup = whole with { Parts = Choose(whole, skip) };
+        var former = (await silo.Ledger.ReadAsync(cancellationToken)).Restore;
+        await RequireVacantAsync(former, backup, cancellationToken);
+        silo.Runs[_run] = backup.Id;
+        try
+        {
+            await VerifyAsync(backup, cancellationToken);
+            await CloseAsync(former, backup, cancellationToken);
+            await DeactivateGrainsAsync(cancellationToken);
+            await WriteAsync(backup, cancellationToken);
+            await DeactivateGrainsAsync(cancellationToken);
+            await OpenAsync(backup, cancellationToken);
+            return backup;
+        }
+        finally
+        {
+            silo.Runs.TryRemove(_run, out _);
+        }
+    }
+
+    private RaftBackupPart[] Choose(RaftBackup backup, IReadOnlyCollection<string> skip)
+    {
+        if (skip.Except(backup.Parts.Select(part => part.Name)).FirstOrDefault() is { } unknown)
+        {
+            var names = string.Join(", ", backup.Parts.Select(part => part.Name));
+            throw Refused($"The backup has no part '{unknown}' to skip. Its parts are {names}.");
+        }
+
+        RaftBackupPart[] parts =
+        [
+            .. backup.Parts.Where(part =>
+                !skip.Contains(part.Name) && (part.Records > 0 || FamilyOf(part) is not null)
+            ),
+        ];
+        foreach (var part in parts)
+        {
+            var family = FamilyOf(part)
+                ?? throw Refused(
+                    $"The backup has {part.Records} {part.Kind} of '{part.Name}', which the silo {silo.Name} does not "
+                        + $"have. On every silo, call {RegistrationOf(part)}, or restore without them: --skip {part.Name}."
+                );
+            if (family.WhyUnfit(part) is { } reason)
+            {
+                throw Refused(reason);
+            }
+        }
+
+        return parts;
+
+        static string RegistrationOf(RaftBackupPart part) =>
+            FamilySettings.OwnRegistrationOf(part.Name) ?? $"AddRaftGrainStorage(\"{part.Name}\")";
+    }
+
+    private IBackupFamily? FamilyOf(RaftBackupPart part) =>
+        silo.Families.FirstOrDefault(family => family.Name == part.Name && family.Kind == part.Kind);
+
+    // The checksums alone don't show that this release can read the parts.
+    private Task VerifyAsync(RaftBackup backup, CancellationToken cancellationToken)
+    {
+        return sink.ReadPartsAsync(backup, "Verifying", CountAsync, progress, cancellationToken);
+
+        async Task CountAsync(RaftBackupPart part, Stream content)
+        {
+            if (await FamilyOf(part)!.CountAsync(content, cancellationToken) is var count && count != part.Records)
+            {
+                throw BackupManifest.Damaged(backup.Name, $"{part.File} has {count} records instead of {part.Records}");
+            }
+        }
+    }
+
+    // Refuses before grains are rejected, so that a mistaken restore does not disturb a cluster that is in use.
+    private async Task RequireVacantAsync(RestoreNote? former, RaftBackup backup, CancellationToken cancellationToken)
+    {
+        if (former is null or { Stage: RestoreStage.Complete })
+        {
+            await RequireEmptyAsync(former, cancellationToken);
+            return;
+        }
+
+        if (former.Stage is RestoreStage.Writing && former.Backup != backup.Id)
+        {
+            throw Refused(
+                $"The cluster holds a part of the backup '{former.Name}'. Restore that one again, or start the silos "
+                    + "with empty data directories."
+            );
+        }
+
+        var lacking = former.Files.Split(' ', StringSplitOptions.RemoveEmptyEntries).Except(FilesOf(backup));
+        if (former.Stage is RestoreStage.Writing && lacking.FirstOrDefault() is { } begun)
+        {
+            throw Refused(
+                $"The cluster may hold a part of {begun}, so it can no longer be skipped. Restore it too, or start the "
+                    + "silos with empty data directories."
+            );
+        }
+
+        var silence = await silo.RetryAsync(ProbeAsync, progress, cancellationToken);
+        if (silence is not null)
+        {
+            throw new RaftUnavailableException(
+                $"Nothing was restored, because {silence}. Start it or stop it for good."
+            );
+        }
+
+        async Task<string?> ProbeAsync() =>
+            await peers.IsRunningAsync(former.Silo, former.Run) switch
+            {
+                true => throw Refused(
+                    $"The silo {former.Silo} is restoring '{former.Name}'. Wait for it, or cancel it."
+                ),
+                false => null,
+                null => $"the silo {former.Silo}, which began the restore, does not answer",
+            };
+    }
+
+    private async Task RequireEmptyAsync(RestoreNote? former, CancellationToken cancellationToken)
+    {
+        foreach (var family in silo.Families)
+        {
+            if (!await family.IsEmptyAsync(cancellationToken))
+            {
+                throw Refused(
+                    $"A backup can only be restored into an empty cluster, and '{family.Name}' has {family.Kind}. "
+                        + (
+                            former is { Stage: RestoreStage.Complete }
+                                ? $"The restore of '{former.Name}' is complete. "
+                                : ""
+                        )
+                        + "Start new silos with empty data directories. If the application writes as soon as it starts, "
+                        + "set Orleans:Raft:Backup:WaitForRestore to true."
+                );
+            }
+        }
+    }
+
+    private async Task CloseAsync(RestoreNote? former, RaftBackup backup, CancellationToken cancellationToken)
+    {
+        var stage = former?.Stage is RestoreStage.Writing ? RestoreStage.Writing : RestoreStage.Closing;
+        var before = former?.Stage is RestoreStage.Complete ? former : former?.Before;
+        var files = string.Join(' ', FilesOf(backup));
+        var own = new RestoreNote(backup.Id, backup.Name, silo.Name, _run, stage, files, before);
+        try
+        {
+            progress?.Report(new(0, 0, "Waiting until all silos reject grains."));
+            var (_, version) = await silo.Ledger.ChangeAsync(
+                notes =>
+                    notes.Restore == former
+                    || notes.Restore == own
+                    || (stage is RestoreStage.Closing && notes.Restore == before)
+                        ? notes with
+                        {
+                            Restore = own,
+                        }
+                        : throw Superseded(),
+                cancellationToken
+            );
+            if (await silo.RetryAsync(() => peers.FollowAsync(version), progress, cancellationToken) is { } failure)
+            {
+                throw new RaftUnavailableException(
+                    $"Nothing was restored, because {failure}. Start it or stop it for good."
+                );
+            }
+
+            if (stage is RestoreStage.Closing)
+            {
+                await RequireEmptyAsync(former, cancellationToken);
+                await silo.Ledger.ChangeAsync(notes => Advance(notes, RestoreStage.Writing), cancellationToken);
+            }
+        }
+        catch (Exception) when (stage is RestoreStage.Closing)
+        {
+            // Nothing is written, so grains may come back.
+            using var limit = new CancellationTokenSource(CleanupLimit, silo.Time);
+            var (_, version) = await silo.Ledger.ChangeAsync(
+                notes => notes.Restore?.Run == _run ? notes with { Restore = before } : notes,
+                limit.Token
+            );
+            await peers.FollowAsync(version);
+            throw;
+        }
+    }
+
+    private async Task WriteAsync(RaftBackup backup, CancellationToken cancellationToken)
+    {
+        var (done, total) = (0L, backup.Parts.Sum(static part => part.Records));
+        await sink.ReadPartsAsync(backup, "Restoring", WritePartAsync, progress: null, cancellationToken);
+
+        async Task WritePartAsync(RaftBackupPart part, Stream content)
+        {
+            var message = $"Restoring the {part.Kind} of '{part.Name}'.";
+            await FamilyOf(part)!.RestoreAsync(part, content, Report, ApproveAsync, cancellationToken);
+            done += part.Records;
+
+            void Report(long records)
+            {
+                progress?.Report(new(done + records, total, message));
+                if (silo.Ledger.Known.Restore?.Run != _run)
+                {
+                    throw Superseded();
+                }
+            }
+        }
+
+        // The record was found before this read, so it is not one that a grain wrote after the restore.
+        async Task ApproveAsync(string record)
+        {
+            if ((await silo.Ledger.ReadAsync(cancellationToken)).Restore?.Run != _run)
+            {
+                throw Superseded();
+            }
+
+            BackupEvents.LogReplaced(silo.Logger, record);
+        }
+    }
+
+    private async Task OpenAsync(RaftBackup backup, CancellationToken cancellationToken)
+    {
+        // Backups of the cluster while it was empty are no good any more, and the schedule takes a new one at once.
+        var (_, version) = await silo.Ledger.ChangeAsync(
+            notes =>
+                notes.Restore is { Stage: RestoreStage.Complete } done && done.Run == _run
+                    ? notes
+                    : new BackupNotes(GoodBackup.Of(backup), Turn: null, Advance(notes, RestoreStage.Complete).Restore),
+            cancellationToken
+        );
+
+        // A silo that misses this request learns it from the catalog a moment later.
+        await peers.FollowAsync(version);
+    }
+
+    // A grain that was activated before the restore has read that it has no state, and would keep answering so.
+    private async Task DeactivateGrainsAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var management = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IManagementGrain>(0);
+            await management.ForceActivationCollection(TimeSpan.Zero).WaitAsync(cancellationToken);
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            BackupEvents.LogNotDeactivated(silo.Logger, exception);
+        }
+    }
+
+    private BackupNotes Advance(BackupNotes notes, RestoreStage stage) =>
+        notes.Restore is { } own && own.Run == _run
+            ? notes with
+            {
+                Restore = own with { Stage = stage, Before = null },
+            }
+            : throw Superseded();
+
+    private static IEnumerable<string> FilesOf(RaftBackup backup) =>
+        backup.Parts.Where(static part => part.Records > 0).Select(static part => part.File);
+
+    private static RaftException Superseded() => new("Another restore has begun meanwhile, so this one has stopped.");
+
+    private static RaftException Refused(string reason) => new($"{reason} Nothing was restored.");
+}

@@ -1,0 +1,58 @@
+using System.Diagnostics;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Orleans.Raft.Storage.Clustering;
+
+/// <summary>
+/// Finds silos of release 0397ad7 that still run, before a voter converts its directory. Other voters are dialed. Silos
+/// that don't vote have no port to dial, but they dial every voter, and identify themselves to a listener that speaks
+/// their protocol.
+/// </summary>
+internal sealed class EarlierSilos : ITransportHandler
+{
+    private readonly TaskCompletionSource<string> _found = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Describes such a silo, with the remedy; null if none shows.</summary>
+    public static async Task<string?> FindAsync(
+        VoterSettings settings,
+        ClusteringNode node,
+        CancellationToken cancellationToken
+    )
+    {
+        var (silos, self) = (new EarlierSilos(), new PeerIdentity(node.Name, Guid.Empty, 0, Guid.Empty));
+        var handshake = new Handshake(node.ClusterId, settings.Process.Secret, () => self) { Protocol = 1 };
+        await using var listener = new Listener(handshake, silos, settings.ServerTls, node.Time, NullLogger.Instance);
+        settings.StartListening(listener, settings.Listen!);
+        var listening = Task.Delay(settings.EarlierSilosTime, node.Time, cancellationToken);
+        if (await node.Links.FindOtherProtocolAsync().ConfigureAwait(false) is { } voter)
+        {
+            return voter;
+        }
+
+        await Task.WhenAny(silos._found.Task, listening).ConfigureAwait(false);
+        cancellationToken.ThrowIfCancellationRequested();
+        return silos._found.Task.IsCompleted ? await silos._found.Task.ConfigureAwait(false) : null;
+    }
+
+    /// <summary>Refuses every peer. A client has no data, and does not prevent the conversion.</summary>
+    public string Admit(PeerIdentity peer)
+    {
+        if (peer.IsSilo)
+        {
+            _found.TrySetResult($"Silo {peer.Silo} runs the first release. {TransportLimits.ProtocolHint}");
+        }
+
+        return TransportLimits.ProtocolHint;
+    }
+
+    /// <inheritdoc/>
+    public void OnBatch(PeerIdentity peer, ReadOnlyMemory<byte> body) => throw new UnreachableException();
+
+    /// <inheritdoc/>
+    public Task<Answer> AnswerAsync(
+        PeerIdentity peer,
+        FrameKind kind,
+        ReadOnlyMemory<byte> body,
+        CancellationToken cancellationToken
+    ) => throw new UnreachableException();
+}

@@ -1,0 +1,83 @@
+using RocksDbSharp;
+
+namespace Orleans.Raft.Storage.Engine;
+
+/// <summary>
+/// The engine's data directory as files. The checks open the files by their names, beside the running stores, so no cache
+/// or open handle of the stores hides what a restart would find.
+/// </summary>
+/// <param name="paths">The directory.</param>
+/// <param name="acceptsMissingLocks">Whether it may be changed on a file system without locks.</param>
+/// <param name="time">Names the evidence.</param>
+internal sealed class EngineDirectory(WalPaths paths, bool acceptsMissingLocks, TimeProvider time) : IDataDirectory
+{
+    private readonly PhysicalFileSystem _files = PhysicalFileSystem.Instance;
+    private readonly EvidenceFolder _evidence = new(paths, time);
+
+    public Guid? ReadStoreId()
+    {
+        try
+        {
+            return IsGone(paths.Identity) ? null : IdentityFile.Read(_files, paths.Identity).StoreId;
+        }
+        catch (Exception e) when (e is CorruptionException || DiskError.IsBadMedium(e))
+        {
+            return null;
+        }
+    }
+
+    public bool IsDamage(Exception failure) =>
+        failure is CorruptionException { IsForeign: false }
+        || DiskError.IsBadMedium(failure)
+        || (failure is IOException { InnerException: RocksDbException cause } && StateScrub.IsDamage(cause));
+
+    public string? FindMissing() =>
+        Array.Find([paths.Identity, paths.Manifest, Path.Combine(paths.StateDirectory, "CURRENT")], IsGone) is { } file
+            ? $"{file} is gone"
+            : new LogScrub(_files, paths).FindMissing();
+
+    public async Task<string?> ScrubAsync(ILogStore log, Func<long, Task> pace) =>
+        await new LogScrub(_files, paths).RunAsync(log, pace).ConfigureAwait(false)
+        ?? await StateScrub.RunAsync(paths.StateDirectory, pace).ConfigureAwait(false);
+
+    public string SetAside(string damage)
+    {
+        _files.CreateDirectory(paths.Directory);
+        using var held = _files.Lock(paths.Lock, acceptsMissingLocks);
+
+        // The volume may be too full even for an empty file.
+        new Ballast(_files, paths.Directory).ReleaseIfNeeded();
+        _files.Create(paths.Renewing).Dispose();
+        _files.SyncDirectory(paths.Directory);
+        return _evidence.TakeStores(damage);
+    }
+
+    public bool IsRenewing() => !IsGone(paths.Renewing);
+
+    // Needs no sync: if the file comes back after a power cut, the next start deletes it again.
+    public void EndRenewal()
+    {
+        if (IsRenewing())
+        {
+            _files.Delete(paths.Renewing);
+        }
+    }
+
+    public string SaveEvidence(string subject, string report) => _evidence.Save(subject, report);
+
+    /// <summary>
+    /// True only if the file does not exist. <see cref="File.Exists"/> also answers false where it can't tell.
+    /// </summary>
+    internal static bool IsGone(string path)
+    {
+        try
+        {
+            File.GetAttributes(path);
+            return false;
+        }
+        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return true;
+        }
+    }
+}

@@ -1,0 +1,98 @@
+using RocksDbSharp;
+
+namespace Orleans.Raft.Storage.Engine;
+
+/// <summary>
+/// Checks the files of a state store that is in use, by reading all blocks of rows through a second, read-only instance
+/// of the database. The store's compactions delete files meanwhile, which fails that instance. The scrub then opens
+/// another, and continues at the same key. Only an error that several instances meet in a row is damage.
+/// </summary>
+internal static class StateScrub
+{
+    private const int Repeats = 3;
+    private const int Portion = 256 << 10;
+    private const int LeastRowBytes = 128;
+    private const int MaxOpenFiles = 32;
+
+    // What an opening counts as, which also separates the attempts in time.
+    private const int OpeningBytes = 2 << 20;
+
+    // An instance keeps files open that the store has deleted, so it is replaced after this many bytes.
+    private const long SliceBytes = 1L << 30;
+
+    /// <summary>
+    /// Whether an error of RocksDB shows damaged or missing files. A lack of space, memory or file handles does not.
+    /// </summary>
+    public static bool IsDamage(RocksDbException error) =>
+        error.Message.Contains("Corruption", StringComparison.Ordinal)
+        || error.Message.Contains("No such file", StringComparison.Ordinal)
+        || error.Message.Contains("Input/output error", StringComparison.Ordinal)
+        || error.Message.Contains("Bad message", StringComparison.Ordinal)
+        || error.Message.Contains("Structure needs cleaning", StringComparison.Ordinal);
+
+    /// <summary>Reads everything. Returns the damage, or null.</summary>
+    public static async Task<string?> RunAsync(string path, Func<long, Task> pace)
+    {
+        var (cursor, last, repeats) = (new Cursor(), "", 0);
+        while (!cursor.IsAtEnd)
+        {
+            try
+            {
+                await pace(OpeningBytes).ConfigureAwait(false);
+                await ReadSliceAsync(path, cursor, pace).ConfigureAwait(false);
+            }
+            catch (Exception e) when (Describe(path, e) is { } damage)
+            {
+                (last, repeats) = (damage, damage == last ? repeats + 1 : 1);
+                if (repeats == Repeats)
+                {
+                    return damage;
+                }
+            }
+        }
+
+        return null;
+    }
+
+    private static string? Describe(string path, Exception failure) =>
+        failure is RocksDbException e && IsDamage(e) ? $"{path}: {e.Message}" : LogScrub.Describe(failure);
+
+    private static async Task ReadSliceAsync(string path, Cursor cursor, Func<long, Task> pace)
+    {
+        RocksManifest.Check(path);
+        var options = new DbOptions().SetMaxOpenFiles(MaxOpenFiles);
+        var reading = new ReadOptions().SetVerifyChecksums(true).SetFillCache(false);
+
+        // Rows of deleted generations are read too: a compaction would fail on them.
+        Native.Instance.rocksdb_readoptions_set_ignore_range_deletions(reading.Handle, 1);
+        using (var database = RocksDb.OpenReadOnly(options, path, false))
+        using (var iterator = database.NewIterator(null, reading))
+        {
+            var (unpaid, read) = (0L, 0L);
+            for (iterator.Seek(cursor.Key); iterator.Valid() && read < SliceBytes; iterator.Next())
+            {
+                unpaid += Math.Max(LeastRowBytes, iterator.GetKeySpan().Length + iterator.GetValueSpan().Length);
+                if (unpaid >= Portion)
+                {
+                    cursor.Key = iterator.Key();
+                    await pace(unpaid).ConfigureAwait(false);
+                    (unpaid, read) = (0, read + unpaid);
+                }
+            }
+
+            // An iterator that meets a damaged block ends as if there were no more rows; only this call reports it.
+            Native.Instance.rocksdb_iter_get_error(iterator.Handle);
+            cursor.IsAtEnd = !iterator.Valid();
+        }
+
+        GC.KeepAlive(options);
+        GC.KeepAlive(reading);
+    }
+
+    private sealed class Cursor
+    {
+        public byte[] Key { get; set; } = [0];
+
+        public bool IsAtEnd { get; set; }
+    }
+}

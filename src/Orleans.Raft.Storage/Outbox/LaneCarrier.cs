@@ -1,0 +1,101 @@
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Streams;
+using Orleans.Serialization;
+
+namespace Orleans.Raft.Storage.Outbox;
+
+/// <summary>A stream provider's queues, as a relay uses them.</summary>
+internal interface IRelayQueues : IEventQueues
+{
+    /// <summary>Proposes a <see cref="QueueCommandKind.Relay"/>; false if the queue is full.</summary>
+    ValueTask<bool> TryRelayAsync(int queue, byte[] content, CancellationToken cancellationToken);
+}
+
+/// <summary>How an attempt to carry events has ended.</summary>
+internal enum Carried
+{
+    /// <summary>All that the lane had are in their streams.</summary>
+    All,
+
+    /// <summary>The lane has more.</summary>
+    Some,
+
+    /// <summary>The queue is full.</summary>
+    Blocked,
+}
+
+/// <summary>
+/// Carries the first events of a lane to their queue, and then removes them (docs/safety.md#outbox). It keeps no state,
+/// so carriers may stop anywhere and overlap.
+/// </summary>
+internal sealed class LaneCarrier(Serializer serializer, TimeProvider time)
+{
+    /// <summary>Carries one page.</summary>
+    /// <param name="group">The group that has the lane.</param>
+    /// <param name="lane">The lane.</param>
+    /// <param name="queues">The queues of the lane's provider.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<Carried> CarryAsync(
+        IRaftGroup group,
+        OutboxLane lane,
+        IRelayQueues queues,
+        CancellationToken cancellationToken
+    )
+    {
+        // Not a local read: a restore adds events out of order, and a replica that is behind would show gaps.
+        var query = new OutboxMessage(OutboxMessageKind.Events, lane.Encode());
+        var answer = await group.ReadAsync(query.Encode(), RaftReadOptions.Linearizable, cancellationToken);
+        var page = OutboxPage.Decode(group.Id, answer);
+
+        // They are all for the lane's queue, unless they were restored into a cluster with another number of queues.
+        var events = new List<(int Queue, RelayedEvent Event)>();
+        foreach (var row in page.Rows)
+        {
+            var (id, pending) = (OutboxId.Decode(row.Key.Span), PendingEvent.Decode(row.Value));
+            var entry = new QueueEntry(time.GetUtcNow(), pending.Stream, PayloadOf(group.Id.Name, pending)).Encode();
+            var queue = await queues.QueueOfAsync(pending.Stream, cancellationToken);
+            events.Add((queue, new RelayedEvent(id.Run, id.Number, id.Slot, entry)));
+        }
+
+        foreach (var part in events.GroupBy(static one => one.Queue, static one => one.Event))
+        {
+            if (!await queues.TryRelayAsync(part.Key, RelayedEvents.Encode(page.Slots, [.. part]), cancellationToken))
+            {
+                return Carried.Blocked;
+            }
+        }
+
+        if (page.Rows.Count > 0 || page.IsUncounted)
+        {
+            byte[] ids = [.. page.Rows.SelectMany(static row => row.Key[^OutboxId.Size..].ToArray())];
+            await group.ProposeAsync(
+                new OutboxMessage(OutboxMessageKind.Remove, query.Key, ids).Encode(),
+                cancellationToken
+            );
+        }
+
+        return page.IsLast ? Carried.All : Carried.Some;
+    }
+
+    private ReadOnlyMemory<byte> PayloadOf(string storage, in PendingEvent pending)
+    {
+        if (!pending.IsChange)
+        {
+            return pending.Content;
+        }
+
+        var (kind, version, mark, key, state) = ChangeContent.Decode(pending.Content);
+        RecordKey.TryParse(key.Span, out var grain, out var stateName);
+        var change = new RaftStateChange(
+            storage,
+            grain,
+            stateName,
+            kind is GrainCommandKind.Write ? RaftStateChangeKind.Written : RaftStateChangeKind.Cleared,
+            kind is GrainCommandKind.Delete ? null : version.ToString(),
+            state,
+            mark.Value
+        );
+        return EventPayload.Encode(serializer, [change], requestContext: null);
+    }
+}

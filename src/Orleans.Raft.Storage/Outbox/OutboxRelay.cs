@@ -1,0 +1,261 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Serialization;
+
+namespace Orleans.Raft.Storage.Outbox;
+
+/// <summary>Decides when a <see cref="LaneCarrier"/> runs: for each lane with events, in the groups that this silo leads.</summary>
+/// <remarks>
+/// A replica signals each new event, and that starts a <b>pump</b>, which carries the lane's events until it has none. A
+/// survey finds the events that come without a signal: with the leadership, a split or a restore. It reads only local rows,
+/// and only those of groups that have changed or have events, so idle groups keep sleeping.
+/// </remarks>
+internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+{
+    // How many pages this silo has under way to one queue. That bounds its memory, and no queue can block another.
+    private const int MaxPages = 16;
+
+    // A full queue may only lack the checkpoint of what has been delivered. So the first failures are not logged.
+    private const int QuietFailures = 6;
+
+    private static readonly TimeSpan SurveyInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(25);
+
+    private readonly IServiceProvider _services;
+    private readonly RaftHost _host;
+    private readonly BackupLedger _ledger;
+    private readonly LaneCarrier _carrier;
+    private readonly ILogger _logger;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationToken _stopped;
+    private readonly ConcurrentDictionary<OutboxLane, SemaphoreSlim> _pages = new();
+
+    // The running pumps. The value is true if the lane may have got events since the pump's last read began.
+    private readonly Dictionary<(RaftGroupId Group, OutboxLane Lane), bool> _pumps = [];
+    private readonly Lock _gate = new();
+
+    private volatile Dictionary<Replica, Survey> _surveys = [];
+    private Task _surveying = Task.CompletedTask;
+
+    public OutboxRelay(IServiceProvider services, RaftHost host, BackupLedger ledger, IMeterFactory meters)
+    {
+        (_services, _host, _ledger, _stopped) = (services, host, ledger, _stopping.Token);
+        _carrier = new LaneCarrier(services.GetRequiredService<Serializer>(), host.Time);
+        _logger = services.GetSummarizedLog<OutboxRelay>();
+        meters
+            .Create(RaftMetrics.Name)
+            .CreateObservableGauge(
+                "orleans-raft-outbox-pending",
+                ObservePending,
+                "{event}",
+                "Events that are committed with their states and wait to enter their streams."
+            );
+    }
+
+    /// <inheritdoc/>
+    public void Participate(ISiloLifecycle observer) =>
+        observer.Subscribe(nameof(OutboxRelay), ServiceLifecycleStage.ApplicationServices, StartAsync, StopAsync);
+
+    /// <inheritdoc/>
+    public void Dispose() => _stopping.Dispose();
+
+    private Task StartAsync(CancellationToken cancellationToken)
+    {
+        _services.GetRequiredService<OutboxSignal>().OnAdded = Wake;
+        _surveying = Task.Run(
+            () => RoundLoop.RunAsync(SurveyInterval, _host.Time, SurveyAsync, LogNotSurveyed, _stopped),
+            CancellationToken.None
+        );
+        return Task.CompletedTask;
+    }
+
+    private async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await _stopping.CancelAsync();
+        await _surveying;
+    }
+
+    private bool IsDriving(RaftGroupId group) =>
+        !_stopped.IsCancellationRequested
+        && _host.TryFind(group, out var runtime)
+        && runtime.Replica is { IsLeader: true };
+
+    private Task SurveyAsync(CancellationToken cancellationToken)
+    {
+        if (!_host.IsOpen)
+        {
+            return Task.CompletedTask;
+        }
+
+        var (keyed, surveys) = (
+            _services.GetRequiredService<IServiceProviderIsKeyedService>(),
+            new Dictionary<Replica, Survey>()
+        );
+        var led = _host
+            .Opened.Groups.Replicas.Where(one =>
+                one.IsLeader && keyed.IsKeyedService(typeof(IRaftStorageCatalog), one.Group.Name)
+            )
+            .ToArray();
+        foreach (var replica in led)
+        {
+            var survey = _surveys.GetValueOrDefault(replica);
+            surveys[replica] = survey is { IsDue: false }
+                ? survey
+                : new Survey(replica.NextChange, ReadLanesAsync(replica), survey?.Pending ?? 0);
+        }
+
+        // Nothing waits for the reads, because a replica may hang.
+        _surveys = surveys;
+        return Task.CompletedTask;
+    }
+
+    private async Task<(OutboxLane Lane, long Events)[]?> ReadLanesAsync(Replica replica)
+    {
+        OutboxPage page;
+        try
+        {
+            page = OutboxPage.Decode(
+                replica.Group,
+                await replica.QueryAsync(new OutboxMessage(OutboxMessageKind.Lanes).Encode())
+            );
+        }
+        catch (Exception exception) when (exception is RaftException or StateElsewhereException or CorruptionException)
+        {
+            // The replica is leaving or damaged. The next survey, or the next leader, finds the events.
+            return null;
+        }
+
+        (OutboxLane Lane, long Events)[] lanes =
+        [
+            .. page.Rows.Select(row =>
+                (OutboxKeys.LaneOf(row.Key.Span), OutboxHead.Decode(row.Value.ToArray(), page.Slots).Events)
+            ),
+        ];
+        Array.ForEach(lanes, one => Wake(replica.Group, one.Lane));
+        return lanes;
+    }
+
+    private void Wake(RaftGroupId group, OutboxLane lane)
+    {
+        if (!IsDriving(group))
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            if (_pumps.TryAdd((group, lane), true))
+            {
+                ThreadPool.UnsafeQueueUserWorkItem(_ => PumpAsync(group, lane).Ignore(), null);
+            }
+
+            _pumps[(group, lane)] = true;
+        }
+    }
+
+    // False, and the pump is gone, if there is nothing more for it to do.
+    private bool TryGoOn(RaftGroupId group, OutboxLane lane, bool hasMore)
+    {
+        var isDriving = IsDriving(group);
+        lock (_gate)
+        {
+            if (isDriving && (hasMore || _pumps[(group, lane)]))
+            {
+                _pumps[(group, lane)] = false;
+                return true;
+            }
+
+            _pumps.Remove((group, lane));
+            return false;
+        }
+    }
+
+    private async Task PumpAsync(RaftGroupId group, OutboxLane lane)
+    {
+        for (var (hasMore, failures) = (true, 0); TryGoOn(group, lane, hasMore); )
+        {
+            var (carried, reason) = (Carried.Blocked, "the queue is full");
+            try
+            {
+                carried = await CarryAsync(group, lane, _stopped);
+            }
+            catch (Exception exception)
+            {
+                reason = exception.Message.TrimEnd('.');
+            }
+
+            (hasMore, failures) = (carried is not Carried.All, carried is Carried.Blocked ? failures + 1 : 0);
+            if (failures > QuietFailures)
+            {
+                LogBlocked(group.Name, lane, group, reason);
+            }
+
+            if (failures > 0)
+            {
+                await Task.Delay(FirstPause * (1 << Math.Min(failures - 1, QuietFailures)), _host.Time, _stopped)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    private async Task<Carried> CarryAsync(RaftGroupId group, OutboxLane lane, CancellationToken cancellationToken)
+    {
+        var queues = _services.GetKeyedService<IRelayQueues>(lane.Provider)
+            ?? throw new RaftException(
+                $"this silo has no such provider. Call AddRaftStreams(\"{lane.Provider}\") on every silo"
+            );
+        var pages = _pages.GetOrAdd(lane, static _ => new SemaphoreSlim(MaxPages));
+        await pages.WaitAsync(cancellationToken);
+        try
+        {
+            // During a restore a lane has gaps, and the queue would take the missing events for repeats.
+            _ledger.RequireOpen();
+            return await _carrier.CarryAsync(
+                _host.Groups.GetGroup(group.Name, group.Index),
+                lane,
+                queues,
+                cancellationToken
+            );
+        }
+        finally
+        {
+            pages.Release();
+        }
+    }
+
+    private IEnumerable<Measurement<long>> ObservePending() =>
+        from survey in _surveys
+        group survey.Value.Pending by survey.Key.Group.Name into storage
+        select new Measurement<long>(storage.Sum(), new KeyValuePair<string, object?>("provider", storage.Key));
+
+    [LoggerMessage(
+        1,
+        LogLevel.Warning,
+        "Events of the Raft grain storage '{Name}' for {Lane} wait in the outbox of group {Group}: {Reason}. Writes with "
+            + "events for that queue are rejected once RaftGrainStorageOptions.MaxOutboxBytes is reached"
+    )]
+    private partial void LogBlocked(string name, OutboxLane lane, RaftGroupId group, string reason);
+
+    [LoggerMessage(2, LogLevel.Error, "The search for pending events has failed and will be retried")]
+    private partial void LogNotSurveyed(Exception exception);
+
+    /// <summary>A look at a group's lanes.</summary>
+    /// <param name="Change">Completes when the group has applied more since the look began.</param>
+    /// <param name="Lanes">The lanes that need a pump; null if they could not be read.</param>
+    /// <param name="Before">The pending events that the look before has found.</param>
+    private sealed record Survey(Task? Change, Task<(OutboxLane Lane, long Events)[]?> Lanes, long Before)
+    {
+        public bool IsDue => Lanes.IsCompleted && !(Found is [] && Change is { IsCompleted: false });
+
+        public long Pending => Found?.Sum(static one => one.Events) ?? Before;
+
+        private (OutboxLane Lane, long Events)[]? Found => Lanes.IsCompletedSuccessfully ? Lanes.Result : null;
+    }
+}

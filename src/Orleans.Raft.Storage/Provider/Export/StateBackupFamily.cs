@@ -1,0 +1,89 @@
+using System.Runtime.CompilerServices;
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>A grain storage provider's part in backups of the whole cluster.</summary>
+internal sealed class StateBackupFamily(
+    string provider,
+    RaftStorageCatalog catalog,
+    GroupRouter router,
+    int maxStateSize,
+    TimeProvider time
+) : RecordBackupFamily(provider, "states", time)
+{
+    /// <inheritdoc/>
+    public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>
+        await FamilyNotes.FindStatesAsync(router, cancellationToken) is [];
+
+    /// <inheritdoc/>
+    public override string? WhyUnfit(RaftBackupPart part) =>
+        part.LargestRecord <= maxStateSize
+            ? null
+            : $"The backup has a state of {part.LargestRecord} bytes, and the provider '{Name}' takes up to "
+                + $"{maxStateSize}. Raise {nameof(RaftGrainStorageOptions)}.{nameof(RaftGrainStorageOptions.MaxStateSize)}.";
+
+    /// <inheritdoc/>
+    protected override async IAsyncEnumerable<MarkedPage> ReadAsync(
+        MarkedGroup group,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        var query = GrainQuery.Export(group.Mark, default, RaftStorageCatalog.PageBytes);
+        ExportPage page;
+        do
+        {
+            page = ExportPage.Decode(group.Id, await group.ReadAsync(query.Encode(), cancellationToken));
+            query = query with { Key = page.Next };
+            var records = await catalog.ToRecordsAsync(group.Id, page, cancellationToken);
+            if (page.Page.IsLast)
+            {
+                await foreach (var events in OutboxBackup.ReadAsync(group, cancellationToken))
+                {
+                    yield return new MarkedPage(events, page.Index, IsLast: false);
+                }
+            }
+
+            yield return new MarkedPage(records, page.Index, page.Page.IsLast);
+        } while (!page.Page.IsLast);
+    }
+
+    /// <inheritdoc/>
+    protected override int SizeOf(RaftStateRecord record) => OutboxBackup.IsEvent(record) ? 0 : base.SizeOf(record);
+
+    /// <inheritdoc/>
+    protected override async Task<ImportOutcome> AddAsync(
+        RaftStateRecord record,
+        Func<string, Task> approve,
+        CancellationToken cancellationToken
+    )
+    {
+        if (OutboxBackup.IsEvent(record))
+        {
+            return await OutboxBackup.RestoreAsync(
+                await router.OwnersAsync(cancellationToken),
+                record,
+                cancellationToken
+            );
+        }
+
+        var import = new StateImport(router, maxStateSize, RaftImportMode.RestoreCleared, IsStrayAsync);
+        return await import.WriteAsync(record, cancellationToken);
+
+        // An existing state is from an earlier run, or from a writer that did not know the backup's state.
+        async Task<bool> IsStrayAsync()
+        {
+            var (grain, state) = (record.GrainId, record.StateName);
+            var found = await catalog.ReadAsync(grain, state, RaftReadOptions.Linearizable, cancellationToken);
+            if (found is not null && found.Payload.Span.SequenceEqual(record.Payload.Span))
+            {
+                return false;
+            }
+
+            await approve($"The state '{state}' of the grain {grain} in '{Name}'");
+            return true;
+        }
+    }
+}

@@ -1,0 +1,21 @@
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>The slots of a provider's rows. A key does not contain its slot, so it is hashed again.</summary>
+internal sealed class GrainRowLayout(string serviceId, GroupOrigin origin) : IRowLayout
+{
+    /// <inheritdoc/>
+    public int SlotOf(ReadOnlySpan<byte> key) =>
+        !RecordRow.IsRecord(key) ? OutboxKeys.SlotOf(key)
+        : !RecordKey.TryParse(key[1..], out var grain, out var state) ? IRowLayout.Stays
+        : key[1..].SequenceEqual(FamilyNotes.UnmarkedKey) ? IRowLayout.Shared
+        : GrainSlot.Of(origin.SlotRule, serviceId, origin.Id.Name, grain, state);
+
+    /// <inheritdoc/>
+    public string? WhyIncomplete(StateRow row) =>
+        RecordRow.IsRecord(row.Key) && RecordRow.LacksPayload(row.Value)
+            ? $"its payload is in the storage that {nameof(RaftGrainStorageOptions.BackingStorageName)} once named"
+            : null;
+}

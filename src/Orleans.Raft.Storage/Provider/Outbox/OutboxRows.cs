@@ -1,0 +1,236 @@
+using System.IO.Hashing;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// The outbox of one group: the events that writes have committed and that are not known to be in their streams yet
+/// (docs/safety.md#outbox).
+/// </summary>
+/// <remarks>
+/// <para>
+/// The command that writes a state also adds a row for each of its events. A relay on the leader's silo copies these
+/// rows to the streams' queues, and then removes them. The events for one queue form a <b>lane</b>, which has its own
+/// numbers and its own limit, so a full queue blocks no events for other queues.
+/// </para>
+/// <para>
+/// A relay may copy an event more than once, and the queue recognizes it by its number. Numbers alone would repeat: both
+/// groups of a split continue from the same one, and a recovery or a restore goes back to an earlier one. So they count
+/// only within a <b>run</b>, which has a unique id. A lane begins a new run in each term, and whenever the group's
+/// slots change.
+/// </para>
+/// <para>
+/// An event's key ends with the slot of its state, and a split moves it with that state. Both groups get the lane's head,
+/// and count their own events again when they first use it.
+/// </para>
+/// </remarks>
+/// <param name="facts">The group's facts.</param>
+/// <param name="onAdded">Told on each replica that a lane has a new event. It must neither block nor throw.</param>
+internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
+{
+    private const int CountedRows = 1024;
+    private const int ScannedBytes = 1 << 20;
+
+    /// <summary>Adds the events of a write that is accepted otherwise. If a lane is full, adds none and returns false.</summary>
+    /// <param name="rows">The group's rows.</param>
+    /// <param name="position">Where the command is in the log.</param>
+    /// <param name="command">The write or clear.</param>
+    /// <param name="stored">The record that it replaces.</param>
+    /// <param name="write">Its events.</param>
+    public bool TryAdd(
+        IScannedRows rows,
+        CommandPosition position,
+        in GrainCommand command,
+        GrainRecord? stored,
+        OutboxWrite write
+    )
+    {
+        // A lost write that has made the stored record has added its events already (docs/safety.md#outbox-retries).
+        var added = write.Lost.FirstOrDefault(lost => lost.Operation == stored?.Operation).Events;
+        var events = write.Events.Skip(added).ToArray();
+        var own = facts.Of(rows);
+        var heads = events
+            .Select(static one => one.Lane)
+            .Distinct()
+            .ToDictionary(static lane => lane, lane => HeadOf(rows, lane, own.Slots[0]));
+        if (heads.Values.Any(head => head.Bytes >= write.MaxBytes))
+        {
+            return false;
+        }
+
+        var version = new RecordVersion(own.Incarnation, position.Index, position.Offset);
+        var change = new ChangeContent(
+            command.Kind,
+            version,
+            command.Operation.Serializer,
+            command.Key,
+            command.Payload
+        );
+        foreach (var (lane, content) in events)
+        {
+            var head = heads[lane];
+            if (head.Term != position.Term)
+            {
+                head = head with { Term = position.Term, Run = RunOf(lane, command.Operation, version) };
+            }
+
+            var row = new StateRow(
+                OutboxKeys.EventOf(lane, new OutboxId(head.Next, head.Run, command.Slot)),
+                PendingEvent.IsChangeIn(content.Span) ? change.EncodeAfter(content.Span) : content.ToArray()
+            );
+            rows.Put(row.Key, row.Value);
+            heads[lane] = head.With(row);
+        }
+
+        foreach (var (lane, head) in heads)
+        {
+            rows.Put(OutboxKeys.HeadOf(lane), head.Encode());
+            onAdded(lane);
+        }
+
+        return true;
+    }
+
+    /// <summary>Applies a <see cref="OutboxMessageKind.Remove"/>.</summary>
+    public GrainVerdict Remove(IScannedRows rows, in OutboxMessage command)
+    {
+        var lane = OutboxLane.Decode(command.Key.Span);
+        if (lane.Provider is null || command.Body.Length % OutboxId.Size != 0)
+        {
+            return GrainVerdict.Malformed;
+        }
+
+        if (facts.Of(rows).Slots is not [var owned])
+        {
+            return GrainVerdict.NotOwned;
+        }
+
+        // Only the events that are named: after a recovery, others may have their numbers.
+        var relayed = new HashSet<OutboxId>();
+        for (var rest = command.Body.Span; !rest.IsEmpty; rest = rest[OutboxId.Size..])
+        {
+            relayed.Add(OutboxId.Decode(rest[..OutboxId.Size]));
+        }
+
+        var head = HeadOf(rows, lane, owned);
+        var first = Scan(rows, OutboxKeys.EventsOf(lane, head.First), owned, relayed.Count + 1).Take(relayed.Count);
+        foreach (var row in first.TakeWhile(row => relayed.Contains(OutboxId.Decode(row.Key))))
+        {
+            rows.Delete(row);
+            head = head.Without(row);
+        }
+
+        rows.Put(OutboxKeys.HeadOf(lane), head.Encode());
+        return GrainVerdict.Cleared;
+    }
+
+    /// <summary>Applies a <see cref="OutboxMessageKind.Restore"/>. The event keeps its id, by which its queue may know it.</summary>
+    public GrainVerdict Restore(IScannedRows rows, in OutboxMessage command)
+    {
+        if (!OutboxKeys.IsEvent(command.Key.Span))
+        {
+            return GrainVerdict.Malformed;
+        }
+
+        if (facts.Of(rows).Slots is not [var owned] || !owned.Contains(OutboxId.Decode(command.Key.Span).Slot))
+        {
+            return GrainVerdict.NotOwned;
+        }
+
+        var (lane, row) = (
+            OutboxKeys.LaneOf(command.Key.Span),
+            new StateRow(command.Key.ToArray(), command.Body.ToArray())
+        );
+        if (rows.Get(row.Key) is null)
+        {
+            rows.Put(OutboxKeys.HeadOf(lane), HeadOf(rows, lane, owned).With(row).Encode());
+            rows.Put(row.Key, row.Value);
+        }
+
+        return GrainVerdict.Written;
+    }
+
+    /// <summary>Answers a query; null if the message is none.</summary>
+    public OutboxPage? Query(GenerationRows rows, OutboxMessage query) =>
+        query.Kind switch
+        {
+            OutboxMessageKind.Lanes => rows.AtOneMoment(ReadLanes),
+            OutboxMessageKind.Events when OutboxLane.Decode(query.Key.Span) is { Provider: not null } lane =>
+                rows.AtOneMoment(now => ReadEvents(now, lane)),
+            OutboxMessageKind.Export when query.Body.Length == 16 => Export(rows, query),
+            _ => null,
+        };
+
+    private static ulong RunOf(OutboxLane lane, OperationId operation, RecordVersion version)
+    {
+        var name = lane.Encode();
+        var bytes = new byte[OperationId.Size + RecordVersion.Size + name.Length];
+        var writer = new ByteWriter(bytes);
+        writer.Operation(operation);
+        writer.Version(version);
+        writer.Rest(name);
+        return XxHash64.HashToUInt64(bytes);
+    }
+
+    // The head for a command. A split leaves it with the events of both groups counted.
+    private static OutboxHead HeadOf(IScannedRows rows, OutboxLane lane, SlotRange owned)
+    {
+        var head = OutboxHead.Decode(rows.Get(OutboxKeys.HeadOf(lane)), owned);
+        return head.Slots == owned
+            ? head
+            : Scan(rows, OutboxKeys.EventsOf(lane, 0), owned, CountedRows)
+                .Aggregate(new OutboxHead(owned, head.Next, head.Next, 0, 0, 0, 0), static (sum, row) => sum.With(row));
+    }
+
+    // The source of a split keeps the events that it has given away until the target has copied them.
+    private static IEnumerable<StateRow> Scan(IScannedRows rows, KeyRange range, SlotRange owned, int pageRows)
+    {
+        for (var from = range.From; rows.Scan(from, range.To, pageRows, ScannedBytes) is { Count: > 0 } page; )
+        {
+            foreach (var row in page.Where(row => owned.Contains(OutboxId.Decode(row.Key).Slot)))
+            {
+                yield return row;
+            }
+
+            from = (byte[])[.. page[^1].Key, 0];
+        }
+    }
+
+    private OutboxPage ReadLanes(GenerationRows rows)
+    {
+        if (facts.Of(rows).Slots is not [var owned])
+        {
+            return OutboxPage.Empty;
+        }
+
+        var heads =
+            from row in rows.Scan(OutboxKeys.Heads.From, OutboxKeys.Heads.To)
+            let head = OutboxHead.Decode(row.Value, owned)
+            where head.Events > 0 || head.Slots != owned
+            select new Row(row.Key, row.Value);
+        return new OutboxPage(owned, [.. heads], IsLast: true);
+    }
+
+    private OutboxPage ReadEvents(GenerationRows rows, OutboxLane lane)
+    {
+        if (facts.Of(rows).Slots is not [var owned])
+        {
+            return OutboxPage.Empty;
+        }
+
+        var head = OutboxHead.Decode(rows.Get(OutboxKeys.HeadOf(lane)), owned);
+        var range = OutboxKeys.EventsOf(lane, head.Slots == owned ? head.First : 0);
+        return OutboxPage.Read(OwnedRows.ScanOf(rows), range, owned) with { IsUncounted = head.Slots != owned };
+    }
+
+    private OutboxPage Export(GenerationRows rows, in OutboxMessage query)
+    {
+        var view = rows.Views.Find(new Guid(query.Body.Span));
+        using var scope = rows.Views.BeginPage(view);
+        var range = query.Key.IsEmpty ? OutboxKeys.Events : new((byte[])[.. query.Key.Span, 0], OutboxKeys.Events.To);
+        return scope.Complete(
+            facts.Of(view).Slots is [var owned] ? OutboxPage.Read(view.Scan, range, owned) : OutboxPage.Empty
+        );
+    }
+}

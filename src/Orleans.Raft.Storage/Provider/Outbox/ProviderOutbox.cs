@@ -1,0 +1,114 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What a write needs to know of a Raft stream provider. A service whose key is that provider's name.</summary>
+internal interface IEventQueues
+{
+    /// <summary>Rejects a payload that the provider does not take.</summary>
+    /// <exception cref="RaftException">It is too large.</exception>
+    void RequireFit(StreamId stream, int bytes);
+
+    /// <summary>The queue of a stream.</summary>
+    /// <exception cref="RaftException">The queues were not created in time.</exception>
+    ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken);
+}
+
+/// <summary>Finds the events that go with a provider's operations: those that the grain has added, and the change.</summary>
+internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions options, IServiceProvider services)
+{
+    // A new cluster reaches its feature level just after its start.
+    private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LevelPause = TimeSpan.FromMilliseconds(50);
+
+    // Each new stream writes such a state, so its changes could feed themselves.
+    private static readonly GrainType Subscriptions = GrainType.Create("pubsubrendezvous");
+
+    private readonly IFamilyCatalog? _catalog = services.GetService<IRaftGroupFactory>() as IFamilyCatalog;
+
+    // Null until some activation has an outbox.
+    private volatile IGrainContextAccessor? _contexts;
+
+    public string Name => name;
+
+    public RaftGrainStorageOptions Options => options;
+
+    /// <summary>The staged events of an activation's state.</summary>
+    public StagedEvents Attach(IGrainContext context, string stateName)
+    {
+        _contexts ??= services.GetRequiredService<IGrainContextAccessor>();
+        var all = context.GetComponent<Attached>() ?? [];
+        context.SetComponent(all);
+        return all.GetValueOrDefault((name, stateName)) ?? (all[(name, stateName)] = new StagedEvents(stateName));
+    }
+
+    /// <summary>Begins a read; null if the state has no outbox.</summary>
+    public EventOperation? BeginRead(GrainId grain, string stateName) =>
+        Find(grain, stateName) is { } staged ? new EventOperation(this, staged, [], change: null) : null;
+
+    /// <summary>Begins a write or clear, at the moment at which it takes the state; null if it can't have events.</summary>
+    /// <exception cref="RaftException">The events that it was to take were discarded.</exception>
+    public EventOperation? BeginWrite(GrainId grain, string stateName)
+    {
+        var change = options.ChangeFeedProvider is null ? null : ChangeStreamOf(grain, stateName);
+        if (Find(grain, stateName) is not { } staged)
+        {
+            return change is null ? null : new EventOperation(this, null, [], change);
+        }
+
+        return staged.TryTake(out var events)
+            ? new EventOperation(this, staged, events, change)
+            : throw new RaftException(
+                $"State '{stateName}' of grain {grain} was replaced by a read or a clear while another call was changing "
+                    + "it. Those changes and their events are discarded, and nothing was written. Repeat that call."
+            );
+    }
+
+    /// <summary>The queues of a stream provider.</summary>
+    /// <exception cref="RaftException">This silo has no such provider.</exception>
+    public IEventQueues QueuesOf(string provider) =>
+        services.GetKeyedService<IEventQueues>(provider)
+        ?? throw new RaftException(
+            $"Events can commit with a state only on Raft streams, and this silo has no Raft stream provider '{provider}'. "
+                + $"Call AddRaftStreams(\"{provider}\") on every silo."
+        );
+
+    /// <summary>Waits briefly until all replicas can read commands with events.</summary>
+    /// <exception cref="RaftException">Some can't.</exception>
+    public async ValueTask RequireLevelAsync(CancellationToken cancellationToken)
+    {
+        for (
+            var waited = TimeSpan.Zero;
+            _catalog is not { FeatureLevel: >= FeatureLevels.Outbox };
+            waited += LevelPause
+        )
+        {
+            var (timeout, time) = _catalog?.BudgetOf(name) ?? (TimeSpan.Zero, TimeProvider.System);
+            if (waited >= timeout || waited >= LevelLimit)
+            {
+                throw new RaftException(
+                    $"The outbox and the change feed of '{name}' need this release on all silos. Upgrade the others, or "
+                        + "remove those that are gone. Nothing was written."
+                );
+            }
+
+            await Task.Delay(LevelPause, time, cancellationToken);
+        }
+    }
+
+    private StreamId? ChangeStreamOf(GrainId grain, string stateName) =>
+        grain.Type == Subscriptions ? null
+        : options.ChangeFeedStream is { } choose ? choose(grain, stateName)
+        : RaftStateChange.StreamOf(grain.Type);
+
+    private StagedEvents? Find(GrainId grain, string stateName) =>
+        _contexts?.GrainContext is { } context && context.GrainId == grain
+            ? context.GetComponent<Attached>()?.GetValueOrDefault((name, stateName))
+            : null;
+
+    /// <summary>The outboxes of an activation.</summary>
+    private sealed class Attached : Dictionary<(string Provider, string State), StagedEvents>;
+}

@@ -1,0 +1,59 @@
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Reminders;
+
+/// <summary>
+/// Applies the reminders' commands. Whether a removal finds its reminder is decided here, so every replica comes to the
+/// same verdict.
+/// </summary>
+internal sealed class ReminderMachine : IRowMachine
+{
+    /// <summary>Stores a <see cref="ReminderRow"/>, replacing any with the same key.</summary>
+    public const byte Upsert = 1;
+
+    /// <summary>Removes a reminder that has the command's ETag (16).</summary>
+    public const byte Remove = 2;
+
+    /// <summary>Stores a row unless its key exists. A repeated Add finds its own ETag and succeeds.</summary>
+    public const byte Add = 3;
+
+    /// <inheritdoc/>
+    public RowAnswer Apply(in SlotRows rows, in RowCommand command) => RowAnswer.Of(Decide(rows, command));
+
+    /// <inheritdoc/>
+    public bool ReadsRow(byte kind) => kind != Upsert;
+
+    private static RowVerdict Decide(in SlotRows rows, in RowCommand command)
+    {
+        switch (command.Kind)
+        {
+            case Upsert when ReminderRow.TryDecode(command.Content, out _):
+                rows.Put(command.Key.Span, command.Content.ToArray());
+                return RowVerdict.Done;
+            case Add when ReminderRow.TryDecode(command.Content, out var added):
+                if (rows.Get(command.Key.Span) is { } present)
+                {
+                    return ReminderRow.TryDecode(present, out var found) && found.ETag == added.ETag
+                        ? RowVerdict.Done
+                        : RowVerdict.NoMatch;
+                }
+
+                rows.Put(command.Key.Span, command.Content.ToArray());
+                return RowVerdict.Done;
+            case Remove when command.Content.Length == 16:
+                if (
+                    rows.Get(command.Key.Span) is not { } stored
+                    || !ReminderRow.TryDecode(stored, out var row)
+                    || row.ETag != new Guid(command.Content.Span)
+                )
+                {
+                    return RowVerdict.NoMatch;
+                }
+
+                rows.Delete(command.Key.Span);
+                return RowVerdict.Done;
+            default:
+                return RowVerdict.Malformed;
+        }
+    }
+}

@@ -1,0 +1,66 @@
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft;
+
+/// <summary>A stored grain state: from an export, or recreated from the saved parts of an exported record.</summary>
+public sealed class RaftStateRecord
+{
+    private readonly IRecordSerializers? _serializers;
+
+    /// <summary>
+    /// Creates a record for <c>ImportAsync</c> of <see cref="IRaftStorageCatalog"/> from the parts of an exported
+    /// record.
+    /// </summary>
+    /// <param name="grainId">Its <see cref="GrainId"/>. If the id comes from
+    /// <see cref="Runtime.GrainId.Parse(string)"/> and the grain type contains a slash, the import recognizes the type
+    /// only if a silo has that grain. Save type and key separately, or use <c>BackupAsync</c> of
+    /// <see cref="IRaftStorageCatalog"/>.</param>
+    /// <param name="stateName">Its <see cref="StateName"/>.</param>
+    /// <param name="payload">Its <see cref="Payload"/>. The import assumes the importing provider's serializer, unless
+    /// the payload has the form of Orleans' binary serializer.</param>
+    public RaftStateRecord(GrainId grainId, string stateName, ReadOnlyMemory<byte> payload)
+        : this(grainId, stateName, mark: default, payload)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(stateName);
+    }
+
+    // Accepts an empty state name: the provider stores such states, so backups contain them.
+    internal RaftStateRecord(
+        GrainId grainId,
+        string stateName,
+        SerializerMark mark,
+        ReadOnlyMemory<byte> payload,
+        string etag = "",
+        IRecordSerializers? serializers = null
+    )
+    {
+        (GrainId, StateName, ETag, Payload) = (grainId, stateName, etag, payload);
+        (_serializers, Mark) = (serializers, mark);
+    }
+
+    /// <summary>The grain that owns the state.</summary>
+    public GrainId GrainId { get; }
+
+    /// <summary>Name of the state.</summary>
+    public string StateName { get; }
+
+    /// <summary>Its ETag; empty in a record that was made from parts.</summary>
+    public string ETag { get; }
+
+    /// <summary>The state as a serializer wrote it.</summary>
+    public ReadOnlyMemory<byte> Payload { get; }
+
+    /// <summary>Which serializer wrote it; none in a record that a user made from parts.</summary>
+    internal SerializerMark Mark { get; }
+
+    /// <summary>The state, read with the serializer that wrote it.</summary>
+    /// <typeparam name="T">The type that the grain declares.</typeparam>
+    /// <exception cref="InvalidOperationException">The record was made from parts, and knows no serializer.</exception>
+    public T? GetState<T>() =>
+        _serializers is null
+            ? throw new InvalidOperationException($"{this} comes from no provider; read its {nameof(Payload)}.")
+            : _serializers.SerializerOf(Mark).Deserialize<T>(new BinaryData(Payload));
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{GrainId} {StateName} {ETag} {Payload.Length} bytes";
+}

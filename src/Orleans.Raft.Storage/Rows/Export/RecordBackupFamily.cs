@@ -1,0 +1,168 @@
+using System.Runtime.CompilerServices;
+using System.Threading.Channels;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Storage.Rows;
+
+/// <summary>A page of a group's view: its records, the view's log index, and whether more follow.</summary>
+internal sealed record MarkedPage(IReadOnlyList<RaftStateRecord> Records, long Index, bool IsLast);
+
+/// <summary>
+/// A family whose part of a cluster's backup is a file of <see cref="BackupFormat"/>, which the family's catalog can also
+/// restore on its own. A derived class only says how to read a page and how to write a record.
+/// </summary>
+internal abstract class RecordBackupFamily(string name, string kind, TimeProvider time) : IBackupFamily
+{
+    // The file has the groups in order. This many are read at once, each up to so many pages ahead.
+    private const int GroupsAhead = 4;
+    private const int PagesAhead = 4;
+
+    // A restore has the cluster to itself, so it keeps more writes under way than an import does.
+    private const int MaxWrites = 256;
+    private const int MaxWriteBytes = 16 << 20;
+
+    /// <inheritdoc/>
+    public string Name => name;
+
+    /// <inheritdoc/>
+    public string Kind => kind;
+
+    /// <inheritdoc/>
+    public async Task<(long Records, int Largest)> WriteAsync(
+        Stream destination,
+        IReadOnlyList<MarkedGroup> groups,
+        Action<int> onProgress,
+        CancellationToken cancellationToken
+    )
+    {
+        var largest = 0;
+        var writer = new BackupWriter(destination, name, groups.Count, time);
+        return ((await writer.RunAsync(PagesAsync, progress: null, cancellationToken)).States, largest);
+
+        async IAsyncEnumerable<RecordsPage> PagesAsync(
+            ExportPosition before,
+            [EnumeratorCancellation] CancellationToken stopping
+        )
+        {
+            var done = before.Progress;
+            await foreach (var page in ReadAheadAsync(groups, stopping))
+            {
+                largest = page.Records.Aggregate(largest, (most, one) => Math.Max(most, SizeOf(one)));
+                done = new RaftExportProgress(
+                    groups[done.GroupsDone].Id,
+                    page.Index,
+                    done.GroupsDone + (page.IsLast ? 1 : 0),
+                    groups.Count,
+                    done.States + page.Records.Count,
+                    done.Bytes + page.Records.Sum(static record => (long)record.Payload.Length)
+                );
+                yield return new RecordsPage(page.Records, page.IsLast, done);
+                onProgress(done.GroupsDone);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task<long> CountAsync(Stream source, CancellationToken cancellationToken) =>
+        await RecordsOf(source, cancellationToken).LongCountAsync(cancellationToken);
+
+    /// <inheritdoc/>
+    public async Task RestoreAsync(
+        RaftBackupPart part,
+        Stream source,
+        Action<long> onProgress,
+        Func<string, Task> approve,
+        CancellationToken cancellationToken
+    ) =>
+        await ImportRun.RunAsync(
+            RecordsOf(source, cancellationToken),
+            (record, stopping) => AddAsync(record, approve, stopping),
+            new ReadCount(onProgress),
+            cancellationToken,
+            Math.Clamp(MaxWriteBytes / Math.Max(1, part.LargestRecord), ImportRun.Parallelism, MaxWrites)
+        );
+
+    /// <inheritdoc/>
+    public abstract Task<bool> IsEmptyAsync(CancellationToken cancellationToken);
+
+    /// <inheritdoc/>
+    public virtual string? WhyUnfit(RaftBackupPart part) => null;
+
+    /// <inheritdoc/>
+    public virtual void OnRestored()
+    {
+        // Most families are read only on demand.
+    }
+
+    /// <summary>What a record counts towards <see cref="RaftBackupPart.LargestRecord"/>.</summary>
+    protected virtual int SizeOf(RaftStateRecord record) => record.Payload.Length;
+
+    /// <summary>The pages of a group's view, at least one.</summary>
+    protected abstract IAsyncEnumerable<MarkedPage> ReadAsync(MarkedGroup group, CancellationToken cancellationToken);
+
+    /// <summary>Writes one record, as <see cref="IBackupFamily.RestoreAsync"/> describes.</summary>
+    protected abstract Task<ImportOutcome> AddAsync(
+        RaftStateRecord record,
+        Func<string, Task> approve,
+        CancellationToken cancellationToken
+    );
+
+    private IAsyncEnumerable<RaftStateRecord> RecordsOf(Stream source, CancellationToken cancellationToken) =>
+        new BackupReader(source).ReadAsync(name, cancellationToken);
+
+    private async IAsyncEnumerable<MarkedPage> ReadAheadAsync(
+        IReadOnlyList<MarkedGroup> groups,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var (ahead, started) = (new Queue<Channel<MarkedPage>>(), 0);
+        try
+        {
+            while (started < groups.Count || ahead.Count > 0)
+            {
+                while (started < groups.Count && ahead.Count < GroupsAhead)
+                {
+                    var pages = Channel.CreateBounded<MarkedPage>(PagesAhead);
+                    ahead.Enqueue(pages);
+                    _ = FillAsync(groups[started++], pages.Writer, stop.Token);
+                }
+
+                await foreach (var page in ahead.Dequeue().Reader.ReadAllAsync(cancellationToken))
+                {
+                    yield return page;
+                }
+            }
+        }
+        finally
+        {
+            await stop.CancelAsync();
+        }
+    }
+
+    private async Task FillAsync(
+        MarkedGroup group,
+        ChannelWriter<MarkedPage> pages,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            await foreach (var page in ReadAsync(group, cancellationToken))
+            {
+                await pages.WriteAsync(page, cancellationToken);
+            }
+
+            pages.Complete();
+        }
+        catch (Exception exception)
+        {
+            pages.Complete(exception);
+        }
+    }
+
+    private sealed class ReadCount(Action<long> report) : IProgress<RaftImportProgress>
+    {
+        public void Report(RaftImportProgress value) => report(value.Read);
+    }
+}

@@ -1,0 +1,105 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Storage.Rows;
+
+/// <summary>
+/// The part of a <see cref="RowFamily"/> in backups: each row is a record, with its key as the grain's key. A key contains
+/// its slot, so the rows can be restored into any number of groups.
+/// </summary>
+internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
+    : RecordBackupFamily(family.Name, "rows", time)
+{
+    private static readonly GrainType RowType = GrainType.Create("row");
+
+    /// <summary>The pages of all rows in a group's view, at least one.</summary>
+    public static async IAsyncEnumerable<RowAnswer> ReadPagesAsync(
+        MarkedGroup group,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        var query = new RowQuery([KeyRange.All], RangeReading.PageBytes, IsExport: true, View: group.Mark);
+        RowAnswer page;
+        do
+        {
+            page = RangeReading.Decode(group.Id, await group.ReadAsync(query.Encode(), cancellationToken));
+            query = page.IsLast ? query : query with { After = page.Rows[^1].Key };
+            yield return page;
+        } while (!page.IsLast);
+    }
+
+    /// <summary>
+    /// Applies a <see cref="RowCommand.Restore"/>. Its content is the checksum (8) of a value that may be replaced, and
+    /// the row's value. If the row has another value, the answer is the checksum of that one.
+    /// </summary>
+    public static RowAnswer Restore(in SlotRows rows, in RowCommand command)
+    {
+        var reader = new ByteReader(command.Content);
+        var (approved, value) = (reader.UInt64(), reader.Rest());
+        if (reader.IsBroken)
+        {
+            return RowAnswer.Of(RowVerdict.Malformed);
+        }
+
+        if (rows.Get(command.Key.Span) is { } found && !value.Span.SequenceEqual(found))
+        {
+            var checksum = new byte[sizeof(ulong)];
+            BinaryPrimitives.WriteUInt64LittleEndian(checksum, XxHash64.HashToUInt64(found) | 1);
+            if (BinaryPrimitives.ReadUInt64LittleEndian(checksum) != approved)
+            {
+                return RowAnswer.Of(RowVerdict.NoMatch, checksum);
+            }
+        }
+
+        rows.Put(command.Key.Span, value.ToArray());
+        return RowAnswer.Of(RowVerdict.Done);
+    }
+
+    /// <inheritdoc/>
+    public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>
+        !await family
+            .ExportAsync(default, RecordOf, cancellationToken)
+            .AnyAsync(static page => page.Records.Count > 0, cancellationToken);
+
+    /// <inheritdoc/>
+    protected override IAsyncEnumerable<MarkedPage> ReadAsync(MarkedGroup group, CancellationToken cancellationToken) =>
+        ReadPagesAsync(group, cancellationToken)
+            .Select(static page => new MarkedPage([.. page.Rows.Select(RecordOf)], page.Index, page.IsLast));
+
+    /// <inheritdoc/>
+    protected override async Task<ImportOutcome> AddAsync(
+        RaftStateRecord record,
+        Func<string, Task> approve,
+        CancellationToken cancellationToken
+    )
+    {
+        byte[] content = [.. new byte[sizeof(ulong)], .. record.Payload.Span];
+        var command = new RowCommand(RowCommand.Restore, record.GrainId.Key.Value, content);
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                var answer = await family.ProposeAsync(command, cancellationToken);
+                if (answer.Verdict is RowVerdict.Done)
+                {
+                    return ImportOutcome.Written;
+                }
+
+                var row = $"The row {Convert.ToHexString(command.Key.Span)} of '{Name}'";
+                await approve(
+                    attempt < ImportRun.MaxAttempts ? row : throw new RaftException($"{row} keeps changing.")
+                );
+                answer.Value.CopyTo(content);
+            }
+            catch (OutcomeUnknownException) when (attempt < ImportRun.MaxAttempts)
+            {
+                // Written or not: the next attempt finds out.
+            }
+        }
+    }
+
+    private static RaftStateRecord RecordOf(Row row) =>
+        new(GrainId.Create(RowType, new IdSpan(row.Key.ToArray())), "", default(SerializerMark), row.Value);
+}

@@ -1,0 +1,25 @@
+namespace Orleans.Raft.Storage.Rows;
+
+/// <summary>A storage of journals as the console sees it, whose package must not depend on the prerelease one.</summary>
+internal interface IJournalList
+{
+    /// <summary>The storage's name.</summary>
+    string Name { get; }
+
+    /// <summary>The journals whose ids have a prefix, from one id on, in ordinal order.</summary>
+    IAsyncEnumerable<JournalSummary> SummarizeAsync(string? prefix, string? first, CancellationToken cancellationToken);
+}
+
+/// <summary>A journal without its content.</summary>
+/// <param name="Id">Its id.</param>
+/// <param name="Bytes">The size of its content.</param>
+/// <param name="Appends">The number of appends since it was last replaced.</param>
+/// <param name="Format">Orleans' key for the content's format; empty before the first write.</param>
+/// <param name="Properties">Its metadata.</param>
+internal sealed record JournalSummary(
+    string Id,
+    long Bytes,
+    long Appends,
+    string Format,
+    IReadOnlyDictionary<string, string> Properties
+);

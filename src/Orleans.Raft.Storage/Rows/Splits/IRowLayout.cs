@@ -1,0 +1,47 @@
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Storage.Rows;
+
+/// <summary>A family's state machine, as a <see cref="SplitMachine"/> runs it. Each command stays within one slot.</summary>
+internal interface ISlotMachine : IScanningStateMachine, IViewingStateMachine, IKeyedStateMachine, ISharingStateMachine
+{
+    /// <summary>The facts by which it refuses slots.</summary>
+    StoredFacts Facts { get; }
+
+    /// <summary>Where its rows belong.</summary>
+    IRowLayout Layout { get; }
+}
+
+/// <summary>Tells the slot of a row from its key. The keys 0 and 255 and all that begin with them are the layer's own.</summary>
+internal interface IRowLayout
+{
+    /// <summary>In place of a slot: the row belongs to its group, and no split touches it.</summary>
+    const int Stays = -1;
+
+    /// <summary>In place of a slot: both groups of a split need the row.</summary>
+    const int Shared = -2;
+
+    /// <summary>The slot of a row, <see cref="Stays"/> or <see cref="Shared"/>.</summary>
+    int SlotOf(ReadOnlySpan<byte> key);
+
+    /// <summary>After a row of another slot: where the next row of some slots can be. Null if it may follow at once.</summary>
+    byte[]? Seek(ReadOnlySpan<byte> key, SlotRange slots) => null;
+
+    /// <summary>Why a copy of a row would be incomplete; null if it can be copied.</summary>
+    string? WhyIncomplete(StateRow row) => null;
+}
+
+/// <summary>The layout of <see cref="RowKey"/>.</summary>
+internal sealed class RowKeyLayout : IRowLayout
+{
+    public static RowKeyLayout Instance { get; } = new();
+
+    /// <inheritdoc/>
+    public int SlotOf(ReadOnlySpan<byte> key) => RowKey.TryGetSlot(key, out var slot) ? slot : IRowLayout.Stays;
+
+    /// <inheritdoc/>
+    public byte[]? Seek(ReadOnlySpan<byte> key, SlotRange slots) =>
+        !RowKey.IsHashFirst(key[0]) ? null
+        : SlotOf(key) < slots.First ? RowKey.Create(key[0], (uint)slots.First << RowKey.SlotShift, [])
+        : [(byte)(key[0] + 1)];
+}

@@ -1,0 +1,320 @@
+using System.IO.Hashing;
+using Google.Protobuf;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+using Kind = Orleans.Raft.Wire.SplitCommand.Types.Kind;
+
+namespace Orleans.Raft.Storage.Rows;
+
+/// <summary>
+/// Lets a group take part in splits, whatever its family stores. It applies the commands of a <see cref="SplitDriver"/>,
+/// which explains the steps, and passes all others on. Rows are copied byte for byte, so ETags stay valid.
+/// </summary>
+/// <param name="origin">The group.</param>
+/// <param name="machine">The family's own state machine.</param>
+internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
+    : IScanningStateMachine,
+        IViewingStateMachine,
+        IKeyedStateMachine,
+        ISharingStateMachine
+{
+    private static readonly byte[] ProgressKey = [0, 1];
+
+    // The progress as of the commands so far. Queries read it from the rows.
+    private (long Generation, SplitProgress? Progress) _applied;
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
+    {
+        var progress = ProgressOf(rows);
+        if (!SplitCodec.IsMessage(command))
+        {
+            var noted = progress.Stage is SplitStage.Sending ? new NotingRows(rows, machine.Layout, progress) : rows;
+            return machine.Apply(noted, position, command);
+        }
+
+        var decoded = SplitCodec.TryRead(SplitCommand.Parser, command);
+        if (decoded is null || decoded.Kind is <= Kind.None or > Kind.Recovered)
+        {
+            throw new NotSupportedException(
+                $"The command at {position} belongs to a split, and only a later release knows it. Upgrade this silo."
+            );
+        }
+
+        var next =
+            decoded.Kind is Kind.Recovered ? Recover(rows, progress, decoded)
+            : decoded.Token == TokenOf(progress) ? Advance(rows, progress, decoded)
+            : null;
+        if (next is not null)
+        {
+            next.Index = position.Index;
+            rows.Put(ProgressKey, next.ToByteArray());
+            _applied.Progress = next;
+        }
+
+        var answer = AnswerOf(next ?? progress, machine.Facts.Of(rows));
+        answer.IsDone = next is not null;
+        return SplitCodec.Encode(answer);
+    }
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Query(GenerationRows rows, ReadOnlyMemory<byte> query)
+    {
+        if (SplitCodec.IsMessage(query))
+        {
+            return AnswerOwn(rows, query);
+        }
+
+        // The facts and the rows must be of one moment. That needs no view as long as the facts stay the same.
+        if (machine.Facts.Cached(rows) is { } facts)
+        {
+            var answer = machine.Query(rows, query);
+            if (ReferenceEquals(facts, machine.Facts.Cached(rows)))
+            {
+                return answer;
+            }
+        }
+
+        return AnswerAtOneMoment(rows, query);
+    }
+
+    /// <inheritdoc/>
+    public byte[]? RowOf(ReadOnlyMemory<byte> command) => SplitCodec.IsMessage(command) ? null : machine.RowOf(command);
+
+    /// <inheritdoc/>
+    public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
+        !SplitCodec.IsMessage(query) ? machine.ReachOf(query)
+        : query.Length == SplitCodec.Status.Length ? QueryReach.Ranges
+        : QueryReach.Page;
+
+    /// <inheritdoc/>
+    public byte[] RowOfQuery(ReadOnlyMemory<byte> query) => machine.RowOfQuery(query);
+
+    private static ulong TokenOf(SplitProgress progress) => XxHash64.HashToUInt64(progress.ToByteArray());
+
+    private static SplitAnswer AnswerOf(SplitProgress progress, GroupFacts facts) =>
+        new()
+        {
+            Progress = progress,
+            Token = TokenOf(progress),
+            First = facts.Slots is [var first] ? first.First : 0,
+            Count = facts.Slots is [var only] ? only.Count : 0,
+        };
+
+    private static SplitProgress With(SplitProgress progress, SplitStage stage, ByteString? cursor = null) =>
+        new(progress) { Stage = stage, Cursor = cursor ?? ByteString.Empty };
+
+    private static SplitProgress Start(SplitStage stage, SplitCommand command) =>
+        new()
+        {
+            Stage = stage,
+            Target = command.Target,
+            First = command.First,
+            Last = command.Last,
+            History = command.History,
+        };
+
+    // The progress after a command; null if it is refused, and has changed nothing.
+    private SplitProgress? Advance(IScannedRows rows, SplitProgress progress, SplitCommand command)
+    {
+        var facts = machine.Facts.Of(rows);
+        var isOwn = progress.Target == command.Target;
+        switch (command.Kind, progress.Stage)
+        {
+            // The catalog has ended any earlier split, also if a recovery has taken the group back into it.
+            case (Kind.Begin, _)
+                when command.Target > progress.Target
+                    && facts.Slots is [var owned]
+                    && owned.Last == command.Last
+                    && owned.First < command.First:
+                return Start(SplitStage.Sending, command);
+            case (Kind.Turn, SplitStage.Sending) when isOwn:
+                return new SplitProgress(progress) { Round = progress.Round + 1 };
+            case (Kind.Seal, SplitStage.Sending) when isOwn:
+                KeepUpTo(rows, progress.First - 1);
+                return With(progress, SplitStage.Sealed);
+            case (Kind.Put, SplitStage.Receiving or SplitStage.Clearing) when command.Page is { } page:
+                return Put(rows, progress, page);
+            case (Kind.Reset, SplitStage.Receiving or SplitStage.Clearing):
+                return new SplitProgress { Stage = SplitStage.Clearing, History = command.History };
+            case (Kind.Reclaim, SplitStage.Clearing) when command.Page is { } page:
+                Reclaim(rows, facts, page);
+                return page.IsLast
+                    ? With(progress, SplitStage.Receiving)
+                    : With(progress, SplitStage.Clearing, page.Next);
+            case (Kind.Reclaim, SplitStage.Sealed or SplitStage.Reclaiming) when isOwn && command.Page is { } page:
+                Reclaim(rows, facts, page);
+                return page.IsLast ? new SplitProgress() : With(progress, SplitStage.Reclaiming, page.Next);
+            default:
+                return null;
+        }
+    }
+
+    private SplitProgress Put(IScannedRows rows, SplitProgress progress, SplitPage page)
+    {
+        foreach (var row in page.Rows)
+        {
+            if (row.HasValue)
+            {
+                rows.Put(row.Key.Span, row.Value.ToByteArray());
+            }
+            else
+            {
+                rows.Delete(row.Key.Span);
+            }
+        }
+
+        if (!page.IsLast)
+        {
+            return With(progress, SplitStage.Receiving, page.Next);
+        }
+
+        TakeOver(rows);
+        return new SplitProgress();
+    }
+
+    // Slots never return to a group that has given them up, so this is safe whatever the page has.
+    private void Reclaim(IScannedRows rows, GroupFacts facts, SplitPage page)
+    {
+        foreach (var row in page.Rows)
+        {
+            if (
+                SplitPages.IsNote(row.Key.Span)
+                || (machine.Layout.SlotOf(row.Key.Span) is var slot and >= 0 && !facts.Owns((ushort)slot))
+            )
+            {
+                rows.Delete(row.Key.Span, row.Size);
+            }
+        }
+    }
+
+    // The survivor of a recovery may be at any earlier point of the group's splits (docs/safety.md#split-recovery).
+    private SplitProgress? Recover(IScannedRows rows, SplitProgress progress, SplitCommand command)
+    {
+        if (machine.Facts.Of(rows).Slots.IsEmpty)
+        {
+            if (!command.Owns)
+            {
+                return null;
+            }
+
+            TakeOver(rows);
+        }
+
+        // The target may own the slots already, or have a copy of writes that are lost now.
+        var isOwn = command.Target != 0 && progress.Target == command.Target;
+        var mustSeal =
+            (command.Target != 0 && machine.Facts.Of(rows).Owns((ushort)command.First))
+            || (isOwn && progress.Stage is SplitStage.Sealed);
+        KeepUpTo(rows, command.KeptLast);
+        return mustSeal ? Start(SplitStage.Sealed, command)
+            : isOwn ? new SplitProgress(progress)
+            : new SplitProgress();
+    }
+
+    private void TakeOver(IScannedRows rows) =>
+        machine.Facts.Set(rows, machine.Facts.Of(rows) with { Slots = [origin.Taken!.Value] });
+
+    private void KeepUpTo(IScannedRows rows, int last)
+    {
+        if (machine.Facts.Of(rows) is { Slots: [var owned] } facts && owned.Last > last)
+        {
+            machine.Facts.Set(rows, facts with { Slots = [SlotRange.Of(owned.First, last)] });
+        }
+    }
+
+    // These two are methods of their own, so that other queries allocate no closure.
+    private ReadOnlyMemory<byte> AnswerAtOneMoment(GenerationRows rows, ReadOnlyMemory<byte> query) =>
+        rows.AtOneMoment(now => machine.Query(now, query));
+
+    private byte[] AnswerOwn(GenerationRows rows, ReadOnlyMemory<byte> bytes)
+    {
+        var query = SplitCodec.TryRead(SplitQuery.Parser, bytes)
+            ?? throw new NotSupportedException("A split's query can't be read. Do all silos run the same release?");
+        if (query.View.IsEmpty)
+        {
+            return SplitCodec.Encode(rows.AtOneMoment(now => Answer(now, query)));
+        }
+
+        var view = rows.Views.Find(new Guid(query.View.Span));
+        return SplitCodec.Encode(AnswerOf(Decode(view.Get(ProgressKey)), machine.Facts.Of(view)));
+    }
+
+    private SplitAnswer Answer(GenerationRows rows, SplitQuery query)
+    {
+        var progress = Decode(rows.Get(ProgressKey));
+        var answer = AnswerOf(progress, machine.Facts.Of(rows));
+        var pages = new SplitPages(rows, machine.Layout, query.PageBytes);
+        answer.Page = (query.Kind, progress.Stage) switch
+        {
+            (SplitQuery.Types.Kind.Rows, SplitStage.Sending or SplitStage.Sealed) => pages.ReadRows(
+                progress,
+                query.From
+            ),
+
+            // All slots above the group's own: a recovery may have left rows of earlier splits.
+            (SplitQuery.Types.Kind.Leftovers, SplitStage.Clearing or SplitStage.Sealed or SplitStage.Reclaiming) =>
+                pages.ReadLeftovers(SlotRange.Of(answer.First + answer.Count, SlotMap.Count - 1), progress.Cursor),
+            _ => null,
+        };
+        return answer;
+    }
+
+    private SplitProgress ProgressOf(IScannedRows rows)
+    {
+        var generation = rows.Generation;
+        if (_applied.Progress is null || _applied.Generation != generation)
+        {
+            _applied = (generation, Decode(rows.Get(ProgressKey)));
+        }
+
+        return _applied.Progress;
+    }
+
+    private SplitProgress Decode(byte[]? row) =>
+        row is not null ? SplitProgress.Parser.ParseFrom(row)
+        : origin.Taken is null ? new SplitProgress()
+        : new SplitProgress { Stage = SplitStage.Receiving };
+
+    /// <summary>Rows that note each change in the slots that are being copied.</summary>
+    private sealed class NotingRows(IScannedRows rows, IRowLayout layout, SplitProgress progress)
+        : IScannedRows,
+            IRowsOfGeneration
+    {
+        private static readonly byte[] Noted = [1];
+
+        public long Generation => rows.Generation;
+
+        public byte[]? Get(ReadOnlySpan<byte> key) => rows.Get(key);
+
+        public List<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int maxRows, long maxBytes) =>
+            rows.Scan(from, to, maxRows, maxBytes);
+
+        public void Put(ReadOnlySpan<byte> key, byte[] value)
+        {
+            rows.Put(key, value);
+            Note(key);
+        }
+
+        public void Delete(ReadOnlySpan<byte> key)
+        {
+            rows.Delete(key);
+            Note(key);
+        }
+
+        public void Delete(ReadOnlySpan<byte> key, int valueBytes)
+        {
+            rows.Delete(key, valueBytes);
+            Note(key);
+        }
+
+        private void Note(ReadOnlySpan<byte> key)
+        {
+            if (SplitPages.IsCopied(layout.SlotOf(key), progress))
+            {
+                rows.Put(SplitPages.NoteOf(progress.Round, key), Noted);
+            }
+        }
+    }
+}

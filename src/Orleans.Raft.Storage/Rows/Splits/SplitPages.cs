@@ -1,0 +1,144 @@
+using System.Buffers.Binary;
+using Google.Protobuf;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Rows;
+
+/// <summary>
+/// Reads the pages of a split. The source's <b>notes</b> of changed rows are rows themselves, whose keys are 255, the
+/// round (4, big-endian) and the changed row's key. They sort after all other rows and by round, so one cursor passes
+/// over the rows and then over each round. A page for a note has the row as it is now, which is at least as new as the
+/// end of that round. Only closed rounds are read, so no note is ever added behind the cursor.
+/// </summary>
+/// <param name="rows">The group's rows, as of one moment.</param>
+/// <param name="layout">Tells their slots.</param>
+/// <param name="pageBytes">The size of a page, which has one row at least.</param>
+internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pageBytes)
+{
+    private const byte NotePrefix = byte.MaxValue;
+    private const int NoteHeader = 1 + sizeof(uint);
+
+    // What a row takes in a page beside its key and value.
+    private const int RowOverhead = 16;
+
+    // A page also ends when it has looked at so many times its size, of which it may have taken nothing.
+    private const int LookFactor = 8;
+
+    private static readonly byte[] FirstRow = [1];
+    private static readonly byte[] FirstNote = [NotePrefix];
+
+    private readonly SplitPage _page = new();
+    private long _taken;
+    private long _seen;
+
+    /// <summary>The key of the note that a row has changed in a round.</summary>
+    public static byte[] NoteOf(uint round, ReadOnlySpan<byte> key)
+    {
+        var note = new byte[NoteHeader + key.Length];
+        note[0] = NotePrefix;
+        BinaryPrimitives.WriteUInt32BigEndian(note.AsSpan(1), round);
+        key.CopyTo(note.AsSpan(NoteHeader));
+        return note;
+    }
+
+    /// <summary>Whether a row is a note.</summary>
+    public static bool IsNote(ReadOnlySpan<byte> key) => key is [NotePrefix, ..];
+
+    /// <summary>Whether the target of a split gets a row that has this slot.</summary>
+    public static bool IsCopied(int slot, SplitProgress progress) =>
+        slot == IRowLayout.Shared || (slot >= progress.First && slot <= progress.Last);
+
+    /// <summary>The source's page that begins at a cursor.</summary>
+    public SplitPage ReadRows(SplitProgress progress, ByteString from)
+    {
+        if (!IsNote(from.Span))
+        {
+            Scan(SlotRange.Of(progress.First, progress.Last), from, (row, slot) =>
+                TryAdd(row, IsCopied(slot, progress) ? CopyOf(row.Key, row.Value) : null)
+            );
+            return EndAt(FirstNote);
+        }
+
+        var isSealed = progress.Stage is SplitStage.Sealed;
+        var end = NoteOf(isSealed ? uint.MaxValue : progress.Round, []);
+        if (from.Span.SequenceCompareTo(end) < 0)
+        {
+            OwnedRows.ScanOf(rows)(from.Memory, end, note =>
+                TryAdd(
+                    note,
+                    note.Key[NoteHeader..] is var key && IsCopied(layout.SlotOf(key), progress)
+                        ? CopyOf(key, rows.Get(key))
+                        : null
+                )
+            );
+        }
+
+        (_page.IsLast, _page.IsCaughtUp) = (_page.Next.IsEmpty && isSealed, _page.Next.IsEmpty && !isSealed);
+        return EndAt(end);
+    }
+
+    /// <summary>The keys of the rows of some slots, and then of the notes, from a cursor on.</summary>
+    public SplitPage ReadLeftovers(SlotRange slots, ByteString from)
+    {
+        if (!IsNote(from.Span))
+        {
+            Scan(slots, from, (row, slot) => TryAdd(row, slots.Contains(slot) ? KeyOf(row) : null));
+            return EndAt(FirstNote);
+        }
+
+        OwnedRows.ScanOf(rows)(from.Memory, default, note => TryAdd(note, KeyOf(note)));
+        _page.IsLast = _page.Next.IsEmpty;
+        return _page;
+    }
+
+    private static SplitRow KeyOf(StateRow row) =>
+        new() { Key = UnsafeByteOperations.UnsafeWrap(row.Key), Size = row.Value.Length };
+
+    private void Scan(SlotRange slots, ByteString from, Func<StateRow, int, bool> wantsMore) =>
+        OwnedRows.Scan(
+            OwnedRows.ScanOf(rows),
+            layout,
+            slots,
+            new KeyRange(from.IsEmpty ? FirstRow : from.Memory, FirstNote),
+            wantsMore
+        );
+
+    private SplitRow CopyOf(byte[] key, byte[]? value)
+    {
+        var copy = new SplitRow { Key = UnsafeByteOperations.UnsafeWrap(key) };
+        if (value is not null)
+        {
+            copy.Value = layout.WhyIncomplete(new StateRow(key, value)) is { } reason
+                ? throw new InvalidOperationException($"A row can't be copied: {reason}.")
+                : UnsafeByteOperations.UnsafeWrap(value);
+        }
+
+        return copy;
+    }
+
+    // False if the page ends before the row.
+    private bool TryAdd(StateRow seen, SplitRow? taken)
+    {
+        var size = taken is null ? 0 : taken.Key.Length + taken.Value.Length + RowOverhead;
+        if ((_taken > 0 && _taken + size > pageBytes) || _seen > (long)LookFactor * pageBytes)
+        {
+            _page.Next = UnsafeByteOperations.UnsafeWrap(seen.Key);
+            return false;
+        }
+
+        (_taken, _seen) = (_taken + size, _seen + seen.Key.Length + seen.Value.Length + RowOverhead);
+        if (taken is not null)
+        {
+            _page.Rows.Add(taken);
+        }
+
+        return true;
+    }
+
+    private SplitPage EndAt(byte[] end)
+    {
+        _page.Next = _page.Next.IsEmpty ? ByteString.CopyFrom(end) : _page.Next;
+        return _page;
+    }
+}

@@ -1,0 +1,106 @@
+using System.Collections.Concurrent;
+using Orleans.Streams;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>Changes how the pulling agents of Raft streams deal with slow and absent subscribers. Other calls only pass.</summary>
+/// <remarks>
+/// <para>
+/// An agent reads nothing of its queue while it asks a stream's subscribers for their tokens, and retries that for a
+/// minute. So a subscriber that is slow to answer counts as one without a token. Its cursor then begins with an empty
+/// batch, which it answers with its token if it has one.
+/// </para>
+/// <para>
+/// An agent ends a client's subscription as soon as no gateway knows that client, which is also so when the silos have
+/// restarted and the client has yet to reconnect. So for a while that counts as a delivery that has to be retried.
+/// </para>
+/// <para>
+/// An agent that stops waits for its deliveries, and Orleans starts no other agent of the silo meanwhile. So that wait ends
+/// at once. The agent no longer moves its cursors then, so the batch stays undelivered in the checkpoint.
+/// </para>
+/// </remarks>
+internal sealed class AgentCallFilter(TimeProvider time) : IOutgoingGrainCallFilter
+{
+    /// <summary>An idle client reconnects when it next refreshes its list of gateways, by default within a minute.</summary>
+    public static readonly TimeSpan ReconnectLimit = TimeSpan.FromMinutes(2);
+
+    private static readonly TimeSpan HandshakeLimit = TimeSpan.FromSeconds(1);
+
+    private readonly ConcurrentDictionary<IGrainContext, QueueCache> _agents = new(ReferenceEqualityComparer.Instance);
+
+    /// <summary>An agent has started, or started again.</summary>
+    public void Add(IGrainContext agent, QueueCache cache) => _agents[agent] = cache;
+
+    /// <inheritdoc/>
+    public Task Invoke(IOutgoingGrainCallContext context) =>
+        context.SourceContext is not { } source || !_agents.TryGetValue(source, out var cache) ? context.Invoke()
+        : context.MethodName == "GetSequenceToken" && !cache.IsFiltered ? AskAsync(context, cache)
+        : context.MethodName == "GetSequenceToken" ? CallAsync(context, cache)
+        : context.MethodName == "DeliverBatch" ? DeliverAsync(context, cache)
+        : context.Invoke();
+
+    private static Guid SubscriptionOf(IOutgoingGrainCallContext call) => ((GuidId)call.Request.GetArgument(0)!).Guid;
+
+    private async Task AskAsync(IOutgoingGrainCallContext call, QueueCache cache)
+    {
+        var (subscription, asking) = (SubscriptionOf(call), call.Invoke());
+        await asking
+            .WaitAsync(HandshakeLimit, time)
+            .ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+        if (!asking.IsCompletedSuccessfully)
+        {
+            // If the subscriber keeps failing, the agent reports that when it delivers the empty batch.
+            asking.Ignore();
+            cache.OnUnanswered(subscription);
+            call.Result = null;
+        }
+    }
+
+    private async Task DeliverAsync(IOutgoingGrainCallContext call, QueueCache cache)
+    {
+        var delivering = CallAsync(call, cache);
+        try
+        {
+            await delivering.WaitAsync(cache.Stopping.Token);
+        }
+        catch (OperationCanceledException) when (cache.Stopping.IsCancellationRequested)
+        {
+            // An error would be reported to the subscriber and to the application's failure handler.
+            delivering.Ignore();
+            call.Result = null;
+        }
+    }
+
+    private Task CallAsync(IOutgoingGrainCallContext call, QueueCache cache) =>
+        call.TargetId.IsClient() ? CallClientAsync(call, cache) : call.Invoke();
+
+    private async Task CallClientAsync(IOutgoingGrainCallContext call, QueueCache cache)
+    {
+        var subscription = SubscriptionOf(call);
+        try
+        {
+            await call.Invoke();
+            cache.Unreachable.Remove(subscription);
+        }
+        catch (ClientNotAvailableException exception)
+        {
+            cache.Unreachable.TryAdd(subscription, time.GetTimestamp());
+            if (time.GetElapsedTime(cache.Unreachable[subscription]) >= ReconnectLimit)
+            {
+                throw;
+            }
+
+            throw new StreamEventDeliveryFailureException(
+                $"The client {call.TargetId} is not connected. Its subscription ends unless it reconnects within "
+                    + $"{ReconnectLimit.TotalMinutes} minutes.",
+                exception
+            );
+        }
+        catch (Exception exception) when (exception is not (TimeoutException or OrleansException))
+        {
+            // The subscriber's own error shows that its client is connected.
+            cache.Unreachable.Remove(subscription);
+            throw;
+        }
+    }
+}

@@ -1,0 +1,361 @@
+using System.Diagnostics.CodeAnalysis;
+using Orleans.Providers.Streams.Common;
+using Orleans.Raft.Replication;
+using Orleans.Serialization;
+using Orleans.Streams;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>What Orleans takes for the cache of a queue. It caches no events: its cursors read the local rows.</summary>
+/// <remarks>
+/// Orleans runs one <b>pulling agent</b> for each queue. The agent asks a receiver for what is new, looks up the
+/// subscribers of those streams, opens a cursor for each, and delivers what the cursor gives it. Here the receiver
+/// (<see cref="QueueReader"/>) returns only <see cref="StreamNotice"/>s, and this class follows the cursors to find out what
+/// has been delivered. All members run on the agent's scheduler.
+/// </remarks>
+/// <param name="rows">The queue.</param>
+/// <param name="serializer">For the batches.</param>
+/// <param name="skipsFailed">Whether a cursor moves past a batch that could not be delivered.</param>
+/// <param name="onUnreadable">Is told when the rows can't be read.</param>
+internal sealed class QueueCache(
+    LocalQueue rows,
+    Serializer serializer,
+    bool skipsFailed,
+    Action<StateElsewhereException> onUnreadable
+) : IQueueCache
+{
+    /// <summary>The most entries of one read. Each may make the agent look up the subscribers of a stream.</summary>
+    public const int MaxRead = 512;
+
+    private readonly Dictionary<StreamId, KnownStream> _streams = [];
+
+    // The streams that may be open or obsolete, so that a checkpoint need not walk all of them.
+    private readonly HashSet<KnownStream> _touched = [];
+
+    // Subscriptions that the agent knows and has no cursor for yet, with the reader's position and the time then.
+    private readonly Dictionary<(StreamId Stream, Guid Subscription), (long From, long Since)> _joining = [];
+
+    // Those of them whose subscriber has not told its token in time.
+    private readonly HashSet<Guid> _unanswered = [];
+
+    // Open streams of which the agent has yet to be told: those of the checkpoint at which the reader began, and those
+    // that the agent has dropped.
+    private readonly Queue<OpenStream> _inherited = new();
+
+    // Streams whose subscribers the agent has looked up and not yet added, with the oldest entry that those need.
+    private readonly Dictionary<StreamId, long> _lookedUp = [];
+
+    private StreamId? _recovering;
+    private bool _hasRefusedToken;
+
+    public LocalQueue Rows => rows;
+
+    public Serializer Serializer => serializer;
+
+    /// <summary>Subscriptions of clients that are not connected, and the timestamp since when.</summary>
+    public Dictionary<Guid, long> Unreachable { get; } = [];
+
+    /// <summary>Is cancelled when the agent stops.</summary>
+    public CancellationTokenSource Stopping { get; } = new();
+
+    /// <summary>Whether the provider has an <c>IStreamFilter</c>. Orleans then delivers no empty batch.</summary>
+    public bool IsFiltered { get; init; }
+
+    /// <summary>How many entries a subscriber may get in one call.</summary>
+    public int EntriesPerBatch { get; init; } = 1;
+
+    /// <summary>Whether the replica has all entries that any subscriber can have seen.</summary>
+    public Func<bool> IsUpToDate { get; init; } = static () => true;
+
+    /// <summary>The number of the next entry to read; 0 until the reader has begun.</summary>
+    public long Position { get; private set; }
+
+    /// <summary>Begins at the checkpoint if it has not begun, and returns notices of what the agent has not been told.</summary>
+    /// <exception cref="StateElsewhereException">The rows can't be read now. Nothing was passed.</exception>
+    public List<IBatchContainer> Read(QueueHead head)
+    {
+        _recovering = null;
+        var notices = new List<IBatchContainer>();
+        if (Position == 0 && head.Next > 1)
+        {
+            var checkpoint = QueueCheckpoint.Decode(rows.ReadCheckpoint());
+            Position = checkpoint.Position;
+            foreach (var open in checkpoint.Open)
+            {
+                _inherited.Enqueue(open with { Oldest = Math.Min(open.Oldest, Position) });
+            }
+        }
+
+        ReopenDropped();
+
+        // These come first, since the agent starts a subscriber without a token at the stream's first notice.
+        while (notices.Count < MaxRead && _inherited.TryDequeue(out var open))
+        {
+            notices.Add(new StreamNotice(open.Stream, open.Oldest));
+        }
+
+        if (Position > 0 && notices.Count == 0)
+        {
+            ReadEntries(head, notices);
+        }
+
+        return notices;
+    }
+
+    /// <summary>
+    /// What has been delivered. Valid only while the agent waits for the receiver: at other times a stream may be between
+    /// two cursors, or the agent may be looking up its subscribers.
+    /// </summary>
+    /// <param name="stalled">Gets notices for the cursors that the agent has to ask again.</param>
+    /// <param name="joinedAfter">Subscriptions that began to join before this timestamp have failed.</param>
+    public QueueCheckpoint TakeCheckpoint(List<IBatchContainer> stalled, long joinedAfter)
+    {
+        ReopenDropped();
+        var open = new Dictionary<StreamId, long>();
+        foreach (var one in _inherited)
+        {
+            Note(one.Stream, one.Oldest);
+        }
+
+        foreach (var (key, (from, since)) in _joining)
+        {
+            if (since < joinedAfter)
+            {
+                _joining.Remove(key);
+            }
+            else
+            {
+                Note(key.Stream, from);
+            }
+        }
+
+        foreach (var stream in _touched)
+        {
+            if (stream.Cursors.Min(static cursor => cursor.Oldest) is not { } oldest)
+            {
+                _touched.Remove(stream);
+                if (stream.Cursors.Count == 0)
+                {
+                    _streams.Remove(stream.Id);
+                }
+
+                continue;
+            }
+
+            Note(stream.Id, oldest);
+            if (stream.Cursors.Exists(static cursor => cursor.IsStalled))
+            {
+                stalled.Add(new StreamNotice(stream.Id, oldest));
+            }
+        }
+
+        return QueueCheckpoint.Of(Position, open.Select(static one => new OpenStream(one.Key, one.Value)));
+
+        void Note(StreamId stream, long number) =>
+            open[stream] = Math.Min(number, open.GetValueOrDefault(stream, long.MaxValue));
+    }
+
+    /// <summary>The agent has found that a stream has subscribers. It holds a cursor at the entry that made it look.</summary>
+    public void OnLookedUp(StreamId stream) =>
+        _lookedUp[stream] = Touch(stream).Cursors.Min(static cursor => cursor.Oldest) ?? Position;
+
+    /// <summary>The agent has begun to ask a subscriber for its token. Its stream stays open until that is over.</summary>
+    public void OnJoining(StreamId stream, Guid subscription, long timestamp)
+    {
+        _lookedUp.Remove(stream);
+        _joining[(stream, subscription)] = (Position, timestamp);
+    }
+
+    /// <summary>The agent goes on without a subscriber's token.</summary>
+    public void OnUnanswered(Guid subscription) => _unanswered.Add(subscription);
+
+    /// <summary>A subscription has its cursor, which has not moved yet.</summary>
+    public void OnJoined(StreamId stream, Guid subscription)
+    {
+        _joining.Remove((stream, subscription));
+        if (_unanswered.Remove(subscription))
+        {
+            // Orleans does not say which cursor is whose, and an empty batch does the others no harm.
+            Touch(stream).Cursors.ForEach(static cursor => cursor.BeginWithEmptyBatch());
+        }
+    }
+
+    /// <summary>A subscription has ended.</summary>
+    public void OnLeft(StreamId stream, Guid subscription)
+    {
+        _joining.Remove((stream, subscription));
+        _unanswered.Remove(subscription);
+        Unreachable.Remove(subscription);
+    }
+
+    /// <inheritdoc/>
+    /// <exception cref="DataNotAvailableException">The queue has never given out the token.</exception>
+    public IQueueCacheCursor GetCacheCursor(StreamId streamId, StreamSequenceToken? token) =>
+        token switch
+        {
+            null => Open(streamId, Position, null),
+            { EventIndex: StreamNotice.Place, SequenceNumber: >= 0 } => Open(streamId, token.SequenceNumber, null),
+            _ when _recovering == streamId => Open(streamId, StreamCursor.Earliest, null),
+            EventSequenceTokenV2 or EventSequenceToken when !IsBeyondEnd(token.SequenceNumber) => token.SequenceNumber
+            < 1
+                ? Open(streamId, 1, null)
+                : Open(streamId, token.SequenceNumber, Math.Max(0, token.EventIndex)),
+            _ => throw Refuse(streamId, token),
+        };
+
+    /// <inheritdoc/>
+    public QueueCacheCursorResult<IQueueCacheCursor> TryGetCacheCursorAtPosition(
+        StreamId streamId,
+        StreamSubscriptionStartPosition startPosition
+    ) =>
+        QueueCacheCursorResult<IQueueCacheCursor>.FromCursor(
+            Open(
+                streamId,
+                startPosition is StreamSubscriptionStartPosition.Latest ? Position : StreamCursor.Earliest,
+                null
+            )
+        );
+
+    /// <summary>
+    /// The error for a cursor whose entries were deleted. The agent replaces that cursor at once, and the new one
+    /// begins at the oldest entry, whatever the agent asks for.
+    /// </summary>
+    public DataNotAvailableException Lose(KnownStream stream, long number)
+    {
+        _recovering = stream.Id;
+        return new DataNotAvailableException(
+            $"Events of the stream {stream.Id} from the sequence number {number} on are no longer retained. Delivery "
+                + "continues with the oldest event that is. To keep events longer, raise RaftStreamOptions.Retention and "
+                + "MaxQueueBytes."
+        );
+    }
+
+    /// <summary>Whether a batch is delivered again. Orleans also reports a refused token as a failure of the batch.</summary>
+    public bool MustRepeatFailed()
+    {
+        (var isInnocent, _hasRefusedToken) = (_hasRefusedToken, false);
+        return isInnocent || !skipsFailed;
+    }
+
+    public void OnUnreadable(StateElsewhereException exception) => onUnreadable(exception);
+
+    public void Remove(KnownStream stream, StreamCursor cursor)
+    {
+        if (stream.Cursors.Remove(cursor))
+        {
+            _touched.Add(stream);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void AddToCache(IList<IBatchContainer> messages)
+    {
+        // The read has noted them already.
+    }
+
+    /// <inheritdoc/>
+    public bool TryPurgeFromCache([MaybeNullWhen(false)] out IList<IBatchContainer> purgedItems)
+    {
+        purgedItems = null;
+        return false;
+    }
+
+    /// <summary>Never: a slow subscriber falls behind on disk.</summary>
+    public bool IsUnderPressure() => false;
+
+    /// <inheritdoc/>
+    public int GetMaxAddCount() => MaxRead;
+
+    // An agent adds the subscribers in the turn in which it has looked them up. If it has not, an unsubscribe has made it
+    // forget the stream meanwhile, and the remaining subscribers would miss the entry.
+    private void ReopenDropped()
+    {
+        foreach (var (stream, oldest) in _lookedUp)
+        {
+            _inherited.Enqueue(new OpenStream(stream, oldest));
+        }
+
+        _lookedUp.Clear();
+    }
+
+    private void ReadEntries(QueueHead head, List<IBatchContainer> notices)
+    {
+        var (entries, from, bytes) = (new List<(StreamId, bool)>(), Math.Max(Position, head.First), 0L);
+        while (
+            from + entries.Count < head.Next
+            && entries.Count < MaxRead
+            && bytes < 4 << 20
+            && rows.ReadEntry(from + entries.Count) is { } entry
+        )
+        {
+            entries.Add((entry.StreamId, entry.IsMark));
+            bytes += entry.Payload.Length;
+        }
+
+        if (from > Position)
+        {
+            // Undelivered entries were dropped. Each cursor finds out whether they were its stream's.
+            Position = from;
+            foreach (var stream in _streams.Values)
+            {
+                stream.ForgetBefore(from);
+                _touched.Add(stream);
+            }
+        }
+
+        foreach (var (stream, isMark) in entries)
+        {
+            if (!isMark)
+            {
+                Touch(stream).Add(Position);
+            }
+
+            notices.Add(new StreamNotice(stream, Position++));
+        }
+    }
+
+    private StreamCursor Open(StreamId id, long from, int? askedPlace)
+    {
+        var stream = Touch(id);
+        var cursor =
+            _recovering == id
+                ? new StreamCursor(this, stream, StreamCursor.Earliest, null)
+                : new StreamCursor(this, stream, from, askedPlace);
+        _recovering = null;
+        stream.Cursors.Add(cursor);
+        return cursor;
+    }
+
+    private KnownStream Touch(StreamId id)
+    {
+        if (!_streams.TryGetValue(id, out var stream))
+        {
+            _streams[id] = stream = new KnownStream(id, Position);
+        }
+
+        _touched.Add(stream);
+        return stream;
+    }
+
+    private bool IsBeyondEnd(long number)
+    {
+        try
+        {
+            return number > Position && IsUpToDate() && number > rows.ReadHead().Next;
+        }
+        catch (StateElsewhereException exception)
+        {
+            onUnreadable(exception);
+            return false;
+        }
+    }
+
+    private DataNotAvailableException Refuse(StreamId stream, StreamSequenceToken token)
+    {
+        _hasRefusedToken = true;
+        return new DataNotAvailableException(
+            $"The queue of the stream {stream} has never given out the token {token}. Is it from another stream, provider "
+                + "or cluster? Delivery continues with new events."
+        );
+    }
+}

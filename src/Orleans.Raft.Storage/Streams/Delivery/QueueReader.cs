@@ -1,0 +1,163 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+using Orleans.Streams;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>
+/// The receiver of one queue's pulling agent. It waits for new entries instead of being polled, stores checkpoints, and
+/// deletes what is past its retention. It runs on the agent's scheduler.
+/// </summary>
+internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, StreamQueues provider, ILogger logger)
+    : IQueueAdapterReceiver
+{
+    private const ConfigureAwaitOptions Quietly =
+        ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
+
+    // Keeps a long backlog of deletions from delaying the next checkpoint.
+    private const int MaxExpiries = 32;
+
+    // With more lagging streams, checkpoints are too large to be taken often.
+    private const int MaxOpenIfUrgent = 200;
+
+    private static readonly TimeSpan CheckpointInterval = TimeSpan.FromMilliseconds(500);
+
+    // While the queue is filling up, since producers may have to wait for a checkpoint.
+    private static readonly TimeSpan UrgentInterval = TimeSpan.FromMilliseconds(40);
+
+    // A silo that stops has this long for its last checkpoint, which only saves duplicates.
+    private static readonly TimeSpan LastCheckpointLimit = TimeSpan.FromSeconds(1);
+
+    private Task _keeping = Task.CompletedTask;
+    private long _keptAt;
+    private TimeSpan _interval = CheckpointInterval;
+    private int _openStreams;
+    private bool _hasCaughtUp;
+
+    /// <summary>How long Orleans may take to get a subscriber's token, with all its retries.</summary>
+    public TimeSpan JoinLimit { get; init; }
+
+    private TimeProvider Time => provider.Time;
+
+    /// <inheritdoc/>
+    public Task Initialize(TimeSpan timeout) => Task.CompletedTask;
+
+    /// <inheritdoc/>
+    public Task<IList<IBatchContainer>> GetQueueMessagesAsync(int maxCount) =>
+        GetQueueMessagesAsync(maxCount, CancellationToken.None);
+
+    /// <summary>Returns nothing only when the agent stops: after an empty read it would sleep until its next poll.</summary>
+    public async Task<IList<IBatchContainer>> GetQueueMessagesAsync(int maxCount, CancellationToken cancellationToken)
+    {
+        // Lets deliveries go on while a backlog is read.
+        await Task.Yield();
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            // Taken before the read, so that no entry is missed.
+            var change = queue.Replica?.NextChange ?? new TaskCompletionSource().Task;
+            try
+            {
+                if (await IsReadyAsync(cancellationToken) && Read() is { Count: > 0 } notices)
+                {
+                    return notices;
+                }
+            }
+            catch (StateElsewhereException exception)
+            {
+                cache.OnUnreadable(exception);
+            }
+
+            await change.WaitAsync(_interval, Time, cancellationToken).ConfigureAwait(Quietly);
+        }
+
+        if (cache.Position > 0)
+        {
+            _keeping = KeepAfterAsync(_keeping, TakeCheckpoint([]));
+        }
+
+        return [];
+    }
+
+    /// <inheritdoc/>
+    public Task MessagesDeliveredAsync(IList<IBatchContainer> messages) => Task.CompletedTask;
+
+    /// <inheritdoc/>
+    public async Task Shutdown(TimeSpan timeout) =>
+        await _keeping.WaitAsync(LastCheckpointLimit, Time).ConfigureAwait(Quietly);
+
+    // One linearizable read first, so that a new leader does not begin at an old checkpoint.
+    private async ValueTask<bool> IsReadyAsync(CancellationToken cancellationToken)
+    {
+        if (!_hasCaughtUp)
+        {
+            try
+            {
+                await queue.ReadRowAsync(queue.Keys.Head, cancellationToken);
+                _hasCaughtUp = true;
+            }
+            catch (Exception exception) when (exception is RaftException or OperationCanceledException)
+            {
+                LogPostponed(exception, queue.Id);
+            }
+        }
+
+        return _hasCaughtUp && provider.IsOpen && !cancellationToken.IsCancellationRequested;
+    }
+
+    private List<IBatchContainer> Read()
+    {
+        var head = queue.Local.ReadHead();
+        var undelivered = (double)head.Bytes * (head.Next - head.Undelivered) / Math.Max(1, head.Next - head.First);
+        var isUrgent = undelivered > provider.Options.MaxQueueBytes / 4.0 && _openStreams <= MaxOpenIfUrgent;
+        _interval = isUrgent ? UrgentInterval : CheckpointInterval;
+        if (cache.Position > 0 && _keeping.IsCompleted && Time.GetElapsedTime(_keptAt) >= _interval)
+        {
+            var stalled = new List<IBatchContainer>();
+            _keptAt = Time.GetTimestamp();
+            _keeping = KeepAfterAsync(Task.CompletedTask, TakeCheckpoint(stalled));
+            if (stalled.Count > 0)
+            {
+                return stalled;
+            }
+        }
+
+        return cache.Read(head);
+    }
+
+    private QueueCheckpoint TakeCheckpoint(List<IBatchContainer> stalled) =>
+        cache.TakeCheckpoint(stalled, Time.GetTimestamp() - (long)(JoinLimit.TotalSeconds * Time.TimestampFrequency));
+
+    // Proposes nothing while nothing changes, so that the group can sleep.
+    private async Task KeepAfterAsync(Task earlier, QueueCheckpoint checkpoint)
+    {
+        _openStreams = checkpoint.Open.Count;
+        await earlier;
+        try
+        {
+            var encoded = checkpoint.Encode();
+            if (queue.IsLedHere && !encoded.AsSpan().SequenceEqual(queue.Local.ReadCheckpoint()))
+            {
+                await queue.ProposeAsync(QueueCommandKind.Checkpoint, 0, encoded, CancellationToken.None);
+            }
+
+            var before = (Time.GetUtcNow() - provider.Options.Retention).UtcTicks;
+            for (var expiries = 0; expiries < MaxExpiries && queue.IsLedHere && IsExpiryDue(before); expiries++)
+            {
+                await queue.ProposeAsync(QueueCommandKind.Expire, (ulong)before, default, CancellationToken.None);
+            }
+        }
+        catch (Exception exception)
+            when (exception is RaftException or OutcomeUnknownException or StateElsewhereException)
+        {
+            LogPostponed(exception, queue.Id);
+        }
+    }
+
+    private bool IsExpiryDue(long before) =>
+        queue.Local.ReadHead() is var head
+        && head.First < head.Undelivered
+        && (head.Bytes > provider.Options.MaxQueueBytes || queue.Local.ReadEntry(head.First)?.Time < before);
+
+    [LoggerMessage(1, LogLevel.Debug, "Work on the queue {Group} is postponed")]
+    private partial void LogPostponed(Exception exception, RaftGroupId group);
+}

@@ -1,0 +1,72 @@
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>A stream with a subscriber that has yet to get the entry with this number, or a later one.</summary>
+internal readonly record struct OpenStream(StreamId Stream, long Oldest);
+
+/// <summary>
+/// How far a queue is delivered: all entries before a position, except those of the open streams. So after a crash a slow
+/// subscriber makes only its own stream repeat. Little-endian: position (8), then of each open stream its oldest number
+/// (8), namespace (4 + n) and key (4 + n).
+/// </summary>
+/// <param name="Position">Where the next reader begins.</param>
+/// <param name="Open">Oldest first.</param>
+internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> Open)
+{
+    private const int MaxBytes = 128 << 10;
+
+    /// <summary>The oldest entry that may be undelivered.</summary>
+    public long Undelivered => Open.Count > 0 ? Math.Min(Open[0].Oldest, Position) : Position;
+
+    /// <summary>
+    /// A checkpoint of bounded size. If the open streams don't all fit, the position goes back far enough to cover the rest.
+    /// </summary>
+    public static QueueCheckpoint Of(long position, IEnumerable<OpenStream> streams)
+    {
+        var (open, bytes) = (new List<OpenStream>(), 0);
+        foreach (var stream in streams.OrderBy(static one => one.Oldest))
+        {
+            bytes += SizeOf(stream);
+            if (bytes > MaxBytes)
+            {
+                return new QueueCheckpoint(Math.Min(position, stream.Oldest), open);
+            }
+
+            open.Add(stream);
+        }
+
+        return new QueueCheckpoint(position, open);
+    }
+
+    /// <summary>Decodes the row. Without one, nothing is delivered.</summary>
+    public static QueueCheckpoint Decode(ReadOnlyMemory<byte> row)
+    {
+        var reader = new ByteReader(row);
+        var (position, open) = (Math.Max(1, (long)reader.UInt64()), new List<OpenStream>());
+        while (!reader.IsBroken && !reader.IsAtEnd)
+        {
+            var oldest = (long)reader.UInt64();
+            open.Add(new OpenStream(StreamId.Create(reader.Bytes().Span, reader.Bytes().Span), oldest));
+        }
+
+        return new QueueCheckpoint(position, open);
+    }
+
+    public byte[] Encode()
+    {
+        var bytes = new byte[sizeof(long) + Open.Sum(SizeOf)];
+        var writer = new ByteWriter(bytes);
+        writer.UInt64((ulong)Position);
+        foreach (var (stream, oldest) in Open)
+        {
+            writer.UInt64((ulong)oldest);
+            writer.Bytes(stream.Namespace.Span);
+            writer.Bytes(stream.Key.Span);
+        }
+
+        return bytes;
+    }
+
+    private static int SizeOf(OpenStream open) => sizeof(long) + (2 * sizeof(int)) + open.Stream.FullKey.Length;
+}

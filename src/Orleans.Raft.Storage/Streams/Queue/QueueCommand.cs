@@ -1,0 +1,53 @@
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>What a command does to its queue.</summary>
+internal enum QueueCommandKind : byte
+{
+    /// <summary>Adds the entry that is its content, if there is room.</summary>
+    Append = 1,
+
+    /// <summary>Stores the <see cref="QueueCheckpoint"/> that is its content.</summary>
+    Checkpoint = 2,
+
+    /// <summary>Deletes delivered entries that are older than its argument, or beyond the limit of bytes.</summary>
+    Expire = 3,
+
+    /// <summary>Adds the <see cref="RelayedEvents"/> that are its content, except those that the queue has taken before.</summary>
+    Relay = 80,
+}
+
+/// <summary>A provider's options, as far as verdicts depend on them. Commands carry them, since silos may differ.</summary>
+internal readonly record struct QueueLimits(ushort Queues, long MaxBytes, bool MayDrop);
+
+/// <summary>
+/// The content of a <see cref="RowCommand"/> for a queue. Little-endian: the number of queues (2), the limit of bytes (8),
+/// whether undelivered entries may be dropped (1), an argument (8), and the rest.
+/// </summary>
+internal readonly record struct QueueCommand(
+    QueueCommandKind Kind,
+    QueueLimits Limits,
+    ulong Argument,
+    ReadOnlyMemory<byte> Content
+)
+{
+    public static QueueCommand Decode(in RowCommand command)
+    {
+        var reader = new ByteReader(command.Content);
+        var limits = new QueueLimits(reader.UInt16(), (long)reader.UInt64(), reader.Byte() != 0);
+        return new QueueCommand((QueueCommandKind)command.Kind, limits, reader.UInt64(), reader.Rest());
+    }
+
+    public RowCommand For(QueueKeys keys)
+    {
+        var bytes = new byte[sizeof(ushort) + (2 * sizeof(long)) + 1 + Content.Length];
+        var writer = new ByteWriter(bytes);
+        writer.UInt16(Limits.Queues);
+        writer.UInt64((ulong)Limits.MaxBytes);
+        writer.Byte(Limits.MayDrop ? (byte)1 : (byte)0);
+        writer.UInt64(Argument);
+        writer.Rest(Content.Span);
+        return new RowCommand((byte)Kind, keys.Head, bytes);
+    }
+}

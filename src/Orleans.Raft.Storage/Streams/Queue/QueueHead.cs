@@ -1,0 +1,48 @@
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>The extent of a queue. Stored as its members in this order, each as 8 bytes, little-endian.</summary>
+/// <param name="Queues">The number of the provider's queues; a backup fits only a cluster with as many.</param>
+/// <param name="First">The number of the oldest entry.</param>
+/// <param name="Next">The number that the next entry gets.</param>
+/// <param name="Undelivered">The oldest entry that a subscriber may still need; <see cref="Next"/> if there is none.</param>
+/// <param name="Bytes">The size of all entries.</param>
+/// <param name="Dropped">How many entries were deleted although a subscriber may have needed them.</param>
+/// <param name="DeletedStreams">How many streams have a row <see cref="QueueKeys.Deleted"/>.</param>
+/// <param name="Forgotten">The highest number in such a row that was deleted in turn.</param>
+internal record struct QueueHead(
+    long Queues,
+    long First,
+    long Next,
+    long Undelivered,
+    long Bytes,
+    long Dropped,
+    long DeletedStreams,
+    long Forgotten
+)
+{
+    /// <summary>Decodes the row. A queue without one has never had an entry.</summary>
+    public static QueueHead Decode(ReadOnlyMemory<byte> row)
+    {
+        var reader = new ByteReader(row);
+        return row.IsEmpty
+            ? new QueueHead(0, 1, 1, 1, 0, 0, 0, 0)
+            : new QueueHead(Read(), Read(), Read(), Read(), Read(), Read(), Read(), Read());
+
+        long Read() => (long)reader.UInt64();
+    }
+
+    public readonly byte[] Encode()
+    {
+        ReadOnlySpan<long> values = [Queues, First, Next, Undelivered, Bytes, Dropped, DeletedStreams, Forgotten];
+        var bytes = new byte[values.Length * sizeof(long)];
+        var writer = new ByteWriter(bytes);
+        foreach (var value in values)
+        {
+            writer.UInt64((ulong)value);
+        }
+
+        return bytes;
+    }
+}

@@ -1,0 +1,63 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>
+/// The keys of one queue's rows. They all lie in the first slot of the queue's group, so one command can change any of
+/// them. Numbers are big-endian, so that rows sort by them. The format is on disk and must never change.
+/// </summary>
+internal readonly struct QueueKeys(uint hash)
+{
+    private const byte OwnTable = 1;
+    private const byte EntryTable = 3;
+    private const byte IndexTable = 5;
+    private const byte DeletedTable = 7;
+    private const byte DeletedOrderTable = 9;
+
+    /// <summary>The <see cref="QueueHead"/>. Commands name this row.</summary>
+    public byte[] Head { get; } = RowKey.Create(OwnTable, hash, [1]);
+
+    /// <summary>The <see cref="QueueCheckpoint"/>.</summary>
+    public byte[] Checkpoint => RowKey.Create(OwnTable, hash, [2]);
+
+    /// <summary>The keys of a queue among a number of queues.</summary>
+    public static QueueKeys Of(int queue, int queues) =>
+        new((uint)(((queue * SlotMap.Count) + queues - 1) / queues) << RowKey.SlotShift);
+
+    /// <summary>The queue of a stream among a number of queues.</summary>
+    public static int QueueOf(StreamId stream, int queues) =>
+        (int)(XxHash64.HashToUInt64(stream.FullKey.Span, seed: stream.Namespace.Length) % (ulong)queues);
+
+    /// <summary>Whether a key is a queue's <see cref="Head"/>.</summary>
+    public static bool IsHead(ReadOnlySpan<byte> key) => key is [OwnTable, _, _, _, _, 1];
+
+    /// <summary>The number at the end of a key.</summary>
+    public static long NumberOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key[^sizeof(long)..]);
+
+    /// <summary>A number as it is in keys, and in rows that hold nothing else.</summary>
+    public static byte[] BytesOf(long number)
+    {
+        var bytes = new byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64BigEndian(bytes, number);
+        return bytes;
+    }
+
+    /// <summary>A <see cref="QueueEntry"/>.</summary>
+    public byte[] Entry(long number) => RowKey.Create(EntryTable, hash, BytesOf(number));
+
+    /// <summary>An empty row which says that an entry has events of a stream.</summary>
+    public byte[] Index(ReadOnlySpan<byte> stream, long number) =>
+        RowKey.Create(
+            IndexTable,
+            hash,
+            [(byte)(stream.Length >> 8), (byte)(stream.Length & 0xFF), .. stream, .. BytesOf(number)]
+        );
+
+    /// <summary>Of a stream's last entry that was deleted: how many events it had, and its number.</summary>
+    public byte[] Deleted(ReadOnlySpan<byte> stream) => RowKey.Create(DeletedTable, hash, stream);
+
+    /// <summary>The reverse of <see cref="Deleted"/>: the stream for a number, so that the oldest can be found.</summary>
+    public byte[] DeletedOrder(long number) => RowKey.Create(DeletedOrderTable, hash, BytesOf(number));
+}

@@ -1,0 +1,23 @@
+using Microsoft.Extensions.Configuration;
+using Orleans.Configuration;
+using Orleans.Providers;
+using Orleans.Raft.Storage.Streams;
+
+[assembly: RegisterProvider("Raft", "Streaming", "Silo", typeof(RaftStreamProviderBuilder))]
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>
+/// Adds a stream provider from configuration: <c>Orleans:Streaming:{name}:ProviderType = Raft</c>. Further keys have the
+/// names of the options, and <see cref="RaftOptions"/> are read from <c>Orleans:Raft</c>.
+/// </summary>
+internal sealed class RaftStreamProviderBuilder : IProviderBuilder<ISiloBuilder>
+{
+    /// <inheritdoc/>
+    public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
+    {
+        builder.Services.BindRaftOptions();
+        RaftSectionValidator.AddFor<RaftStreamOptions>(builder.Services, configurationSection);
+        builder.AddRaftStreams(name ?? configurationSection.Key, configurationSection.Bind);
+    }
+}

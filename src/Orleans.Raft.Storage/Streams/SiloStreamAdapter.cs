@@ -1,0 +1,205 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+using Orleans.Serialization;
+using Orleans.Streaming.Diagnostics;
+using Orleans.Streams;
+using Orleans.Streams.Filtering;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>A silo's side of a stream provider: what Orleans' persistent streams ask of a queue system.</summary>
+internal sealed partial class SiloStreamAdapter
+    : IQueueAdapterFactory,
+        IQueueAdapter,
+        IQueueAdapterCache,
+        IStreamQueueMapper,
+        IDisposable
+{
+    private const int MaxMarkAttempts = 20;
+
+    private static readonly TimeSpan MarkInterval = TimeSpan.FromSeconds(1);
+
+    private readonly IServiceProvider _services;
+    private readonly StreamQueues _queues;
+    private readonly Serializer _serializer;
+    private readonly ILogger _logger;
+    private readonly SubscriptionWatch _watch;
+    private readonly ConcurrentDictionary<int, QueueCache> _caches = new();
+    private volatile bool _isDisposed;
+
+    public SiloStreamAdapter(IServiceProvider services, StreamQueues queues)
+    {
+        (_services, _queues) = (services, queues);
+        _serializer = services.GetRequiredService<Serializer>();
+        _logger = services.GetSummarizedLog<SiloStreamAdapter>();
+        var silo = services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+        _watch = new SubscriptionWatch(queues.Name, silo, OnSubscriptionEvent);
+        services.GetRequiredService<StreamMetrics>().Add(queues);
+    }
+
+    /// <inheritdoc/>
+    public string Name => _queues.Name;
+
+    /// <inheritdoc/>
+    public bool IsRewindable => true;
+
+    /// <inheritdoc/>
+    public StreamProviderDirection Direction => StreamProviderDirection.ReadWrite;
+
+    /// <inheritdoc/>
+    public async Task QueueMessageBatchAsync<T>(
+        StreamId streamId,
+        IEnumerable<T> events,
+        StreamSequenceToken? token,
+        Dictionary<string, object>? requestContext
+    )
+    {
+        // The events are the caller's own and may change, so they become bytes before the first await.
+        object?[] all = [.. events];
+        if (all.Length > 0)
+        {
+            var payload = EventPayload.Encode(_serializer, all, requestContext);
+            await _queues.PublishAsync(streamId, payload, CancellationToken.None);
+        }
+    }
+
+    /// <inheritdoc/>
+    public IQueueCache CreateQueueCache(QueueId queueId)
+    {
+        var queue = _queues.Found[queueId.GetNumericId()];
+
+        // A filter decides about a batch as a whole, so with one each entry is a batch.
+        var isFiltered = _services.GetKeyedService<IStreamFilter>(Name) is not null;
+        var cache = new QueueCache(queue.Local, _serializer, _queues.Options.SkipFailedEvents, exception =>
+            LogUnreadable(queue.Id, exception.Message)
+        )
+        {
+            IsFiltered = isFiltered,
+            EntriesPerBatch = isFiltered ? 1 : _services.GetRequiredKeyedService<AgentSettings>(Name).EntriesPerBatch,
+            IsUpToDate = () => queue.Replica is { IsLeader: true },
+        };
+        var agent = _services.GetRequiredService<IGrainContextAccessor>().GrainContext;
+        _services.GetRequiredService<AgentCallFilter>().Add(agent, cache);
+        return _caches[queue.Id.Index] = cache;
+    }
+
+    /// <summary>An agent calls this right after <see cref="CreateQueueCache"/>.</summary>
+    public IQueueAdapterReceiver CreateReceiver(QueueId queueId)
+    {
+        var queue = _queues.Found[queueId.GetNumericId()];
+        var agent = _services.GetRequiredService<IOptionsMonitor<StreamPullingAgentOptions>>().Get(Name);
+        var retries = Math.Clamp(agent.MaxEventDeliveryTime.TotalMinutes, 0, TimeSpan.MinutesPerDay);
+        return new QueueReader(queue, _caches[queue.Id.Index], _queues, _logger)
+        {
+            JoinLimit = TimeSpan.FromMinutes(retries + 10),
+        };
+    }
+
+    /// <inheritdoc/>
+    public Task<IQueueAdapter> CreateAdapter() => Task.FromResult<IQueueAdapter>(this);
+
+    /// <inheritdoc/>
+    public IQueueAdapterCache GetQueueAdapterCache() => this;
+
+    /// <inheritdoc/>
+    public IStreamQueueMapper GetStreamQueueMapper() => this;
+
+    /// <inheritdoc/>
+    public Task<IStreamFailureHandler> GetDeliveryFailureHandler(QueueId queueId) =>
+        Task.FromResult(
+            _services.GetKeyedService<IStreamFailureHandler>(Name) ?? new NoOpStreamDeliveryFailureHandler()
+        );
+
+    /// <inheritdoc/>
+    public IEnumerable<QueueId> GetAllQueues() => Enumerable.Range(0, Count).Select(_queues.IdOf);
+
+    /// <inheritdoc/>
+    public QueueId GetQueueForStream(StreamId streamId) => _queues.IdOf(QueueKeys.QueueOf(streamId, Count));
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _isDisposed = true;
+        _watch.Dispose();
+    }
+
+    private int Count => _queues.Found.Length is > 0 and var found ? found : _queues.Options.Groups;
+
+    // The first comes from the grain that keeps the stream's subscriptions, and the others from the queue's agent.
+    private void OnSubscriptionEvent(StreamingEvents.StreamingEvent happened)
+    {
+        switch (happened)
+        {
+            case StreamingEvents.SubscriptionRegistered registered:
+                Task.Run(() => MarkAsync(registered.StreamId)).Ignore();
+                break;
+            case StreamingEvents.PullingAgentStreamRegistered { SubscriberCount: > 0 } found:
+                CacheOf(found.StreamId)?.OnLookedUp(found.StreamId);
+                break;
+            case StreamingEvents.PullingAgentStopped stopped:
+                _caches.GetValueOrDefault((int)stopped.QueueId.GetNumericId())?.Stopping.Cancel();
+                break;
+            case StreamingEvents.SubscriptionAdded added:
+                CacheOf(added.StreamId)?.OnJoining(added.StreamId, added.SubscriptionId, _queues.Time.GetTimestamp());
+                break;
+            case StreamingEvents.SubscriptionAttached attached:
+                CacheOf(attached.StreamId)?.OnJoined(attached.StreamId, attached.SubscriptionId);
+                break;
+            case StreamingEvents.SubscriptionRemoved removed:
+                CacheOf(removed.StreamId)?.OnLeft(removed.StreamId, removed.SubscriptionId);
+                break;
+        }
+    }
+
+    private QueueCache? CacheOf(StreamId stream) => _caches.GetValueOrDefault(QueueKeys.QueueOf(stream, Count));
+
+    // An agent knows only the streams of which it has read an entry. Without a mark, a subscriber that rewinds a silent
+    // stream would get nothing until the next event.
+    private async Task MarkAsync(StreamId stream)
+    {
+        using var pace = new PeriodicTimer(MarkInterval, _queues.Time);
+        for (var attempt = 1; !_isDisposed; attempt++)
+        {
+            try
+            {
+                await _queues.PublishAsync(stream, [], CancellationToken.None);
+                return;
+            }
+            catch (Exception exception) when (exception is RaftException or OutcomeUnknownException)
+            {
+                if (attempt == MaxMarkAttempts)
+                {
+                    LogNotMarked(exception, Name, stream);
+                    return;
+                }
+            }
+
+            await pace.WaitForNextTickAsync();
+        }
+    }
+
+    [LoggerMessage(2, LogLevel.Warning, "Deliveries from the queue {Group} pause on this silo, because {Reason}")]
+    private partial void LogUnreadable(RaftGroupId group, string reason);
+
+    [LoggerMessage(
+        3,
+        LogLevel.Warning,
+        "The stream provider '{Name}' could not announce a new subscriber of {Stream}. If that has asked for earlier "
+            + "events, it gets them with the stream's next event"
+    )]
+    private partial void LogNotMarked(Exception exception, string name, StreamId stream);
+}
+
+/// <summary>What the provider takes over from the options of Orleans' pulling agent.</summary>
+internal sealed class AgentSettings
+{
+    /// <summary>
+    /// The configured <see cref="StreamPullingAgentOptions.BatchContainerBatchSize"/>. The cursors join entries themselves:
+    /// the agent would move a cursor past entries that it has not delivered yet.
+    /// </summary>
+    public int EntriesPerBatch { get; set; } = 1;
+}

@@ -1,0 +1,74 @@
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>
+/// A stream provider's part in backups: all its rows. Tokens are positions in a queue, so the rows fit only a cluster with
+/// the same number of queues.
+/// </summary>
+internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : IBackupFamily
+{
+    private readonly RowBackupFamily _rows = new(family, time);
+
+    /// <inheritdoc/>
+    public string Name => _rows.Name;
+
+    /// <inheritdoc/>
+    public string Kind => _rows.Kind;
+
+    /// <inheritdoc/>
+    public Task<(long Records, int Largest)> WriteAsync(
+        Stream destination,
+        IReadOnlyList<MarkedGroup> groups,
+        Action<int> onProgress,
+        CancellationToken cancellationToken
+    ) => _rows.WriteAsync(destination, groups, onProgress, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<bool> IsEmptyAsync(CancellationToken cancellationToken) => _rows.IsEmptyAsync(cancellationToken);
+
+    /// <inheritdoc/>
+    public string? WhyUnfit(RaftBackupPart part) => null;
+
+    /// <inheritdoc/>
+    /// <exception cref="RaftException">The backup has another number of queues.</exception>
+    public async Task<long> CountAsync(Stream source, CancellationToken cancellationToken)
+    {
+        var (queues, count) = ((await family.OwnersAsync(cancellationToken)).Family.Groups.Length, 0L);
+        await foreach (var record in new BackupReader(source).ReadAsync(Name, cancellationToken))
+        {
+            count++;
+            if (
+                QueueKeys.IsHead(record.GrainId.Key.AsSpan())
+                && QueueHead.Decode(record.Payload).Queues is var had
+                && had != queues
+            )
+            {
+                throw new RaftException(
+                    $"Nothing was restored. The backup has {had} queues in '{Name}', and this cluster has {queues}. Start "
+                        + $"an empty cluster with {nameof(RaftStreamOptions)}.{nameof(RaftStreamOptions.Groups)} = {had}, "
+                        + $"or restore without the streams: --skip {Name}."
+                );
+            }
+        }
+
+        return count;
+    }
+
+    /// <inheritdoc/>
+    public Task RestoreAsync(
+        RaftBackupPart part,
+        Stream source,
+        Action<long> onProgress,
+        Func<string, Task> approve,
+        CancellationToken cancellationToken
+    ) => _rows.RestoreAsync(part, source, onProgress, approve, cancellationToken);
+
+    /// <inheritdoc/>
+    public void OnRestored()
+    {
+        // A reader begins when its queue has entries and the restore is complete.
+    }
+}

@@ -1,0 +1,92 @@
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Streams;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>A stream provider's queues, and the way into them. A service whose key is the provider's name.</summary>
+internal sealed class StreamQueues(
+    string name,
+    RaftStreamOptions options,
+    RowFamily family,
+    RaftHost host,
+    TimeProvider time
+)
+{
+    // A full queue may only lack the checkpoint of what has been delivered. These pauses add up to 1.55 s.
+    private const int MaxPauses = 5;
+
+    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(50);
+
+    private volatile StreamQueue[]? _queues;
+
+    /// <summary>The provider's name.</summary>
+    public string Name => name;
+
+    public RaftStreamOptions Options => options;
+
+    public TimeProvider Time => time;
+
+    /// <summary>False while a restore is incomplete. Valid once the queues have been found.</summary>
+    public bool IsOpen => family.IsOpen;
+
+    /// <summary>The queues, or none while they have not been found.</summary>
+    public StreamQueue[] Found => _queues ?? [];
+
+    /// <summary>The queues. Their number is the catalog's, whatever is configured now.</summary>
+    /// <exception cref="RaftUnavailableException">They were not created in time.</exception>
+    public async ValueTask<StreamQueue[]> FindAsync(CancellationToken cancellationToken)
+    {
+        if (_queues is null)
+        {
+            var count = (await family.OwnersAsync(cancellationToken)).Family.Groups.Length;
+            var limits = new QueueLimits((ushort)count, options.MaxQueueBytes, options.DropUndeliveredEvents);
+            _queues = [.. Enumerable.Range(0, count).Select(index => new StreamQueue(family, host, index, limits))];
+        }
+
+        return _queues;
+    }
+
+    /// <summary>Orleans' name for a queue.</summary>
+    public QueueId IdOf(int queue) => QueueId.GetQueueId(name, (uint)queue, 0);
+
+    /// <summary>Rejects a payload that the queues don't take.</summary>
+    /// <exception cref="RaftException">It is too large.</exception>
+    public void RequireFit(StreamId stream, int bytes)
+    {
+        var limit = Math.Min(options.MaxEventSize, (options.MaxQueueBytes / 2) - stream.FullKey.Length);
+        EventPayload.RequireFit(name, stream, bytes, limit);
+    }
+
+    /// <summary>Makes the entry for a payload.</summary>
+    /// <exception cref="RaftException">It is too large.</exception>
+    public byte[] EntryOf(StreamId stream, byte[] payload)
+    {
+        RequireFit(stream, payload.Length);
+        return new QueueEntry(time.GetUtcNow(), stream, payload).Encode();
+    }
+
+    /// <summary>Adds a payload to its stream; an empty one is a mark.</summary>
+    /// <exception cref="OutcomeUnknownException">It may have been added, or may yet be.</exception>
+    /// <exception cref="RaftException">It was not added.</exception>
+    public async Task PublishAsync(StreamId stream, byte[] payload, CancellationToken cancellationToken)
+    {
+        var entry = EntryOf(stream, payload);
+        var queues = await FindAsync(cancellationToken);
+        var queue = queues[QueueKeys.QueueOf(stream, queues.Length)];
+        for (var pauses = 0; !await queue.ProposeAsync(QueueCommandKind.Append, 0, entry, cancellationToken); pauses++)
+        {
+            if (pauses == MaxPauses)
+            {
+                throw new RaftBusyException(
+                    $"The queue {queue.Id} of the stream {stream} is full: it holds {nameof(RaftStreamOptions)}."
+                        + $"{nameof(RaftStreamOptions.MaxQueueBytes)} = {options.MaxQueueBytes} bytes, and its oldest event "
+                        + "is not delivered yet. Nothing was published. 'orleans-raft stream list' shows which streams lag."
+                );
+            }
+
+            await Task.Delay(FirstPause * (1 << pauses), time, cancellationToken);
+        }
+    }
+}

@@ -1,0 +1,272 @@
+using System.CommandLine;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Spectre.Console;
+using static Orleans.Raft.Tool.RemoteCommands;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary><c>orleans-raft backup</c>: backups of all states and reminders, on the silos or on this machine.</summary>
+internal sealed class BackupCommand : IRemoteCommand
+{
+    public const string Manifest = "manifest.json";
+
+    private readonly BackupChoice _backup = new();
+    private readonly Argument<string> _stored = Word("name", "The backup's name, as 'backup list' shows it.");
+    private readonly Option<string> _name = Text("--name", "The backup's name. Default: one made from the time.");
+    private readonly Option<string> _to = Text(
+        "--to",
+        "A directory on this machine that gets the backup's folder. Default: the silo's own directory or sink."
+    );
+    private readonly Option<string> _target = Text(
+        "--to",
+        "A directory on this machine that gets the backup's folder.",
+        isRequired: true
+    );
+
+    public int Order => 60;
+
+    public Command Create(RemoteCommands commands) =>
+        new("backup", "Takes, lists and verifies backups of all states and reminders.")
+        {
+            commands.Make(
+                "create",
+                "Takes a backup as of one moment, while grains keep writing.",
+                [_name, _to, commands.NoWait],
+                session => CreateAsync(session, commands)
+            ),
+            commands.Make("list", "Lists the backups, newest first.", [_backup.From], ListAsync, isLocal: parsed =>
+                parsed.GetValue(_backup.From) is not null
+            ),
+            commands.Make(
+                "verify",
+                "Reads a backup and compares it with its checksums.",
+                [_backup.Name, _backup.From, _backup.Id, commands.NoWait],
+                VerifyAsync,
+                _backup.IsLocal
+            ),
+            commands.Make(
+                "download",
+                "Copies a backup to this machine.",
+                [_stored, _target, _backup.Id],
+                DownloadAsync
+            ),
+            commands.Make(
+                "delete",
+                "Deletes a backup from the silos.",
+                [_stored, _backup.Id, commands.Yes],
+                DeleteAsync
+            ),
+        };
+
+    /// <summary>Says what a backup contains.</summary>
+    public static string Describe(JsonNode backup) =>
+        $"{Figure.Of(Sum(backup, "records", "states"))} states and {Figure.Of(Sum(backup, "records", "reminders"))} "
+        + $"reminders as of {backup.Time("time")}";
+
+    /// <summary>The backups of a directory on this machine, as the HTTP API would list them.</summary>
+    public static Task<JsonNode> ListAsync(RaftBackupDirectory directory, Session session) =>
+        LocallyAsync(async () =>
+            Directory.Exists(directory.ToString())
+                ? new { Backups = await directory.ListBackupsAsync(session.Interrupted) }
+                : throw new IOException($"There is no directory {directory}.")
+        );
+
+    /// <exception cref="CommandException">The command would return while its job needs it.</exception>
+    public static void RequireWait(Session session, RemoteCommands commands)
+    {
+        if (session.Get(commands.NoWait))
+        {
+            throw new CommandException(ExitCode.Misused, "--no-wait does not work with a directory on this machine.");
+        }
+    }
+
+    private async Task<int> CreateAsync(Session session, RemoteCommands commands)
+    {
+        if (session.Get(_to) is not { } path)
+        {
+            return await session.RunJobAsync(session.Client.PostAsync("backups", ("name", session.Get(_name))));
+        }
+
+        RequireWait(session, commands);
+        var transfer = new FileTransfer(session, BackupChoice.DirectoryAt(path), upload: null);
+        return await transfer.RunAsync(
+            await session.Client.PostAsync("backups", ("name", session.Get(_name)), ("transfer", "true"))
+        );
+    }
+
+    private async Task<int> ListAsync(Session session)
+    {
+        var all = await (
+            session.Get(_backup.From) is { } path
+                ? ListAsync(BackupChoice.DirectoryAt(path), session)
+                : session.Client.GetAsync("backups")
+        );
+        return session.Show(all, _ =>
+        {
+            session.Rows(
+                all.Items("backups"),
+                "There is no backup.",
+                ("name", backup => backup.Text("name")),
+                ("as of", backup => backup.Items("parts").Length > 0 ? backup.Time("time") : "-"),
+                ("kind", backup => backup["problem"] is not null ? "unusable"
+                    : backup.Is("isDamaged") ? "damaged"
+                    : backup.Is("isScheduled") ? "scheduled"
+                    : "manual"),
+                ("states", backup => Figure.Of(Sum(backup, "records", "states"))),
+                ("reminders", backup => Figure.Of(Sum(backup, "records", "reminders"))),
+                ("size", backup => Figure.Bytes(Sum(backup, "bytes"))),
+                ("service", backup => backup.Text("serviceId")),
+                ("cluster", backup =>
+                    backup.Text("cluster") == all.Text("cluster") ? "this" : backup.Text("cluster")[..8]
+                ),
+                ("on", backup =>
+                    string.Join(',', backup.Items("storedOn").Select(silo => $"{silo}").DefaultIfEmpty("-"))
+                )
+            );
+            foreach (var remark in RemarksOn(all).Where(static remark => remark.Length > 0))
+            {
+                session.Note(remark);
+            }
+        });
+    }
+
+    private static IEnumerable<string> RemarksOn(JsonNode all) =>
+        [
+            .. all.Items("backups").Select(backup => backup.Text("problem")),
+            .. all.Items("places")
+                .GroupBy(place =>
+                    place["failure"] is { } failure ? $"are not listed: {failure}" : $"are in {place["place"]}"
+                )
+                .Select(same => $"The backups of {string.Join(", ", same.Select(place => place["silo"]))} {same.Key}"),
+            all["places"] is JsonArray { Count: 0 }
+                ? "No silo has the setting Orleans:Raft:Backup:Directory. For a directory on this machine, add --from."
+                : "",
+            all.Items("leftOut") is [_, ..] leftOut
+                ? $"The application's own groups are not backed up: {string.Join(", ", leftOut.Select(name => $"{name}"))}."
+                : "",
+            all.Text("description"),
+            all.Text("whyClosed"),
+        ];
+
+    private async Task<int> VerifyAsync(Session session)
+    {
+        if (_backup.Read(session) is not (var name, { } directory))
+        {
+            return await session.RunJobAsync(
+                session.Client.PostAsync($"backups/{session.Segment(_backup.Name)}/verify", IdOf(session))
+            );
+        }
+
+        var backup = await LocallyAsync(async () =>
+            await (
+                session.Screen is { } screen
+                    ? screen
+                        .Progress()
+                        .AutoClear(true)
+                        .StartAsync(context => ReadAsync(new Bar(context.AddTask("Verifying"))))
+                    : ReadAsync(null)
+            )
+        );
+
+        // In the form of the job that verifies a backup on a silo.
+        var message = $"The backup {name} is intact. It has {Describe(backup)}.";
+        return session.Show(
+            new JsonObject
+            {
+                ["state"] = "succeeded",
+                ["message"] = message,
+                ["result"] = backup,
+            },
+            _ => session.Line(message)
+        );
+
+        Task<RaftBackup> ReadAsync(Bar? bar) => directory.VerifyAsync(name, bar, session.Interrupted);
+    }
+
+    private async Task<int> DownloadAsync(Session session)
+    {
+        var transfer = new FileTransfer(session, BackupChoice.DirectoryAt(session.Get(_target)!), upload: null);
+        return await transfer.RunAsync(
+            await session.Client.PostAsync($"backups/{session.Segment(_stored)}/download", IdOf(session))
+        );
+    }
+
+    private async Task<int> DeleteAsync(Session session)
+    {
+        var route = $"backups/{session.Segment(_stored)}/delete";
+        await session.ConfirmAsync(
+            $"The backup {session.Get(_stored)} is deleted on all silos. This cannot be undone."
+        );
+        return session.Show(await session.Client.PostAsync(route, IdOf(session)), answer =>
+            session.Line(answer.Text("message"))
+        );
+    }
+
+    private (string, string?) IdOf(Session session) => ("id", session.Get(_backup.Id));
+
+    private static long Sum(JsonNode backup, string field, string? kind = null) =>
+        backup
+            .Items("parts")
+            .Where(part => kind is null || part.Text("kind") == kind)
+            .Sum(part => part.Number(field) ?? 0);
+
+    private static async Task<JsonNode> LocallyAsync(Func<Task<object>> read)
+    {
+        try
+        {
+            return JsonNode.Parse(JsonSerializer.Serialize(await read(), JsonSerializerOptions.Web))!;
+        }
+        catch (Exception exception)
+            when (exception
+                    is InvalidDataException
+                        or RaftException
+                        or IOException
+                        or UnauthorizedAccessException
+                        or ArgumentException
+            )
+        {
+            throw new CommandException(ExitCode.Failed, exception.Message);
+        }
+    }
+
+    private sealed class Bar(ProgressTask task) : IProgress<RaftBackupProgress>
+    {
+        public void Report(RaftBackupProgress value) =>
+            (task.MaxValue, task.Value) = (Math.Max(1, value.Total), value.Done);
+    }
+}
+
+/// <summary>How a command line names a backup that is on the silos or on this machine.</summary>
+internal sealed class BackupChoice
+{
+    public Argument<string> Name { get; } =
+        Word("name", "The backup's name, or the path of its folder on this machine, such as ./backups/NAME.");
+
+    public Option<string> From { get; } =
+        Text("--from", "A directory on this machine that has the backups' folders. Default: look on the silos.");
+
+    public Option<string> Id { get; } = Text("--id", "The backup's id, if several on the silos have the same name.");
+
+    public static RaftBackupDirectory DirectoryAt(string path) =>
+        string.IsNullOrWhiteSpace(path)
+            ? throw new CommandException(ExitCode.Misused, "the directory's path is empty.")
+            : new RaftBackupDirectory(path);
+
+    public bool IsLocal(ParseResult parsed) => parsed.GetValue(From) is not null || IsPath(parsed.GetValue(Name)!);
+
+    /// <summary>The backup's name, and its directory if it is on this machine.</summary>
+    public (string Name, RaftBackupDirectory? Directory) Read(Session session)
+    {
+        var (name, from) = (session.Get(Name)!, session.Get(From));
+        if (from is not null || !IsPath(name))
+        {
+            return (name, from is null ? null : DirectoryAt(from));
+        }
+
+        var folder = Path.TrimEndingDirectorySeparator(Path.GetFullPath(name));
+        return (Path.GetFileName(folder), DirectoryAt(Path.GetDirectoryName(folder) ?? folder));
+    }
+
+    private static bool IsPath(string name) => name.Contains('/') || name.Contains(Path.DirectorySeparatorChar);
+}

@@ -1,0 +1,183 @@
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// A silo's side of a <see cref="BackupBarrier"/>. The silo takes part in one attempt at a time: a new one ends the
+/// former, which its backup then repeats.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="groups">Its groups.</param>
+internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry groups)
+{
+    // A replica that hangs must not keep the silo from answering for the others.
+    private static readonly TimeSpan JoinLimit = PeerClient.Timeout / 2;
+
+    // Ends an attempt whose hold never begins, because the silo that takes the backup has died.
+    private static readonly TimeSpan PreparedLimit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(2);
+
+    private readonly Lock _gate = new();
+    private Attempt? _attempt;
+
+    /// <summary>Answers a request; a failure is returned as an answer, too.</summary>
+    public async Task<PeerAnswer> AnswerAsync(PeerRequest request)
+    {
+        try
+        {
+            // The service runs on the thread pool, so that its I/O never delays this silo's batches.
+            return request.Barrier is { } step ? new PeerAnswer { Barrier = await TakeAsync(step) }
+                : settings.BackupService is { } service
+                    ? new PeerAnswer { Backup = await Task.Run(() => service(request.Backup)) }
+                : new PeerAnswer { Backup = new() };
+        }
+        catch (Exception exception)
+        {
+            return new PeerAnswer { Failure = exception.Message };
+        }
+    }
+
+    private Task<BarrierAnswer> TakeAsync(BarrierRequest request)
+    {
+        var mark = request.Mark.ToIdentity();
+        return request.Step switch
+        {
+            BarrierRequest.Types.Step.Prepare => PrepareAsync(mark, [.. request.Families]),
+            BarrierRequest.Types.Step.Hold => Task.FromResult(Hold(mark, TimeSpan.FromTicks(request.LimitTicks))),
+            BarrierRequest.Types.Step.Release => ReleaseAsync(mark),
+            BarrierRequest.Types.Step.Keep => Task.Run(() => Keep(mark, [.. request.Groups])),
+        };
+    }
+
+    private async Task<BarrierAnswer> PrepareAsync(Guid mark, HashSet<string> families)
+    {
+        var hold = new WriteHold(mark, settings.Clock);
+        Replica[] leaders = [.. groups.Replicas.Where(one => one.IsLeader && families.Contains(one.Group.Name))];
+        Task<bool>[] joins;
+        lock (_gate)
+        {
+            End(_attempt?.Hold);
+            joins = Array.ConvertAll(leaders, leader => leader.JoinAsync(hold));
+            var timer = settings.Time.CreateTimer(_ => End(hold), null, PreparedLimit, Timeout.InfiniteTimeSpan);
+            _attempt = new Attempt(hold, leaders, timer);
+        }
+
+        await WithinAsync(Task.WhenAll(joins), JoinLimit).ConfigureAwait(false);
+        return AnswerOf(
+            leaders,
+            Array.ConvertAll(joins, static join => join is { IsCompletedSuccessfully: true, Result: true } ? 1L : 0)
+        );
+    }
+
+    private BarrierAnswer Hold(Guid mark, TimeSpan limit)
+    {
+        lock (_gate)
+        {
+            if (_attempt is not { } attempt || attempt.Hold.Mark != mark || !attempt.Hold.TryBegin(limit))
+            {
+                throw settings.Errors.Refused("it has restarted, or takes part in another backup");
+            }
+
+            attempt.Timer.Change(limit, Timeout.InfiniteTimeSpan);
+            return new BarrierAnswer();
+        }
+    }
+
+    private async Task<BarrierAnswer> ReleaseAsync(Guid mark)
+    {
+        (Replica Leader, Task<long> Index)[] marks;
+        lock (_gate)
+        {
+            marks =
+                _attempt is { } attempt && attempt.Hold.Mark == mark && attempt.Hold.TryRelease()
+                    ? End(attempt.Hold)
+                    : throw settings.Errors.Refused("its leaders had stopped holding writes when the release arrived");
+        }
+
+        var end = settings.Clock.Now + settings.RequestTimeout;
+        var applied = new Task<long>[marks.Length];
+        for (var i = 0; i < marks.Length; i++)
+        {
+            // One loop polls for all leaders, and their views are asked for side by side.
+            var (leader, appended) = marks[i];
+            var index = await AwaitAppliedAsync(leader, appended, end).ConfigureAwait(false);
+            applied[i] = index == 0 ? Task.FromResult(0L) : ConfirmViewAsync(leader, mark, index);
+        }
+
+        var indexes = await Task.WhenAll(applied).ConfigureAwait(false);
+        return AnswerOf([.. marks.Select(static one => one.Leader)], indexes);
+    }
+
+    // The index of the mark once an entry is applied there; 0 if there is none.
+    private async Task<long> AwaitAppliedAsync(Replica leader, Task<long> appended, TimeSpan end)
+    {
+        while (!appended.IsCompleted || !leader.HasApplied(await appended.ConfigureAwait(false)))
+        {
+            if (!leader.IsLeader || settings.Clock.Now > end)
+            {
+                return 0;
+            }
+
+            await Task.Delay(PollInterval, settings.Time).ConfigureAwait(false);
+        }
+
+        return await appended.ConfigureAwait(false);
+    }
+
+    // 0 if another leader has replaced the mark, or the replica does not answer.
+    private async Task<long> ConfirmViewAsync(Replica leader, Guid mark, long index)
+    {
+        var hasView = leader.HasViewAsync(mark);
+        await WithinAsync(hasView, settings.RequestTimeout).ConfigureAwait(false);
+        return hasView is { IsCompletedSuccessfully: true, Result: true } ? index : 0;
+    }
+
+    private BarrierAnswer Keep(Guid mark, HashSet<string> needed)
+    {
+        lock (_gate)
+        {
+            End(_attempt?.Hold.Mark == mark ? _attempt.Hold : null);
+        }
+
+        foreach (var replica in groups.Replicas)
+        {
+            replica.KeepView(mark, needed.Contains(replica.Group.ToString()));
+        }
+
+        return new BarrierAnswer();
+    }
+
+    // Lets the leaders go on, if the hold is still the current one.
+    private (Replica Leader, Task<long> Index)[] End(WriteHold? hold)
+    {
+        lock (_gate)
+        {
+            if (_attempt is not { } attempt || attempt.Hold != hold)
+            {
+                return [];
+            }
+
+            _attempt = null;
+            attempt.Timer.Dispose();
+            attempt.Hold.Abandon();
+            return Array.ConvertAll(attempt.Leaders, leader => (leader, leader.LeaveAsync(attempt.Hold)));
+        }
+    }
+
+    private async Task WithinAsync(Task task, TimeSpan limit) =>
+        await task.WaitAsync(limit, settings.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private static BarrierAnswer AnswerOf(Replica[] leaders, long[] numbers)
+    {
+        var answer = new BarrierAnswer();
+        foreach (var (leader, number) in leaders.Zip(numbers).Where(static pair => pair.Second > 0))
+        {
+            answer.Groups[leader.Group.ToString()] = number;
+        }
+
+        return answer;
+    }
+
+    private sealed record Attempt(WriteHold Hold, Replica[] Leaders, ITimer Timer);
+}

@@ -1,0 +1,239 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Decides which groups are split (docs/splits.md). A split halves a group's slots. The new group's replicas are on the
+/// same silos at first, so that both groups have a majority together; <see cref="BalanceRule"/> spreads them later.
+/// </summary>
+internal static class SplitRule
+{
+    /// <summary>A group of this size is split while its family has fewer groups than there are holders.</summary>
+    public const long SpreadBytes = 64 << 20;
+
+    // The splits of one family at once. A group above LoneBytes waits until no other is under way.
+    private const int MaxAtOnce = 4;
+    private const long LoneBytes = 256 << 20;
+
+    /// <summary>The size of its rows above which a group is split.</summary>
+    public static long LimitOf(long maxGroupBytes, int groups, int holders) =>
+        groups < holders ? Math.Min(maxGroupBytes, SpreadBytes) : maxGroupBytes;
+
+    /// <summary>Splits groups that are too large, and groups of families that are configured to have more.</summary>
+    public static void Apply(PlanDraft draft)
+    {
+        foreach (var family in draft.Catalog.Families)
+        {
+            if (draft.Silos.Any(silo => FactsOf(silo, family) is not null))
+            {
+                Apply(draft, family);
+            }
+        }
+    }
+
+    /// <summary>Plans an operator's request. Returns the step, or the obstacle and whether waiting is of no use.</summary>
+    public static (PlannedStep? Step, string? Obstacle, bool IsLasting) Request(ClusterPicture picture, RaftGroupId id)
+    {
+        if (Array.Find(picture.Groups, one => one.Id == id) is not { } group)
+        {
+            return (null, "there is no such group", true);
+        }
+
+        if (
+            picture.Catalog.FamilyOf(id.Name) is not { } family
+            || (
+                picture.Catalog.FeatureLevel >= FeatureLevels.Splits
+                && group.Staying.Any(static silo => silo.Facts is not null)
+                && picture.Silos.All(silo => FactsOf(silo, family) is null)
+            )
+        )
+        {
+            return (null, "only groups of grain states, reminders and journals split", true);
+        }
+
+        var slots = family.Slots()[id.Index];
+        var refusal = family.IsSplitting(id.Index)
+            ? "it is part of a split that is under way. Wait until that is complete"
+            : WhyNever(picture.Catalog, picture.Silos, family, slots);
+        return (refusal ?? WhyNotNow(group, family)) is { } obstacle
+            ? (null, obstacle, refusal is not null)
+            : (StepOf(group, slots, family.Count, "an operator has asked for it", configured: 0), null, false);
+    }
+
+    /// <summary>Reserves room for what the splits that are under way have yet to copy.</summary>
+    public static void CountCopies(Catalog catalog, PlannedGroup[] groups)
+    {
+        foreach (var family in catalog.Families)
+        {
+            foreach (var (source, target) in PairsOf(family, groups))
+            {
+                Reserve(target, (source.Bytes / 2) - target.Bytes);
+            }
+        }
+    }
+
+    /// <summary>The splits that are under way, as the plan shows them.</summary>
+    public static IEnumerable<PlanEvent> Describe(Catalog catalog) =>
+        from family in catalog.Families
+        from one in family.Unfinished
+        select new PlanEvent(
+            StepKind.Split,
+            $"{family.Name}/{one.Split.Source} is being split: its slots {one.Split.Slots} move to "
+                + $"{family.Name}/{one.Target}"
+        );
+
+    private static void Apply(PlanDraft draft, CatalogFamily family)
+    {
+        var (wanted, slots) = (FindConfigured(draft, family), family.Slots());
+        var (count, running, widest) = (family.Count, family.Unfinished.Count(), slots.Max(static one => one.Count));
+        var groups = draft.Groups.Where(group => group.Family == family.Name).ToArray();
+        NoteWaiting(draft, family, groups);
+        foreach (var group in groups.OrderByDescending(one => slots[one.Id.Index].Count).ThenBy(one => one.Id.Index))
+        {
+            // Only the widest groups are split for their number, so that all end up with about as many slots.
+            var own = slots[group.Id.Index];
+            var isWanted = count < wanted && own.Count > widest / 2;
+            var reason = isWanted
+                ? $"{family.Name} is configured with {wanted} groups"
+                : WhyLarge(draft, group, own, count);
+            if (
+                reason is null
+                || group.HasStep
+                || running >= (group.Bytes > LoneBytes ? 1 : MaxAtOnce)
+                || family.IsSplitting(group.Id.Index)
+            )
+            {
+                continue;
+            }
+
+            if ((WhyNever(draft.Catalog, draft.Silos, family, own) ?? WhyNotNow(group, family)) is { } obstacle)
+            {
+                draft.Hinder($"a split is due, because {reason}, but {obstacle}", group.Id);
+            }
+            else if (
+                StepOf(group, own, count, reason, isWanted ? wanted : 0) is var step
+                && draft.Add(step.Event, step.Steps)
+            )
+            {
+                (group.HasStep, count, running) = (true, count + 1, running + 1);
+                Reserve(group, group.Bytes / 2);
+            }
+        }
+    }
+
+    // The number of groups on which all holders agree; 0 if they don't.
+    private static int FindConfigured(PlanDraft draft, CatalogFamily family)
+    {
+        var configured = draft
+            .Silos.Where(silo => silo is { IsHolder: true, IsDead: false } && FactsOf(silo, family) is not null)
+            .GroupBy(silo => FactsOf(silo, family)!.Groups, static silo => silo.Name)
+            .ToArray();
+        if (configured.FirstOrDefault(static same => same.Key == 0) is { } invalid)
+        {
+            draft.Hinder(
+                $"the options of {family.Name} on {string.Join(", ", invalid)} are invalid since they were reloaded. "
+                    + $"Groups must be 1 to {SlotMap.Count}"
+            );
+        }
+        else if (configured.Length > 1 && configured.Any(same => same.Key > family.Count))
+        {
+            var values = configured.Select(static same => $"{same.Key} on {string.Join(", ", same)}");
+            draft.Hinder(
+                $"{family.Name} keeps {family.Count} groups until all holders have the same Groups: it is "
+                    + string.Join("; ", values)
+            );
+        }
+        else if (configured is [{ Key: var lower }] && lower < family.Configured)
+        {
+            draft.Hinder(
+                $"{family.Name} has {family.Count} groups, and groups never merge, so Groups = {lower} is ignored. Set it "
+                    + $"to {family.Configured} again"
+            );
+        }
+
+        return configured is [{ Key: var groups }] ? groups : 0;
+    }
+
+    // A measurement from before the group's last split is of more slots than it has now.
+    private static string? WhyLarge(PlanDraft draft, PlannedGroup group, SlotRange slots, int groups)
+    {
+        var report = group.Replicas.FirstOrDefault(one => one.Silo == group.Leader)?.Report;
+        var bytes = report?.RowSlots == slots.Count ? report.RowBytes : 0;
+        var holders = draft.Silos.Count(static silo => silo is { IsHolder: true, IsDead: false });
+        return bytes > draft.Settings.MaxGroupBytes ? "it is larger than RaftOptions.MaxGroupBytes"
+            : bytes > LimitOf(draft.Settings.MaxGroupBytes, groups, holders)
+                ? $"it has {SpreadBytes >> 20} MiB, and its family has fewer groups than there are holders"
+            : null;
+    }
+
+    private static string? WhyNever(Catalog catalog, PlannedSilo[] silos, CatalogFamily family, SlotRange slots) =>
+        catalog.FeatureLevel < FeatureLevels.Splits
+            ? "some silos run an older release. Finish the upgrade, and run 'orleans-raft silo remove SILO' for silos "
+                + "that are gone permanently"
+        : family is { Name: FamilySettings.Reminders, SlotRule: SlotRule.State }
+            ? "the reminders' groups were created by a release that did not place them by slots. To get more groups, "
+                + "back them up and restore them into a new cluster"
+        : Array.Find(silos, silo => FactsOf(silo, family) is { Refusal.Length: > 0 }) is { } refusing
+            ? $"on {refusing.Name}, {FactsOf(refusing, family)!.Refusal}"
+        : slots.Count == 1 ? "it has only one slot left"
+        : null;
+
+    private static string? WhyNotNow(PlannedGroup group, CatalogFamily family) =>
+        !group.CanDecide || group.IsMoving || group.Working < group.Replicas.Length
+            ? "not all of its replicas work, or one is moving"
+        : group.IsDisputed || group.Replicas.Any(group.IsMarked) ? "an audit has found that its replicas differ"
+        : Array.Find(group.Staying, silo => FactsOf(silo, family) is null) is { } unaware
+            ? $"{unaware.Name} does not report that it can split the family"
+        : Array.Find(group.Staying, silo => !silo.HasRoom(group.Bytes / 2, PlannedSilo.Full)) is { } full
+            ? $"the disk of {full.Name} has no room for a copy of half of it"
+        : null;
+
+    private static void NoteWaiting(PlanDraft draft, CatalogFamily family, PlannedGroup[] groups)
+    {
+        foreach (var (source, target) in PairsOf(family, groups))
+        {
+            var silos = target.Staying.Concat(source.Staying);
+            if (silos.FirstOrDefault(static silo => silo is { IsDead: false, Seen.IsDown: true }) is { } away)
+            {
+                draft.Hinder($"the split can't be completed until {away.Name} has returned, or is dead", target.Id);
+            }
+        }
+    }
+
+    private static IEnumerable<(PlannedGroup Source, PlannedGroup Target)> PairsOf(
+        CatalogFamily family,
+        PlannedGroup[] groups
+    )
+    {
+        return family.Unfinished.Select(one => (Find(one.Split.Source), Find(one.Target)));
+
+        PlannedGroup Find(int index) => groups.First(one => one.Id == new RaftGroupId(family.Name, index));
+    }
+
+    private static void Reserve(PlannedGroup group, long bytes) =>
+        Array.ForEach(group.Staying, silo => silo.PendingBytes += Math.Max(0, bytes));
+
+    private static PlannedStep StepOf(PlannedGroup group, SlotRange slots, int target, string reason, int configured)
+    {
+        // The first replica of a new group campaigns first. It should not be where the source's leader is.
+        var silos = group.Staying.OrderBy(silo => silo == group.Leader).Select(static silo => silo.Name);
+        var split = new GroupSplit(
+            group.Id.Index,
+            SlotRange.Of(slots.First + (slots.Count / 2), slots.Last),
+            [.. silos]
+        )
+        {
+            Configured = configured,
+        };
+        return new(
+            new(
+                StepKind.Split,
+                $"{group.Id} gives half of its slots to the new group {group.Family}/{target}: {reason}"
+            ),
+            [new CatalogStep.Split(group.Family, split)]
+        );
+    }
+
+    private static SplitFacts? FactsOf(PlannedSilo silo, CatalogFamily family) =>
+        silo.Facts?.Splitting.GetValueOrDefault(family.Name);
+}

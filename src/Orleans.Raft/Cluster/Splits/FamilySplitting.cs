@@ -1,0 +1,35 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>What a silo's configuration says about splitting a family whose rows are in slots.</summary>
+/// <param name="ReadGroups">Returns the configured number of groups as of now.</param>
+/// <param name="Refusal">Why the family's state machine on this silo can't take part in splits; null if it can.</param>
+internal sealed record FamilySplitting(Func<int> ReadGroups, string? Refusal = null)
+{
+    private const string WasBacked =
+        "the provider has had a backing storage, which may still keep payloads. To get more groups, move its states to "
+        + "a new provider";
+
+    private volatile bool _wasBacked;
+
+    /// <summary>Notes that a replica has run with a backing storage. A copy of its rows would lack their payloads.</summary>
+    public void NoteBacked() => _wasBacked = true;
+
+    /// <summary>The same for the planner. The number of groups is 0 if a reload has made the options invalid.</summary>
+    public SplitFacts Report()
+    {
+        var facts = new SplitFacts { Refusal = Refusal ?? (_wasBacked ? WasBacked : "") };
+        try
+        {
+            facts.Groups = ReadGroups() is var groups and >= 1 and <= SlotMap.Count ? groups : 0;
+        }
+        catch (Exception)
+        {
+            // Binding and validating run the application's code. The plan shows the 0 as an obstacle.
+            facts.Groups = 0;
+        }
+
+        return facts;
+    }
+}

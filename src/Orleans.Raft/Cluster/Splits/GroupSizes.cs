@@ -1,0 +1,137 @@
+using System.Collections.Concurrent;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Finds out whether the groups that this silo leads are large enough to be split. The state store's estimate can't
+/// decide that: it includes overwritten rows and those that the last split has deleted, and splits can't be undone. So
+/// a group that may be too large is read, up to the limit, which takes a tenth of one thread's time at most.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="states">Its state store.</param>
+/// <param name="groups">Its groups.</param>
+/// <param name="estimate">Estimates a replica's bytes.</param>
+internal sealed class GroupSizes(
+    RaftSiloSettings settings,
+    IStateStore states,
+    GroupRegistry groups,
+    Func<Replica, long> estimate
+)
+{
+    private const int RestFactor = 10;
+    private const int GroupRestFactor = 100;
+
+    // Also after a failure, which should not fill the log.
+    private static readonly TimeSpan EmptyRest = TimeSpan.FromSeconds(5);
+
+    private readonly ConcurrentDictionary<RaftGroupId, Size> _sizes = [];
+
+    /// <summary>The measurements that are under way. It never fails.</summary>
+    public Task Measuring { get; private set; } = Task.CompletedTask;
+
+    /// <summary>Starts the measurements that are due. Called by the catalog's follower only.</summary>
+    public void Follow(Catalog known, CancellationToken stopping)
+    {
+        if (Measuring.IsCompleted && FindDue(known).ToArray() is { Length: > 0 } due)
+        {
+            Measuring = Task.Run(() => MeasureAsync(due, stopping), CancellationToken.None);
+        }
+    }
+
+    /// <summary>Adds a leader's last measurement to its report.</summary>
+    public void Complete(ReplicaReport report, Replica replica)
+    {
+        if (_sizes.TryGetValue(replica.Group, out var size))
+        {
+            (report.RowBytes, report.RowSlots) = (size.Bytes, size.Slots);
+        }
+    }
+
+    private IEnumerable<(Replica Replica, int Slots, long Limit)> FindDue(Catalog known)
+    {
+        var placement = settings.Placement();
+        var holders = known.Silos.Count(static silo => Holders.Includes(silo) && !silo.IsDead);
+        foreach (var family in known.Families)
+        {
+            if (settings.Families.GetValueOrDefault(family.Name)?.Splitting is not { Refusal: null })
+            {
+                continue;
+            }
+
+            var limit = SplitRule.LimitOf(placement.MaxGroupBytes, family.Count, holders);
+            SlotRange[]? slots = null;
+            for (var index = 0; index < family.Count; index++)
+            {
+                // The estimate is of compressed rows. Where the limit is low, reading them is cheap anyway.
+                var id = new RaftGroupId(family.Name, index);
+                if (
+                    groups.ReplicaOf(id) is not { IsLeader: true, Fault: null } replica
+                    || placement.Mode is AutopilotMode.Off
+                    || (placement.MaxGroupBytes > SplitRule.SpreadBytes && estimate(replica) <= limit)
+                    || family.IsSplitting(index)
+                )
+                {
+                    _sizes.TryRemove(id, out _);
+                }
+                else if (
+                    (slots ??= family.Slots())[index].Count is var count
+                    && (
+                        _sizes.GetValueOrDefault(id) is not { } last
+                        || (last.Slots, last.Limit) != (count, limit)
+                        || (settings.Clock.Now >= last.Due && last.Index != replica.ReportBriefly().Applied)
+                    )
+                )
+                {
+                    yield return (replica, count, limit);
+                }
+            }
+        }
+    }
+
+    private async Task MeasureAsync((Replica Replica, int Slots, long Limit)[] due, CancellationToken stopping)
+    {
+        foreach (var (replica, slots, limit) in due.TakeWhile(_ => !stopping.IsCancellationRequested))
+        {
+            var began = settings.Clock.Now;
+            var (bytes, index) = await Task.Factory.StartNew(
+                () => Measure(replica, limit, stopping),
+                CancellationToken.None,
+                TaskCreationOptions.LongRunning,
+                TaskScheduler.Default
+            );
+            var took = settings.Clock.Now - began;
+            var rest = bytes == 0 ? EmptyRest : GroupRestFactor * took;
+            _sizes[replica.Group] = new(bytes, slots, limit, index, began + rest);
+            await Task.Delay(RestFactor * took, settings.Time, stopping)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private (long Bytes, long Index) Measure(Replica replica, long limit, CancellationToken stopping)
+    {
+        try
+        {
+            using var view = states.OpenView(replica.Generation);
+            var bytes = 0L;
+            foreach (var row in GenerationRows.Scan(view, default, default))
+            {
+                bytes += row.Key.Length + row.Value.Length;
+                if (bytes > limit || stopping.IsCancellationRequested)
+                {
+                    break;
+                }
+            }
+
+            return (bytes, view.Applied.Position.Index);
+        }
+        catch (Exception exception) when (exception is IOException or ObjectDisposedException)
+        {
+            RoundLoop.LogFailed(settings.Logger, settings.Silo, $"measuring {replica.Group}", exception);
+            return (0, 0);
+        }
+    }
+
+    private sealed record Size(long Bytes, int Slots, long Limit, long Index, TimeSpan Due);
+}

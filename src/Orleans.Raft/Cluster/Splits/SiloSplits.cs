@@ -1,0 +1,231 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// This silo's part in splits. The catalog says which splits are under way. The silo that leads a split's source runs a
+/// <see cref="SplitDriver"/> for it, and notes in the catalog when it is done.
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="silo">Its parts.</param>
+/// <param name="sizes">Measures the groups that it leads.</param>
+internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo silo, GroupSizes sizes)
+{
+    private const int FirstPageBytes = 512 << 10;
+    private const int MaxPageBytes = 4 << 20;
+
+    // Silos without a replica of the control group fetch the catalog once a second. They should know the new group by
+    // the time the source refuses its slots.
+    private static readonly TimeSpan NewsTime = TimeSpan.FromMilliseconds(1200);
+
+    // Elections and restarts cause shorter interruptions.
+    private static readonly TimeSpan LoggedAfter = TimeSpan.FromSeconds(30);
+
+    private readonly Dictionary<RaftGroupId, Task> _running = [];
+    private readonly HashSet<(string Family, int Groups)> _lowered = [];
+
+    /// <summary>Starts the work that the catalog asks for. Called by the catalog's follower only.</summary>
+    public void Follow(Catalog known, CancellationToken stopping)
+    {
+        foreach (var ended in _running.Where(static one => one.Value.IsCompleted).ToArray())
+        {
+            _running.Remove(ended.Key);
+        }
+
+        foreach (var family in known.Families)
+        {
+            ReportLowered(family);
+            foreach (var (split, index) in family.Unfinished)
+            {
+                var target = new RaftGroupId(family.Name, index);
+                if (!_running.ContainsKey(target) && silo.Groups.ReplicaOf(new(family.Name, split.Source)) is not null)
+                {
+                    _running[target] = Task.Run(() => DriveAsync(split, target, stopping), CancellationToken.None);
+                }
+            }
+        }
+
+        sizes.Follow(known, stopping);
+    }
+
+    /// <summary>Completes when the work has ended, after the silo has begun to stop.</summary>
+    public Task EndAsync() => Task.WhenAll([.. _running.Values, sizes.Measuring]);
+
+    /// <summary>Stores an operator's request to split a group, and returns the new group.</summary>
+    public async Task<RaftGroupId> RequestAsync(RaftGroupId group, CancellationToken cancellationToken)
+    {
+        var end = settings.Clock.Now + settings.RequestTimeout;
+        while (true)
+        {
+            var seen = (await silo.Survey.ObserveAsync(cancellationToken))?.Seen ?? Observations.None;
+            var catalog = await silo.Roster.WithClaimsAsync(await silo.Control.ReadAsync(cancellationToken));
+            var (step, obstacle, isLasting) = SplitRule.Request(new ClusterPicture(catalog, seen), group);
+            if (step is not null)
+            {
+                var note = new CatalogStep.Note(step.Event with { Time = settings.Time.GetUtcNow() });
+                var change = new CatalogChange(catalog.Version, step.Steps.Add(note));
+                if (await silo.Control.ProposeAsync(change, cancellationToken))
+                {
+                    return await AwaitKnownAsync(
+                        new(group.Name, catalog.FamilyOf(group.Name)!.Count),
+                        cancellationToken
+                    );
+                }
+            }
+
+            if (isLasting || settings.Clock.Now >= end)
+            {
+                var reason = $"{group} can't be split: {obstacle ?? CatalogChanges.Outdated}. Nothing was changed.";
+                throw isLasting ? settings.Errors.Refused(reason) : settings.Errors.Unavailable(reason);
+            }
+
+            await Task.Delay(settings.TickInterval, settings.Time, cancellationToken);
+        }
+    }
+
+    // The caller may ask this silo about the new group next. The request has succeeded in any case.
+    private async Task<RaftGroupId> AwaitKnownAsync(RaftGroupId target, CancellationToken cancellationToken)
+    {
+        for (
+            var end = settings.Clock.Now + (2 * NewsTime);
+            !silo.Groups.TryFind(target, out _) && settings.Clock.Now < end;
+
+        )
+        {
+            await Task.Delay(settings.TickInterval, settings.Time, cancellationToken);
+        }
+
+        return target;
+    }
+
+    private async Task DriveAsync(GroupSplit split, RaftGroupId target, CancellationToken stopping)
+    {
+        var port = new Port(settings, silo, new(target.Name, split.Source), stopping);
+        var pageBytes = (int)Math.Min(MaxPageBytes, Math.Min(settings.WindowBytes, settings.MaxRequestBytes) / 4);
+        var pace = new SplitPace(FirstPageBytes, pageBytes, settings.TimeoutOf(target.Name) / 3);
+        var driver = new SplitDriver(split, target.Index, port, pace);
+        var (begun, failing) = (settings.Clock.Now, (TimeSpan?)null);
+        await RoundLoop.RunAsync(WaitAsync, RunOnceAsync, OnFailed, stopping);
+
+        async ValueTask<bool> WaitAsync(CancellationToken token)
+        {
+            await Task.Delay(settings.TickInterval, settings.Time, token);
+            return silo.Groups.ReplicaOf(port.Source) is not null
+                && silo.Catalog.Current?.FamilyOf(target.Name)?.Unfinished.Any(one => one.Target == target.Index)
+                    is true;
+        }
+
+        async Task RunOnceAsync(CancellationToken token)
+        {
+            if (port.IsDriving && settings.Clock.Now - begun >= NewsTime && await driver.RunAsync())
+            {
+                await NoteDoneAsync(port.Source, target, token);
+            }
+
+            failing = null;
+        }
+
+        void OnFailed(Exception exception)
+        {
+            failing ??= settings.Clock.Now;
+            if (settings.Clock.Now - failing >= LoggedAfter)
+            {
+                failing = settings.Clock.Now;
+                LogWaits(settings.Logger, settings.Silo, port.Source, target, exception.Message);
+            }
+        }
+    }
+
+    // The version keeps a second driver from noting the event again.
+    private async Task NoteDoneAsync(RaftGroupId source, RaftGroupId target, CancellationToken stopping)
+    {
+        var catalog = await silo.Control.ReadAsync(stopping);
+        var done = new PlanEvent(StepKind.Split, $"the split of {source} is complete, and {target} serves its half")
+        {
+            Time = settings.Time.GetUtcNow(),
+        };
+        var change = new CatalogChange(catalog.Version, [new CatalogStep.EndSplit(target), new CatalogStep.Note(done)]);
+        if (
+            catalog.FamilyOf(target.Name)?.OriginOf(target.Index) is { IsDone: false }
+            && await silo.Control.ProposeAsync(change, stopping)
+        )
+        {
+            LogDone(settings.Logger, settings.Silo, source, target);
+        }
+    }
+
+    // A value below the family's first one at the silo's start is reported by ReplicaKeeper.
+    private void ReportLowered(CatalogFamily family)
+    {
+        if (
+            settings.Families.GetValueOrDefault(family.Name) is { Splitting: { } splitting } own
+            && splitting.Report().Groups is var groups and > 0
+            && groups < family.Configured
+            && (groups >= family.Groups || groups != own.Groups)
+            && _lowered.Add((family.Name, groups))
+        )
+        {
+            LogLowered(settings.Logger, settings.Silo, family.Name, groups, family.Count);
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.GroupSplit,
+        Level = LogLevel.Information,
+        Message = "Raft on {Silo}: the split of {Source} is complete, and {Target} serves its half."
+    )]
+    private static partial void LogDone(ILogger logger, string silo, RaftGroupId source, RaftGroupId target);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.SplitWaits,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: the split of {Source} into {Target} keeps failing, and is retried: {Reason}"
+    )]
+    private static partial void LogWaits(
+        ILogger logger,
+        string silo,
+        RaftGroupId source,
+        RaftGroupId target,
+        string reason
+    );
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.GroupsLowered,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: family {Family} is configured with {Groups} groups and has {Count}. Groups never "
+            + "merge, so the lower value of Groups is ignored."
+    )]
+    private static partial void LogLowered(ILogger logger, string silo, string family, int groups, int count);
+
+    private sealed class Port(RaftSiloSettings settings, RaftSilo silo, RaftGroupId source, CancellationToken stopping)
+        : ISplitPort
+    {
+        public RaftGroupId Source => source;
+
+        public TimeSpan Now => settings.Clock.Now;
+
+        public bool IsDriving => silo.Groups.ReplicaOf(source) is { IsLeader: true, Fault: null };
+
+        public Task<ReadOnlyMemory<byte>> ReadAsync(int group, ReadOnlyMemory<byte> query) =>
+            ClientOf(group).ReadAsync(query, stopping);
+
+        public Task<ReadOnlyMemory<byte>> ProposeAsync(int group, ReadOnlyMemory<byte> command) =>
+            ClientOf(group).ProposeAsync(command, stopping);
+
+        public async Task<bool> IsEverywhereAsync(int group, long index)
+        {
+            var (id, catalog) = (new RaftGroupId(source.Name, group), silo.Catalog.Current!);
+            var placed = catalog.MayRun(id).Where(one => catalog.BindingOf(one.Silo) is { IsDead: false }).ToArray();
+            var reports = await silo.Peers.ReportAsync(placed.Select(static one => one.Silo), id);
+            var applied = reports.SelectMany(static report => report.Replicas).Where(one => one.Applied >= index);
+            return placed.All(one => applied.Any(report => report.Replica == one.Replica.Value));
+        }
+
+        private GroupClient ClientOf(int group) =>
+            silo.Groups.TryFind(new(source.Name, group), out var found)
+                ? found.Client
+                : throw settings.Errors.Unavailable($"{source.Name}/{group} is not open on {settings.Silo} yet.");
+    }
+}

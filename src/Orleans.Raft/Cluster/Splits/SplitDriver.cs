@@ -1,0 +1,198 @@
+using Google.Protobuf;
+using Orleans.Raft.Wire;
+using Kind = Orleans.Raft.Wire.SplitCommand.Types.Kind;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>What a <see cref="SplitDriver"/> needs of its surroundings. Any call may fail.</summary>
+internal interface ISplitPort
+{
+    /// <summary>A monotonic time.</summary>
+    TimeSpan Now { get; }
+
+    /// <summary>False once another silo should do the work. That only saves work: drivers may overlap.</summary>
+    bool IsDriving { get; }
+
+    /// <summary>A linearizable read of a group of the family.</summary>
+    Task<ReadOnlyMemory<byte>> ReadAsync(int group, ReadOnlyMemory<byte> query);
+
+    /// <summary>Proposes a command to a group of the family.</summary>
+    Task<ReadOnlyMemory<byte>> ProposeAsync(int group, ReadOnlyMemory<byte> command);
+
+    /// <summary>Whether every replica of a group that could survive a disaster has applied an entry.</summary>
+    Task<bool> IsEverywhereAsync(int group, long index);
+}
+
+/// <summary>
+/// Carries out one split: moves the upper slots of a group, the <b>source</b>, to a new group, the <b>target</b>, while
+/// the source serves them (docs/safety.md#splits).
+/// <list type="number">
+/// <item><b>Begin.</b> When all replicas of the target run, the source notes the key of each row that changes in those
+/// slots, in numbered <b>rounds</b>.</item>
+/// <item><b>Put.</b> The driver copies all rows to the target, page by page. Then it closes the round with <b>Turn</b>,
+/// copies the rows that were noted in it, and repeats that until a round is short.</item>
+/// <item><b>Seal.</b> The source refuses the slots from now on. The last round is copied, and its last page makes the
+/// target the owner. Callers wait only for this step.</item>
+/// <item><b>Reclaim.</b> When all replicas of the target have the rows, the source deletes them.</item>
+/// </list>
+/// All progress is stored in the two groups, and each command applies only to the progress that its sender has seen. So
+/// a driver may stop anywhere, any other can continue, and a late command does nothing.
+/// </summary>
+/// <param name="split">The split.</param>
+/// <param name="target">The index of its new group.</param>
+/// <param name="port">Reaches the groups.</param>
+/// <param name="pace">Decides the size of pages, and when to seal.</param>
+internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port, SplitPace pace)
+{
+    /// <summary>Does what can be done now. True if the split is complete; otherwise call it again later.</summary>
+    public async Task<bool> RunAsync()
+    {
+        // In this order: a target that owns the slots then implies a source that has given them up.
+        var receiver = await AskAsync(target, new());
+        var source = await AskAsync(split.Source, new());
+        if (receiver.IsPending)
+        {
+            receiver = await FillAsync(source, receiver);
+            source = await AskAsync(split.Source, new());
+        }
+
+        return !receiver.IsPending && await FinishAsync(source, receiver);
+    }
+
+    private async Task<SplitAnswer> FillAsync(SplitAnswer source, SplitAnswer receiver)
+    {
+        // A directory that has any of the split in the source's log must also have the target, which tells a recovery.
+        if (
+            source.Progress.Target < target
+            && source.Owns(split.Slots.First)
+            && await port.IsEverywhereAsync(target, 0)
+        )
+        {
+            source = await SendAsync(split.Source, Kind.Begin, source);
+        }
+
+        if (!source.Owns(split.Slots.First) && !(IsOwn(source) && source.Progress.Stage is SplitStage.Sealed))
+        {
+            // Either another driver has finished, and the token is outdated. Or the target was recovered from a replica
+            // that lacks rows which the source no longer has; it then serves what it has.
+            return await SendAsync(target, Kind.Put, receiver, new SplitPage { IsLast = true });
+        }
+
+        if (!IsOwn(source))
+        {
+            return receiver;
+        }
+
+        if (receiver.Progress.History != source.Progress.History)
+        {
+            receiver = await SendAsync(target, Kind.Reset, receiver, history: source.Progress.History);
+        }
+
+        receiver = await ReclaimAsync(target, receiver, static one => one.Progress.Stage is SplitStage.Clearing);
+        return await CopyAsync(receiver);
+    }
+
+    private async Task<SplitAnswer> CopyAsync(SplitAnswer receiver)
+    {
+        var (bytes, pages, turned) = (0L, 0, (TimeSpan?)null);
+        Task<SplitAnswer>? ahead = null;
+        while (port.IsDriving && receiver.Progress.Stage is SplitStage.Receiving)
+        {
+            var source = await (ahead ?? ReadRowsAsync(receiver.Progress.Cursor));
+            if (source.Page is not { } page || !IsOwn(source) || source.Progress.History != receiver.Progress.History)
+            {
+                break;
+            }
+
+            // The next page is read while this one is stored, and is used only if this one has moved the cursor to it.
+            var storing = SendAsync(target, Kind.Put, receiver, page);
+            ahead = page.IsCaughtUp || page.IsLast ? null : ReadRowsAsync(page.Next);
+            await Task.WhenAll(storing, ahead ?? storing);
+            (receiver, bytes, pages) = (await storing, bytes + page.CalculateSize(), pages + 1);
+            if (!receiver.IsDone)
+            {
+                break;
+            }
+
+            if (page.IsCaughtUp)
+            {
+                var isShort = turned is { } since && pace.IsShort(pages, bytes, port.Now - since);
+                (bytes, pages, turned) = (0, 0, port.Now);
+                if (!(await SendAsync(split.Source, isShort ? Kind.Seal : Kind.Turn, source)).IsDone)
+                {
+                    break;
+                }
+            }
+        }
+
+        return receiver;
+    }
+
+    private Task<SplitAnswer> ReadRowsAsync(ByteString from) =>
+        AskAsync(split.Source, PageQuery(SplitQuery.Types.Kind.Rows, from));
+
+    private async Task<bool> FinishAsync(SplitAnswer source, SplitAnswer receiver)
+    {
+        // Until then the source has the only copy that is sure to outlast a recovery of the target.
+        if (IsOwn(source) && !await port.IsEverywhereAsync(target, receiver.Progress.Index))
+        {
+            return false;
+        }
+
+        source = await ReclaimAsync(split.Source, source, one => IsOwn(one) && !one.Owns(split.Slots.First));
+
+        // No driver would delete the rows of a replica that lags now and is the survivor of a recovery later.
+        return !IsOwn(source)
+            && !source.Owns(split.Slots.First)
+            && await port.IsEverywhereAsync(split.Source, source.Progress.Index);
+    }
+
+    private async Task<SplitAnswer> ReclaimAsync(int group, SplitAnswer state, Func<SplitAnswer, bool> isDue)
+    {
+        while (port.IsDriving && isDue(state))
+        {
+            state = await AskAsync(group, PageQuery(SplitQuery.Types.Kind.Leftovers, ByteString.Empty));
+            if (isDue(state))
+            {
+                state = await SendAsync(group, Kind.Reclaim, state, state.Page);
+            }
+        }
+
+        return state;
+    }
+
+    // Whether the source is busy with this split, as opposed to none or a later one.
+    private bool IsOwn(SplitAnswer source) => source.Progress.Target == target;
+
+    private SplitQuery PageQuery(SplitQuery.Types.Kind kind, ByteString from) =>
+        new()
+        {
+            Kind = kind,
+            From = from,
+            PageBytes = pace.PageBytes,
+        };
+
+    private async Task<SplitAnswer> AskAsync(int group, SplitQuery query) =>
+        SplitCodec.ReadAnswer(await port.ReadAsync(group, SplitCodec.Encode(query)));
+
+    private async Task<SplitAnswer> SendAsync(
+        int group,
+        Kind kind,
+        SplitAnswer seen,
+        SplitPage? page = null,
+        ulong history = 0
+    )
+    {
+        var command = new SplitCommand
+        {
+            Kind = kind,
+            Token = seen.Token,
+            Target = target,
+            First = split.Slots.First,
+            Last = split.Slots.Last,
+            History = history,
+            Page = page,
+        };
+        return SplitCodec.ReadAnswer(await port.ProposeAsync(group, SplitCodec.Encode(command)));
+    }
+}

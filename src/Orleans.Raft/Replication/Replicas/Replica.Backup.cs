@@ -1,0 +1,96 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <content>
+/// A replica's part in a backup (docs/safety.md#backup-barrier). A leader joins a <see cref="WriteHold"/>, and appends a
+/// mark when the hold is released. Each replica that applies the mark opens a view of its rows there.
+/// </content>
+internal sealed partial class Replica
+{
+    /// <summary>Joins a hold that has not begun yet; false if this replica does not lead. It may stay asleep.</summary>
+    public Task<bool> JoinAsync(WriteHold hold) =>
+        AskAsync(() =>
+        {
+            if (Node.Role != RaftRole.Leader || !hold.IsOpen)
+            {
+                return false;
+            }
+
+            _context.Held = new HeldTerm(hold, Node.Term);
+            return true;
+        });
+
+    /// <summary>
+    /// Leaves a hold that has ended, and proposes what has gathered. Returns the index of the mark, or 0 if it appended
+    /// none. The task never completes if the replica has ended.
+    /// </summary>
+    public Task<long> LeaveAsync(WriteHold hold)
+    {
+        // Not a question, which a hanging replica would refuse: it would then hold its writes for ever.
+        var index = new TaskCompletionSource<long>(TaskCreationOptions.RunContinuationsAsynchronously);
+        PostAction(() => index.SetResult(Leave(hold)));
+        return index.Task;
+    }
+
+    /// <summary>Whether an entry is applied here; from any thread.</summary>
+    public bool HasApplied(long index) => Volatile.Read(ref _applied) >= index;
+
+    /// <summary>Whether the replica has a view at a mark.</summary>
+    public Task<bool> HasViewAsync(Guid mark) =>
+        AskAsync(() => _state is StoredReplicaState stored && stored.Views.Contains(mark));
+
+    /// <summary>
+    /// Keeps the view at a mark open for another while, or closes it; from any thread. A view keeps overwritten rows on
+    /// the disk, so a full disk closes it too.
+    /// </summary>
+    public void KeepView(Guid mark, bool isNeeded)
+    {
+        if (_state is StoredReplicaState stored && !(isNeeded && !Silo.Store.IsFull && stored.Views.TryRenew(mark)))
+        {
+            stored.Views.Close(mark);
+        }
+    }
+
+    /// <summary>Writes the commit index to the log, so that a restart applies at once what is applied now.</summary>
+    public void PostStoreCommit() => PostAction(_appends.StoreCommit);
+
+    private long Leave(WriteHold hold)
+    {
+        if (_context.Held is not { } held || held.Hold != hold)
+        {
+            return 0;
+        }
+
+        // In another term, the log may have commands that another leader proposed after the backup's moment.
+        _context.Held = null;
+        if (!hold.IsReleased || Node.Role != RaftRole.Leader || Node.Term != held.Term)
+        {
+            return 0;
+        }
+
+        WakeUp(isLeaderLost: false);
+        return Node.Propose(CommandCodec.EncodeBackupMark(hold.Mark), _context.Now).IsAccepted ? Node.LastIndex : 0;
+    }
+
+    // Called when a batch is in the state store. False if the batch did not end with a backup's mark.
+    private bool TryOpenMarkedView()
+    {
+        if (_context.PassedMark is not { } passed)
+        {
+            return false;
+        }
+
+        _context.PassedMark = null;
+        _applied = Math.Max(_applied, _executed);
+
+        // A snapshot may have replaced the rows meanwhile.
+        if (_state is StoredReplicaState stored && stored.Stored.Position.Index == passed.Index)
+        {
+            stored.Views.OpenMarked(passed.Mark, stored.Generation);
+        }
+
+        return true;
+    }
+}
