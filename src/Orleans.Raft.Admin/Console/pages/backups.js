@@ -1,0 +1,109 @@
+import { h } from '../dom.js';
+import { get, post } from '../api.js';
+import { bytes, count, date, duration, number } from '../format.js';
+import { action, card, confirm, empty, facts, heading, siloLink, table } from '../parts.js';
+import { recentJobs } from '../tables.js';
+
+const route = backup => `backups/${encodeURIComponent(backup.name)}`;
+const sum = (backup, field, kind) => backup.parts.filter(part => !kind || part.kind === kind).reduce((total, part) => total + part[field], 0);
+const contents = backup => `${count(sum(backup, 'records', 'states'), 'state')} and ${count(sum(backup, 'records', 'reminders'), 'reminder')}`;
+const isKnown = backup => backup.parts.length > 0;
+
+// A backup contains all states, so most actions also need the right to read them.
+const stateAction = (view, ...rest) => view.access.canReadStates && action(view, ...rest);
+
+const create = (view, { place, leftOut }) => confirm(view, {
+  title: 'Back up the cluster?',
+  text: [
+    `All states and reminders are saved as of one moment, into ${place} on ${view.status.answeredBy}. Writes pause for a few milliseconds.`,
+    ...leftOut.length > 0 ? [`The application's own groups are left out: ${leftOut.join(', ')}.`] : [],
+  ],
+  fields: [{ name: 'name', label: 'Name (optional)', placeholder: 'before-upgrade' }],
+  verb: 'Back up',
+  run: values => post('backups', values),
+});
+
+const verify = (view, backup) => confirm(view, {
+  title: `Verify ${backup.name}?`,
+  text: `All ${bytes(sum(backup, 'bytes'))} are read and compared with the checksums in the manifest. Nothing is changed.`,
+  verb: 'Verify',
+  run: () => post(`${route(backup)}/verify`, { id: backup.id }),
+});
+
+const restore = (view, backup, { serviceId }) => confirm(view, {
+  title: `Restore ${backup.name}?`,
+  text: [
+    `${contents(backup)} as of ${date(backup.time)} are written into this cluster, which must be empty.`,
+    'Idle grains are deactivated. Until the restore is complete, grains cannot read or write, and no reminder fires.',
+    ...backup.serviceId === serviceId ? [] : [`The backup is of the service “${backup.serviceId}”, and this is “${serviceId}”.`],
+  ],
+  phrase: 'restore',
+  verb: 'Restore',
+  isDangerous: true,
+  run: () => post(`${route(backup)}/restore`, { id: backup.id }),
+});
+
+const remove = (view, backup) => confirm(view, {
+  title: `Delete ${backup.name}?`,
+  text: `Its files are deleted on ${backup.storedOn.join(', ')}. This cannot be undone.`,
+  phrase: 'delete',
+  verb: 'Delete',
+  isDangerous: true,
+  run: () => post(`${route(backup)}/delete`, { id: backup.id }),
+});
+
+const summary = (view, { lastGood, isOverdue, intervalSeconds, keep, place, included, leftOut }) => facts(
+  ['Last good backup', lastGood
+    ? [h(`span.badge.${isOverdue ? 'warn' : 'good'}`, `${duration(lastGood.time, view.status.time)} ago`), h('p.soft', lastGood.name)]
+    : h('span.badge.warn', 'None')],
+  ['Schedule', intervalSeconds ? [`Every ${duration(0, 1000 * intervalSeconds)}`, h('p.soft', `Keeps the last ${number(keep)}`)] : 'None'],
+  [`Place on ${view.status.answeredBy}`, place ? h('code', place) : 'None'],
+  ['Included', included.join(', ')],
+  leftOut.length > 0 && ['Left out', [leftOut.join(', '), h('p.soft', 'The application’s own groups')]]);
+
+const list = (view, data) => table(data.backups, backup => `${backup.name} ${backup.storedOn}`, [
+  {
+    title: 'Backup',
+    cell: backup => h('div.wrap', h('b', backup.name), ' ',
+      backup.isScheduled && h('span.tag', 'Scheduled'),
+      isKnown(backup) && backup.cluster !== data.cluster && h('span.tag', 'Other cluster'),
+      backup.isDamaged && !backup.problem && h('span.tag.bad', 'Damaged'),
+      backup.problem && [h('span.tag.bad', 'Unusable'), h('p.soft', backup.problem)]),
+  },
+  { title: 'As of', cell: backup => isKnown(backup) ? date(backup.time) : '–', isMinor: true },
+  { title: 'States', cell: backup => backup.problem ? '–' : number(sum(backup, 'records', 'states')), isNumber: true, isMinor: true },
+  { title: 'Reminders', cell: backup => backup.problem ? '–' : number(sum(backup, 'records', 'reminders')), isNumber: true, isMinor: true },
+  { title: 'Size', cell: backup => backup.problem ? '–' : bytes(sum(backup, 'bytes')), isNumber: true },
+  { title: 'Stored on', cell: ({ storedOn }) => storedOn.length > 3 ? count(storedOn.length, 'silo') : storedOn.map(name => [siloLink(name), ' ']), isMinor: true },
+  view.access.canChange && {
+    title: 'Actions',
+    cell: backup => h('div.actions',
+      !backup.problem && [action(view, 'Verify…', () => verify(view, backup)), stateAction(view, 'Restore…', () => restore(view, backup, data), 'risky')],
+      isKnown(backup) && stateAction(view, 'Delete…', () => remove(view, backup), 'risky')),
+  },
+]);
+
+const notices = ({ whyClosed, isOverdue, description, place, places }) => h('div',
+  whyClosed && h('p.notice.bad', whyClosed),
+  isOverdue && h('p.notice.warn', description),
+  !place && h('p.notice.warn', 'This silo has no place for backups. Set ', h('code', 'Orleans:Raft:Backup:Directory'),
+    ', or bring a backup to your own machine with ', h('code', 'orleans-raft backup create --to DIRECTORY'), '.'),
+  places.filter(one => one.failure).map(one => h('p.notice.warn', `The backups on ${one.silo} are not listed: ${one.failure}`)));
+
+export default {
+  order: 50,
+  path: 'backups',
+  title: 'Backups',
+  icon: 'M3.5 4.5h17v4h-17zM5.5 8.5v11h13v-11M10 12.5h4',
+  load: async () => Object.assign(...await Promise.all([get('backups'), get('jobs')])),
+  render: (data, view) => [
+    heading('Backups', 'Each backup has all states and reminders as of one moment.',
+      data.place && stateAction(view, 'Back up now…', () => create(view, data), 'primary')),
+    !data.isEnabled ? card(null, empty('This silo has neither Raft grain storage nor Raft reminders to back up.')) : [
+      notices(data),
+      recentJobs(view, { jobs: data.jobs.filter(job => /^(backup-|restore)/.test(job.kind)) }),
+      card(null, summary(view, data)),
+      card(null, data.backups.length > 0 ? list(view, data) : empty('No running silo has a backup.')),
+    ],
+  ],
+};

@@ -1,0 +1,127 @@
+using Microsoft.Extensions.Configuration;
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Backup;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Backup;
+
+/// <summary>When backups are due, expire and are too old, and which options are refused.</summary>
+public sealed class BackupScheduleTests
+{
+    private static readonly DateTimeOffset Two = new(2026, 3, 2, 2, 0, 0, TimeSpan.Zero);
+    private static readonly Guid Cluster = Guid.NewGuid();
+
+    private readonly RaftBackupOptions _daily = new()
+    {
+        Interval = TimeSpan.FromDays(1),
+        Offset = TimeSpan.FromHours(2),
+    };
+
+    [Theory]
+    [InlineData("s1", 86_399, null, false)]
+    [InlineData("s1", 86_400, null, true)]
+    [InlineData("s2", 86_429, null, false)]
+    [InlineData("s2", 86_430, null, true)]
+    [InlineData("s2", 59, "full", false)]
+    [InlineData("s2", 60, "full", true)]
+    [InlineData("s1", 119, "full", false)]
+    [InlineData("s1", 120, "full", true)]
+    [InlineData("s2", -5, null, false)]
+    [InlineData("s2", -200_000, null, true)]
+    public void The_silo_that_succeeded_goes_first_and_one_that_failed_goes_last(
+        string silo,
+        int seconds,
+        string? failure,
+        bool isDue
+    )
+    {
+        var last = new BackupTurn(Two, "s1", Guid.NewGuid(), Ended: Two, failure);
+        Assert.Equal(isDue, BackupSchedule.IsDue(last, silo, Two.AddSeconds(seconds), _daily));
+    }
+
+    [Fact]
+    public void Only_this_clusters_scheduled_backups_expire_and_never_the_verified_one()
+    {
+        // The clock was set back, so the verified backup looks like the oldest.
+        var verified = Backup("verified", day: 0);
+        RaftBackup[] all =
+        [
+            verified,
+            Backup("old", 1),
+            Backup("newer", 2),
+            Backup("manual", 1) with
+            {
+                IsScheduled = false,
+            },
+            Backup("of-the-lost-cluster", 1) with
+            {
+                Cluster = Guid.NewGuid(),
+            },
+            Backup("interrupted", 3) with
+            {
+                Problem = "incomplete",
+            },
+            new() { Name = "unreadable", Problem = "damaged" },
+        ];
+
+        Assert.Equal(["old", "interrupted"], Expired(keep: 2, BackupNotes.None));
+        Assert.Equal(["newer", "old", "interrupted"], Expired(keep: 1, BackupNotes.None));
+        Assert.Equal(["interrupted"], Expired(keep: 2, BackupNotes.None.WithDamage("newer", isDamaged: true)));
+
+        IEnumerable<string> Expired(int keep, BackupNotes notes) =>
+            BackupSchedule.Expired(all, verified, keep, notes).Select(one => one.Name);
+    }
+
+    [Fact]
+    public void A_backup_is_overdue_after_two_intervals_or_when_the_first_has_failed()
+    {
+        var notes = BackupNotes.Parse(BackupNotes.None.With(Backup("b", 0), Two).Encode());
+        var failed = new BackupNotes(Turn: new(Two, "s1", Guid.NewGuid(), Two, "The disk is full."));
+
+        Assert.False(BackupSchedule.Judge(notes, Two.AddDays(2), default, _daily).IsOverdue);
+        Assert.True(BackupSchedule.Judge(notes, Two.AddDays(2).AddSeconds(1), default, _daily).IsOverdue);
+        Assert.True(BackupSchedule.Judge(notes, Two.AddYears(-1), default, _daily).IsOverdue);
+        Assert.False(BackupSchedule.Judge(notes, Two.AddYears(1), default, new()).IsOverdue);
+        Assert.False(BackupSchedule.Judge(BackupNotes.None, Two, TimeSpan.FromDays(2), _daily).IsOverdue);
+        Assert.True(BackupSchedule.Judge(BackupNotes.None, Two, TimeSpan.FromDays(3), _daily).IsOverdue);
+        Assert.True(BackupSchedule.Judge(failed, Two, default, _daily) is { IsOverdue: true, Age: null });
+    }
+
+    [Theory]
+    [InlineData("Interval=01:00:00", false, "nowhere to go")]
+    [InlineData("Interval=01:00:00", true, null)]
+    [InlineData("Directory=/backups", true, "Remove one")]
+    [InlineData("Directory=/data/backups", false, "inside the data directory")]
+    [InlineData("Directory=/data-backups Interval=1.00:00:00 Offset=02:00:00", false, null)]
+    [InlineData("Directory=~/backups", false, "full path")]
+    [InlineData("Interval=01:00:00 Offset=02:00:00", true, "Offset")]
+    [InlineData("Interval=00:00:00", true, "Interval is")]
+    [InlineData("Keep=0", false, "at least 1")]
+    [InlineData("MaxHold=00:00:00", false, "MaxHold")]
+    [InlineData("MaxAge=00:00:00", false, "positive")]
+    public void Bad_options_are_named(string settings, bool hasSink, string? expected)
+    {
+        var pairs = settings
+            .Split(' ')
+            .Select(pair => pair.Split('='))
+            .ToDictionary(pair => pair[0], string? (pair) => pair[1]);
+        var options = new ConfigurationBuilder().AddInMemoryCollection(pairs).Build().Get<RaftBackupOptions>()!;
+
+        var mistake = RaftBackupOptionsValidator.FindMistake(options, hasSink, "/data");
+
+        Assert.True(
+            expected is null ? mistake is null : mistake?.Contains(expected, StringComparison.Ordinal),
+            mistake
+        );
+    }
+
+    private static RaftBackup Backup(string name, int day) =>
+        new()
+        {
+            Name = name,
+            Id = Guid.NewGuid(),
+            Time = Two.AddDays(day),
+            Cluster = Cluster,
+            IsScheduled = true,
+        };
+}
