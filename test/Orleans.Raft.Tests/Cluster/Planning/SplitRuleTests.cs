@@ -1,0 +1,135 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Wire;
+using Xunit;
+
+namespace Orleans.Raft.Tests.Hosting;
+
+/// <summary>Which groups the planner splits, in model clusters whose groups finish a split in a few rounds.</summary>
+public sealed class SplitRuleTests
+{
+    private const string Orders = "orders";
+
+    private readonly ModelCluster _cluster = new(seed: 1, silos: 4);
+
+    private CatalogFamily Family => _cluster.Catalog.FamilyOf(Orders)!;
+
+    [Theory]
+    [InlineData(2, 16)]
+    [InlineData(3, 7)]
+    public void Groups_split_evenly_until_there_are_as_many_as_configured_and_never_merge(int first, int raised)
+    {
+        Create(first, configured: raised);
+        _cluster.Settle();
+        var widths = Family.Slots().Select(static slots => slots.Count).ToArray();
+        Assert.Equal((raised, SlotMap.Count), (widths.Length, widths.Sum()));
+        Assert.InRange(widths.Max(), 1, raised == 16 ? 256 : (2 * widths.Min()) + 1);
+        _cluster.AssertWhole(Orders, 3);
+        _cluster.AssertEven(Orders);
+
+        Configure(first + 1);
+        _cluster.Settle();
+        Assert.Equal(raised, Family.Count);
+        Assert.Contains($"Groups = {first + 1} is ignored", _cluster.Obstacles, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Nothing_splits_while_holders_differ_or_in_a_rolling_restart_that_is_rolled_back()
+    {
+        Create(2, configured: 2);
+        _cluster.Settle();
+        _cluster["s0"].Splitting[Orders] = new() { Groups = 8 };
+        _cluster.Settle();
+        Assert.Contains("8 on s0", _cluster.Obstacles, StringComparison.Ordinal);
+        _cluster.Stop("s1");
+        _cluster.Start("s1");
+        Configure(8);
+        _cluster.Run(ModelCluster.SettleTime / 2);
+        Configure(2);
+        _cluster.Settle();
+        Assert.Empty(Family.Splits);
+    }
+
+    [Fact]
+    public void With_Advise_only_an_operator_splits_a_group()
+    {
+        _cluster["s2"].Mode = AutopilotMode.Advise;
+        Create(2, configured: 4);
+        _cluster.Settle();
+        Assert.Contains(_cluster.Plan!.Steps, static step => step.Event.Kind is StepKind.Split);
+        Assert.Empty(Family.Splits);
+        _cluster.Scene.Do([.. Request(1).Step!.Steps]);
+        Assert.Equal(SlotRange.Of(3072, 4095), Assert.Single(Family.Splits).Slots);
+        var again = SplitRule.Request(new ClusterPicture(_cluster.Catalog, _cluster.Leader.Seen), new(Orders, 1));
+        Assert.Contains("under way", again.Obstacle, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_split_that_is_under_way_reserves_room_for_its_copy()
+    {
+        Create(1, configured: 1);
+        _cluster.Settle();
+        _cluster.Scene.Do([.. Request(0).Step!.Steps]);
+        var picture = new ClusterPicture(_cluster.Catalog, _cluster.Leader.Seen);
+        var source = picture.Groups.Single(static group => group.Id == new RaftGroupId(Orders, 0));
+        Assert.NotEqual(0, source.Bytes);
+        Assert.All(source.Staying, silo => Assert.Equal(source.Bytes / 2, silo.PendingBytes));
+    }
+
+    [Theory]
+    [InlineData(4, 5L << 30, 8)]
+    [InlineData(4, 3L << 30, 4)]
+    [InlineData(1, 1L << 30, 4)]
+    [InlineData(1, 60L << 20, 1)]
+    public void A_group_splits_above_MaxGroupBytes_and_above_64_MiB_while_holders_outnumber_groups(
+        int groups,
+        long bytesEach,
+        int expected
+    )
+    {
+        _cluster.BytesPerSlot = bytesEach * groups / SlotMap.Count;
+        Create(groups, configured: groups);
+        _cluster.Settle();
+        Assert.Equal(expected, Family.Count);
+    }
+
+    [Fact]
+    public void A_size_that_was_measured_before_a_split_causes_no_other()
+    {
+        (_cluster.BytesPerSlot, _cluster.MeasuredSlots) = (5L << 20, 1024);
+        Create(4, configured: 4);
+        _cluster.Settle();
+        Assert.Equal(8, Family.Count);
+    }
+
+    [Fact]
+    public void Own_groups_a_backing_storage_and_older_binaries_rule_splits_out()
+    {
+        _cluster.Create(Orders, 2, 3);
+        _cluster.Settle();
+        Assert.Contains("only groups of grain states", Request(0).Obstacle, StringComparison.Ordinal);
+
+        Configure(4);
+        _cluster["s3"].Splitting[Orders].Refusal = "it has a backing storage";
+        _cluster.Settle();
+        Assert.Contains("on s3, it has a backing storage", _cluster.Obstacles, StringComparison.Ordinal);
+        Assert.True(Request(0).IsLasting);
+        Assert.Empty(Family.Splits);
+
+        Configure(4);
+        var older = _cluster.Catalog with { FeatureLevel = FeatureLevels.Autopilot };
+        Assert.Empty(ClusterPlanner.Plan(older, _cluster.Leader.Seen).Steps);
+        Assert.NotNull(CatalogChanges.TryApply(ref older, new(null, Request(0).Step!.Steps), older.Version + 1));
+    }
+
+    private (PlannedStep? Step, string? Obstacle, bool IsLasting) Request(int index) =>
+        SplitRule.Request(new ClusterPicture(_cluster.Catalog, _cluster.Observe()), new(Orders, index));
+
+    private void Create(int groups, int configured)
+    {
+        _cluster.Create(Orders, groups, 3);
+        Configure(configured);
+    }
+
+    private void Configure(int groups) =>
+        _cluster.Silos.ToList().ForEach(silo => silo.Splitting[Orders] = new() { Groups = groups });
+}
