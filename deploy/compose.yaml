@@ -1,0 +1,108 @@
+# Three silos on one machine, and optionally Prometheus and Grafana. docs/deployment.md has the procedures.
+# "CHANGE" marks what to adapt for your own application. The secrets come from the file .env beside this one.
+name: shop
+
+x-settings: &settings
+  ASPNETCORE_URLS: http://*:8080
+  Orleans__Endpoints__SiloPort: "11111"
+  # CHANGE: 30000, if Orleans clients connect to the silos.
+  Orleans__Endpoints__GatewayPort: "0"
+  # The same on every silo, also on those that you add later.
+  Orleans__Clustering__Voters: s1=s1:11311,s2=s2:11311,s3=s3:11311
+  Orleans__Clustering__Secret: ${CLUSTERING_SECRET:?set it in deploy/.env}
+  Orleans__Raft__DataDirectory: /data/raft
+  Orleans__Raft__HoldsReplicas: "true"
+  Orleans__Raft__Admin__Url: http://*:8081
+  Orleans__Raft__Admin__Token: ${ADMIN_TOKEN:?set it in deploy/.env}
+  Orleans__Raft__Admin__ViewToken: ${VIEW_TOKEN:?set it in deploy/.env}
+  # For "docker compose exec s1 orleans-raft status".
+  ORLEANS_RAFT_URL: http://localhost:8081
+  ORLEANS_RAFT_TOKEN: ${ADMIN_TOKEN:?set it in deploy/.env}
+
+# The silos must not depend on each other: the cluster's first start needs all three at once.
+x-silo: &silo
+  # CHANGE: "image: NAME:TAG" instead, for an image that is already built.
+  build:
+    context: ..
+    dockerfile: deploy/Dockerfile
+  # Orleans ends the process of a silo that was declared dead, and expects it to be started again.
+  restart: unless-stopped
+  # .NET gives a host 30 s to stop.
+  stop_grace_period: 45s
+  # CHANGE: at least 512 MiB, plus what your grains keep in memory. The caches follow this limit.
+  mem_limit: 1g
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  healthcheck:
+    # The image has neither curl nor wget.
+    test:
+      - CMD
+      - bash
+      - -c
+      - exec 3<>/dev/tcp/127.0.0.1/8080 && printf 'GET /ready HTTP/1.0\r\n\r\n' >&3 && grep -q '^HTTP/1.1 200' <&3
+    interval: 5s
+    timeout: 5s
+    retries: 3
+    start_period: 10m
+
+services:
+  s1:
+    <<: *silo
+    environment:
+      <<: *settings
+      Orleans__Name: s1
+    volumes: ["s1:/data"]
+    # The application, and the console.
+    ports: ["127.0.0.1:8001:8080", "127.0.0.1:8091:8081"]
+
+  s2:
+    <<: *silo
+    environment:
+      <<: *settings
+      Orleans__Name: s2
+    volumes: ["s2:/data"]
+    ports: ["127.0.0.1:8002:8080", "127.0.0.1:8092:8081"]
+
+  s3:
+    <<: *silo
+    environment:
+      <<: *settings
+      Orleans__Name: s3
+    volumes: ["s3:/data"]
+    ports: ["127.0.0.1:8003:8080", "127.0.0.1:8093:8081"]
+
+  prometheus:
+    profiles: [monitoring]
+    image: prom/prometheus:v3.5.0
+    restart: unless-stopped
+    volumes:
+      - ./monitoring/prometheus-compose.yaml:/etc/prometheus/prometheus.yml:ro
+      - ./monitoring/alerts.yaml:/etc/prometheus/alerts.yaml:ro
+      - prometheus:/prometheus
+    secrets: [view-token]
+    ports: ["127.0.0.1:9090:9090"]
+
+  grafana:
+    profiles: [monitoring]
+    image: grafana/grafana:12.1.0
+    restart: unless-stopped
+    environment:
+      # Visitors may look at the dashboard, and there is no account with a default password.
+      GF_AUTH_ANONYMOUS_ENABLED: "true"
+      GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: "true"
+      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboard.json
+    volumes:
+      - ./monitoring/grafana-datasource.yaml:/etc/grafana/provisioning/datasources/prometheus.yaml:ro
+      - ./monitoring/dashboard.json:/etc/grafana/dashboard.json:ro
+    ports: ["127.0.0.1:3000:3000"]
+
+secrets:
+  view-token:
+    environment: VIEW_TOKEN
+
+volumes:
+  s1:
+  s2:
+  s3:
+  prometheus:

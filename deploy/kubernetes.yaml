@@ -1,0 +1,210 @@
+# Three silos in three zones. docs/deployment.md has the procedures, and the command that creates the Secret "shop".
+# "CHANGE" marks what to adapt for your own application.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: shop
+spec:
+  # Never autoscale this, and drain a silo before you lower the number.
+  replicas: 3
+  serviceName: shop-silos
+  # The cluster's first start needs all three pods, and a full shutdown must stop them together.
+  podManagementPolicy: Parallel
+  # Gives an updated silo time to take its leaders back before the next one stops.
+  minReadySeconds: 15
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: shop
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: shop
+    spec:
+      # 5 s for preStop, and the 30 s that .NET gives a host to stop.
+      terminationGracePeriodSeconds: 45
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        # The user "app" of the .NET images.
+        runAsUser: 1654
+        runAsGroup: 1654
+        fsGroup: 1654
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      # Both rules are strict, because a volume usually ties its pod to the zone in which it first ran.
+      # CHANGE: remove both to try this on a single node.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: shop
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: shop
+      containers:
+        - name: silo
+          # CHANGE: your image.
+          image: shop:1
+          ports:
+            - { name: http, containerPort: 8080 }
+            - { name: admin, containerPort: 8081 }
+            - { name: silo, containerPort: 11111 }
+            - { name: clustering, containerPort: 11311 }
+          env:
+            - name: ASPNETCORE_URLS
+              value: http://*:8080
+            - name: Orleans__Name
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: Orleans__Endpoints__AdvertisedIPAddress
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+            - name: Orleans__Endpoints__SiloPort
+              value: "11111"
+            # CHANGE: 30000, if Orleans clients connect to the silos. Let them through the NetworkPolicy, too.
+            - name: Orleans__Endpoints__GatewayPort
+              value: "0"
+            # Pods that you add need not be listed. Those that are listed become voters or spares.
+            - name: Orleans__Clustering__Voters
+              value: shop-0=shop-0.shop-silos:11311,shop-1=shop-1.shop-silos:11311,shop-2=shop-2.shop-silos:11311
+            - name: Orleans__Clustering__Secret
+              valueFrom:
+                secretKeyRef: { name: shop, key: clustering-secret }
+            - name: Orleans__Raft__DataDirectory
+              value: /data/raft
+            - name: Orleans__Raft__HoldsReplicas
+              value: "true"
+            # From 1.35 on, Kubernetes copies this label from the node to the pod. Without it, the silo has no zone.
+            - name: Orleans__Raft__Zone
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            - name: Orleans__Raft__Admin__Url
+              value: http://*:8081
+            - name: Orleans__Raft__Admin__Token
+              valueFrom:
+                secretKeyRef: { name: shop, key: admin-token }
+            - name: Orleans__Raft__Admin__ViewToken
+              valueFrom:
+                secretKeyRef: { name: shop, key: view-token }
+            # For "kubectl exec shop-0 -- orleans-raft status".
+            - name: ORLEANS_RAFT_URL
+              value: http://localhost:8081
+            - name: ORLEANS_RAFT_TOKEN
+              valueFrom:
+                secretKeyRef: { name: shop, key: admin-token }
+          # The port opens when the silo has joined, for which it may have to wait for the other pods. Allows 10 min.
+          startupProbe:
+            httpGet: { path: /live, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 120
+          readinessProbe:
+            httpGet: { path: /ready, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 3
+          # Allows a minute, so that a disk that hangs briefly causes no restart.
+          livenessProbe:
+            httpGet: { path: /live, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          lifecycle:
+            # Lets the Service stop sending requests before the port closes.
+            preStop:
+              sleep: { seconds: 5 }
+          # CHANGE: at least 512 MiB, plus what your grains keep in memory. The caches follow the limit.
+          # There is no processor limit, because throttling delays Raft's heartbeats.
+          resources:
+            requests: { cpu: "1", memory: 1Gi }
+            limits: { memory: 1Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - name: tmp
+          emptyDir: {}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        # CHANGE: add the storageClassName of an SSD with volumeBindingMode WaitForFirstConsumer.
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            # CHANGE: this is enough for 5 GiB of states.
+            storage: 20Gi
+---
+# Gives each pod a DNS name. The pods must find each other before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop-silos
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: shop
+  ports:
+    - { name: clustering, port: 11311, targetPort: clustering }
+    - { name: admin, port: 8081, targetPort: admin }
+---
+# The application, on the pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop
+spec:
+  selector:
+    app.kubernetes.io/name: shop
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
+# A node is drained only while all other silos are ready.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: shop
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: shop
+---
+# A process that reaches the silo port can read and change all states, so only silos may.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: shop
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: shop
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: shop
+      ports:
+        - port: silo
+        - port: clustering
+    - ports:
+        - port: http
+        - port: admin

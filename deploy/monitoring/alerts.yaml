@@ -1,0 +1,194 @@
+# Prometheus alerts for the metrics of the route api/v1/metrics, scraped by the job orleans-raft.
+# To test a change: promtool test rules alerts.test.yaml
+groups:
+  - name: orleans-raft
+    rules:
+      # A series of failures exists only from the first failure on, so increase() does not see that one. The second half
+      # of these two rules adds the series that are new on a silo that was already being scraped.
+      - record: orleans_raft:failed_writes:increase5m
+        expr: |
+          increase(orleans_raft_proposal_latency_milliseconds_count{outcome=~"unknown|unavailable|busy"}[5m]) > 0
+          or (
+            orleans_raft_proposal_latency_milliseconds_count{outcome=~"unknown|unavailable|busy"}
+            unless orleans_raft_proposal_latency_milliseconds_count offset 5m
+          ) and on (job, instance) (up offset 5m == 1)
+      - record: orleans_raft:failed_reads:increase5m
+        expr: |
+          increase(orleans_raft_read_latency_milliseconds_count{outcome=~"failed|unavailable|busy"}[5m]) > 0
+          or (
+            orleans_raft_read_latency_milliseconds_count{outcome=~"failed|unavailable|busy"}
+            unless orleans_raft_read_latency_milliseconds_count offset 5m
+          ) and on (job, instance) (up offset 5m == 1)
+
+      - alert: RaftClusterDown
+        expr: absent(up{job="orleans-raft"} == 1)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus reaches no silo, so no other alert of Orleans.Raft can fire.
+          remedy: Start all silos together. If they run, check the token and the addresses on Prometheus' page of targets.
+
+      - alert: RaftMajorityLost
+        expr: max by (job) (orleans_raft_without_majority) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} groups have no majority. Their states cannot be read or written."
+          remedy: >-
+            Start the silos that 'orleans-raft status' shows as down. Only if their data is lost for good, run
+            'orleans-raft group recover'.
+
+      - alert: RaftCopiesLacking
+        expr: max by (job) (orleans_raft_under_replicated) > 0
+        # Longer than a rolling restart, and than RaftOptions.DeadAfter, after which the autopilot repairs.
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} groups lack a working copy. One more failure may make them unavailable."
+          remedy: >-
+            Start the silos that are down, and do not stop another one. 'orleans-raft autopilot plan' shows what keeps the
+            cluster from repairing itself, such as the lack of a spare holder.
+
+      - alert: RaftSiloDown
+        expr: up{job="orleans-raft"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Prometheus does not reach the silo at {{ $labels.instance }}.
+          remedy: Read its log, and start it again. If its volume is lost, start it with an empty one.
+
+      - alert: RaftPeerUnreachable
+        expr: min by (job, peer) (orleans_raft_lane_up) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The silo {{ $labels.peer }} does not answer at least one other silo.
+          remedy: >-
+            Start it. If it runs, check the network between the silo ports. If it is gone for good, run
+            'orleans-raft silo remove {{ $labels.peer }}'.
+
+      - alert: RaftReplicaFaulted
+        expr: orleans_raft_faulted > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.silo }} have stopped because of an error."
+          remedy: >-
+            'orleans-raft group list --problems' names the groups, and the silo's log has the cause. The autopilot
+            rebuilds damaged replicas by itself, but a fault in a state machine needs a fix.
+
+      - alert: RaftGroupDisputed
+        expr: max by (job) (orleans_raft_disputed) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The replicas of {{ $value }} groups differ, and no majority agrees. The cluster does not repair them.
+          remedy: >-
+            'orleans-raft status' names the groups. Start any silo that is down. Otherwise decide from the folder 'damaged'
+            in the data directories which replica is right, make it the leader, and re-create the others.
+
+      - alert: RaftReplicaDamaged
+        # The alert outlasts a quick repair, because the disk may still be faulty.
+        expr: max by (job, silo) (max_over_time(orleans_raft_damaged[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.silo }} have been damaged in the last hour."
+          remedy: >-
+            Check that silo's disk, and replace it if this repeats. If 'orleans-raft status' still reports the damage,
+            'orleans-raft autopilot plan' and the silo's log show what keeps the cluster from repairing it.
+
+      - alert: RaftBackupOverdue
+        # CHANGE: twice the interval of your backups, in seconds. Without any backup, the age is the time since 1970.
+        expr: min by (job) (orleans_raft_backup_age) > 2 * 86400
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has no good backup from the last two days.
+          remedy: >-
+            Set Directory and Interval in the section Orleans:Raft:Backup. If they are set, 'orleans-raft status' and the
+            silos' logs say why backups fail.
+
+      - alert: RaftDiskFilling
+        expr: orleans_raft_disk_free_bytes / orleans_raft_disk_size_bytes < 0.2
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Only {{ $value | humanizePercentage }} of the volume of {{ $labels.silo }} is free.
+          remedy: Enlarge the volume, or add a silo. Never delete files in the data directory.
+
+      - alert: RaftDiskAlmostFull
+        # With the default ReserveBytes, a silo rejects writes below 128 MiB or a tenth of its volume, whichever is less.
+        expr: |
+          orleans_raft_disk_free_bytes / orleans_raft_disk_size_bytes < 0.05
+          or (orleans_raft_disk_free_bytes / orleans_raft_disk_size_bytes < 0.15 and orleans_raft_disk_free_bytes < 512 * 2^20)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Only {{ $value | humanizePercentage }} of the volume of {{ $labels.silo }} is free. It will soon reject writes.
+          remedy: Enlarge the volume now. The silo needs no restart. Never delete files in the data directory.
+
+      - alert: RaftDiskHangs
+        expr: orleans_raft_log_oldest_write_milliseconds > 500
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Writes to the log of {{ $labels.silo }} wait for more than half a second.
+          remedy: Check the disk, and the volume's limits for throughput and operations per second. Move to a faster one.
+
+      - alert: RaftWritesFail
+        expr: sum by (job, family, outcome) (orleans_raft:failed_writes:increase5m{outcome!="busy"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Writes to {{ $labels.family }} have ended as {{ $labels.outcome }} in the last five minutes.
+          remedy: >-
+            Run 'orleans-raft status', and look for a lost majority, a full disk or a slow one. A write with an unknown
+            outcome may have been stored.
+
+      - alert: RaftReadsFail
+        expr: sum by (job, family, outcome) (orleans_raft:failed_reads:increase5m{outcome!="busy"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Reads from {{ $labels.family }} have ended as {{ $labels.outcome }} in the last five minutes.
+          remedy: Run 'orleans-raft status', and read the silos' logs for the cause.
+
+      - alert: RaftOverloaded
+        expr: |
+          sum by (job, family) (orleans_raft:failed_writes:increase5m{outcome="busy"}) > 0
+          or sum by (job, family) (orleans_raft:failed_reads:increase5m{outcome="busy"}) > 0
+        # One burst stays in the rules above for five minutes, and does not fire this.
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Requests to {{ $labels.family }} keep being rejected, because they arrive faster than they are served.
+          remedy: Add silos, or limit the concurrency of the callers.
+
+      - alert: RaftStateStoreBehind
+        expr: orleans_raft_state_debt > 50
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The state store of {{ $labels.silo }} does not keep up with the writes.
+          remedy: >-
+            If this is the only such silo, check its disk and its processor load. Otherwise add silos, or raise
+            RaftEngineOptions.StateCompactionBytesPerSecond if the disks have throughput to spare.
+
+      - alert: RaftReplicaLags
+        expr: orleans_raft_lag > 10000
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A replica on {{ $labels.silo }} is {{ $value }} entries behind.
+          remedy: Find it with 'orleans-raft group list --silo {{ $labels.silo }}'. Check the silo's disk and processor load.
+
+      - alert: RaftLeadersUnstable
+        # A restart makes a silo lose each group once. The first loss need not be counted for this threshold.
+        expr: |
+          sum by (job, silo) (increase(orleans_raft_leader_changes_total{change="lost"}[10m]))
+          > 2 * max by (job, silo) (orleans_raft_groups)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The silo {{ $labels.silo }} keeps losing the leadership of its groups.
+          remedy: >-
+            Look for a processor limit, blocked thread pool threads, long garbage collections or packet loss. If the pauses
+            cannot be avoided, raise RaftOptions.ElectionTicks.

@@ -1,0 +1,29 @@
+using Microsoft.AspNetCore.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Hosting;
+using WebSilo;
+
+var builder = WebApplication.CreateBuilder(args);
+
+// The providers are in appsettings.json. The silo's name, addresses and secrets come from its environment.
+builder.UseOrleans(silo => silo.AddRaftAdmin());
+builder.Services.AddHealthChecks().AddRaft().AddRaftClustering();
+
+var app = builder.Build();
+app.MapHealthChecks("/live", new HealthCheckOptions { Predicate = check => check.Tags.Contains("live") });
+app.MapHealthChecks(
+    "/ready",
+    new HealthCheckOptions
+    {
+        Predicate = check => check.Tags.Contains("ready"),
+
+        // A voter without a vote is only degraded, but a rolling update must wait for it.
+        ResultStatusCodes = { [HealthStatus.Degraded] = StatusCodes.Status503ServiceUnavailable },
+    }
+);
+
+// The application: put your own grains and routes here.
+app.MapGet("/counters/{name}", (string name, IGrainFactory grains) => grains.GetGrain<ICounterGrain>(name).Get());
+app.MapPost("/counters/{name}", (string name, IGrainFactory grains) => grains.GetGrain<ICounterGrain>(name).Add());
+
+await app.RunAsync();

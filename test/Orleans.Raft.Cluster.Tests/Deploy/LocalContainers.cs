@@ -1,0 +1,93 @@
+using System.Diagnostics;
+using System.Text.RegularExpressions;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Deploy;
+
+/// <summary>
+/// Runs the containers of a deployment as processes. Each host and port becomes a free port on loopback, and each volume
+/// a temporary folder. All other settings are used as the files have them.
+/// </summary>
+internal sealed partial class LocalContainers : IAsyncDisposable
+{
+    private const string Loopback = "127.0.0.1";
+
+    private readonly TemporaryDirectory _volumes = new();
+    private readonly Dictionary<(string Host, string Port), int> _ports = [];
+    private readonly Container[] _containers;
+
+    public LocalContainers(Container[] containers)
+    {
+        _containers = containers;
+        var settings = Array.ConvertAll(containers, VariablesOf);
+        Processes = Array.ConvertAll(settings, variables => new ChildProcess("WebSilo", [], variables));
+    }
+
+    public ChildProcess[] Processes { get; }
+
+    /// <summary>Maps the addresses in a text, as seen from within a container.</summary>
+    public string Map(string text, Container within) =>
+        Address()
+            .Replace(text, match =>
+            {
+                var host = match.Groups[1].Value is "*" or "localhost" or Loopback
+                    ? within.Host
+                    : match.Groups[1].Value;
+                return $"{Loopback}:{PortOf(host, match.Groups[2].Value)}";
+            });
+
+    /// <summary>Runs a container's health command, and returns its exit code.</summary>
+    public async Task<int> RunHealthCommandAsync(Container container)
+    {
+        var words = Array.ConvertAll(container.HealthCommand, word =>
+            BashPort().Replace(word, match => $"{PortOf(container.Host, match.Value)}")
+        );
+        using var process = Process.Start(new ProcessStartInfo(words[0], words[1..]) { RedirectStandardError = true })!;
+        await process.WaitForExitAsync().WaitAsync(TimeSpan.FromSeconds(30));
+        return process.ExitCode;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var process in Processes)
+        {
+            await process.DisposeAsync();
+        }
+
+        _volumes.Dispose();
+    }
+
+    private Dictionary<string, string> VariablesOf(Container container)
+    {
+        var variables = container.Variables.ToDictionary(
+            pair => pair.Key,
+            pair =>
+                pair.Value.StartsWith('/') ? MapPath(pair.Value, container)
+                : pair.Key.EndsWith("Port", StringComparison.Ordinal) && pair.Value != "0"
+                    ? $"{PortOf(container.Host, pair.Value)}"
+                : Map(pair.Value, container)
+        );
+
+        // By default, Orleans takes the address of the container's network interface.
+        variables.TryAdd("Orleans__Endpoints__AdvertisedIPAddress", Loopback);
+        return variables;
+    }
+
+    private string MapPath(string path, Container container)
+    {
+        Assert.StartsWith($"{container.Volume}/", path, StringComparison.Ordinal);
+        return Path.Join(_volumes.Path, container.Host, path);
+    }
+
+    private int PortOf(string host, string port)
+    {
+        Assert.Contains(host, _containers.Select(container => container.Host));
+        return _ports.TryGetValue((host, port), out var known) ? known : _ports[(host, port)] = SiloSet.FreePorts(1)[0];
+    }
+
+    [GeneratedRegex(@"([\w.*-]+):(\d+)")]
+    private static partial Regex Address();
+
+    [GeneratedRegex(@"(?<=/dev/tcp/127\.0\.0\.1/)\d+")]
+    private static partial Regex BashPort();
+}
