@@ -1,0 +1,124 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Orleans.Runtime;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Journaling;
+
+/// <summary>What the journals of durable jobs need beyond other journals, so that jobs outlive outages and restores.</summary>
+/// <remarks>
+/// <para>
+/// Orleans keeps the jobs that one silo has scheduled for one hour in a journal, which it calls a <b>shard</b>. After a
+/// failed write it never writes to that journal again. A grain then gets a new activation, but a shard stays as it is,
+/// and its silo can neither schedule nor cancel a job of that hour. So writes to shards are repeated until they have a
+/// result.
+/// </para>
+/// <para>
+/// A shard also names the version of the membership table at which it got its owner, and Orleans waits without a limit until
+/// the table has reached it. After a restore or a change of the cluster's id, that may be never. So such a version is hidden.
+/// </para>
+/// <para>
+/// Orleans opens each shard of its silo that it finds in a listing. If it finds one that it is just creating, it has two
+/// copies, and runs the jobs of the empty one. So listings omit a shard until its creator has read it.
+/// </para>
+/// </remarks>
+internal sealed class JobShards(IServiceProvider services, TimeProvider time)
+{
+    private const string Prefix = "jobs/shards/";
+    private const string OwnerProperty = "DurableJobsOwner";
+    private const string VersionProperty = "DurableJobsMembershipVersion";
+
+    // A creation that has failed leaves a shard that only a listing can find and clean up.
+    private static readonly TimeSpan CreationLimit = TimeSpan.FromMinutes(5);
+
+    private static readonly TimeSpan WritePause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan LongestJobPause = TimeSpan.FromSeconds(15);
+
+    // The shards that this silo is creating, each with the time at which that began.
+    private readonly ConcurrentDictionary<string, long> _unopened = new(StringComparer.Ordinal);
+
+    /// <summary>Whether a journal is a shard.</summary>
+    public static bool Contains(string id) => id.StartsWith(Prefix, StringComparison.Ordinal);
+
+    /// <summary>Whether these properties give a shard an owner.</summary>
+    public static bool SetsOwner(string id, IReadOnlyDictionary<string, string>? properties) =>
+        Contains(id) && properties?.ContainsKey(OwnerProperty) is true;
+
+    /// <summary>Replaces those of Orleans' defaults with which a job could be lost in an outage.</summary>
+    public static void SetDefaults(Orleans.Hosting.DurableJobsOptions jobs, TimeProvider time)
+    {
+        jobs.ShardCheckInterval = TimeSpan.FromSeconds(30);
+
+        // A job can be cancelled only while its shard has an owner. A shard far ahead then outlives many owners.
+        jobs.ShardLoadLookaheadPeriod = TimeSpan.FromDays(36_500);
+        jobs.MaxAdoptedCount = 100;
+
+        // Shards far ahead would use up a new silo's budget of claims, and make due ones wait.
+        jobs.ShardClaimRampUpDuration = TimeSpan.Zero;
+
+        var otherwise = jobs.ShouldRetry;
+        jobs.ShouldRetry = (job, exception) =>
+            otherwise(job, exception) ?? (IsPassing(exception) ? time.GetUtcNow() + LongestJobPause : null);
+    }
+
+    /// <summary>This silo begins to create a shard.</summary>
+    public void OnCreating(string id) => _unopened[id] = time.GetTimestamp();
+
+    /// <summary>This silo has read a journal.</summary>
+    public void OnRead(string id) => _unopened.TryRemove(id, out _);
+
+    /// <summary>Whether listings on this silo omit a journal for now.</summary>
+    public bool IsHidden(string id) =>
+        _unopened.TryGetValue(id, out var since)
+        && (time.GetElapsedTime(since) < CreationLimit || !_unopened.TryRemove(id, out _));
+
+    /// <summary>Repeats a request through an outage, until the token is cancelled or the host stops.</summary>
+    public async Task<T> RepeatAsync<T>(Func<Task<T>> request, CancellationToken cancellationToken)
+    {
+        var stopping = services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
+        while (true)
+        {
+            try
+            {
+                return await request();
+            }
+            catch (Exception exception) when (IsOutage(exception) && !stopping.IsCancellationRequested)
+            {
+                await Task.Delay(WritePause, time, cancellationToken);
+            }
+        }
+    }
+
+    /// <summary>Removes the membership version from a shard's head if it is that of another cluster.</summary>
+    public async ValueTask HideForeignVersionAsync(JournalHead head, CancellationToken cancellationToken)
+    {
+        var property = head.Properties.FirstOrDefault(static one => one.Name == VersionProperty);
+        var membership = services.GetRequiredService<IClusterMembershipService>();
+        if (
+            !long.TryParse(property?.Value, CultureInfo.InvariantCulture, out var version)
+            || version <= membership.CurrentSnapshot.Version.Value
+        )
+        {
+            return;
+        }
+
+        // The owner may be a silo that has just joined. Without the version, Orleans would take it for dead.
+        await membership.Refresh(default, cancellationToken);
+        if (version > membership.CurrentSnapshot.Version.Value)
+        {
+            head.Properties.Remove(property);
+        }
+    }
+
+    // Attempts during an outage count, so its aftermath would meet a job that has none left.
+    private static bool IsPassing(Exception? exception) =>
+        IsOutage(exception)
+        || exception is SiloUnavailableException or OrleansMessageRejectionException or InconsistentStateException
+        || (exception is not null && IsPassing(exception.InnerException));
+
+    private static bool IsOutage(Exception? exception) =>
+        exception is RaftUnavailableException or RaftBusyException or OutcomeUnknownException
+        || (exception is not null && IsOutage(exception.InnerException));
+}

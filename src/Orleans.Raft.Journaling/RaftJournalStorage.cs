@@ -1,0 +1,100 @@
+using System.Runtime.CompilerServices;
+using Orleans.Journaling;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Journaling;
+
+/// <summary>One named storage of journals: hands out handles, and lists the journals.</summary>
+internal sealed class RaftJournalStorage(
+    string name,
+    RowFamily rows,
+    string formatKey,
+    TimeProvider time,
+    IServiceProvider services
+) : IJournalStorageProvider, IJournalStorageCatalog, IJournalList
+{
+    /// <inheritdoc/>
+    public string Name => name;
+
+    public RowFamily Rows => rows;
+
+    /// <summary>The format in which Orleans writes journals on this silo.</summary>
+    public string FormatKey => formatKey;
+
+    public TimeProvider Time => time;
+
+    public DoubtfulWrites Doubts { get; } = new();
+
+    public JobShards Jobs { get; } = new(services, time);
+
+    /// <inheritdoc/>
+    public IJournalStorage CreateStorage(JournalId journalId) =>
+        journalId.IsDefault
+            ? throw new ArgumentException("The journal id must not be the default value.", nameof(journalId))
+            : new RaftJournal(this, journalId.Value);
+
+    /// <inheritdoc/>
+    public async IAsyncEnumerable<JournalCatalogEntry> ListAsync(
+        JournalCatalogListOptions? options = null,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
+    {
+        var (prefix, first, last) = (options?.Prefix.Value, options?.MinId.Value, options?.MaxId.Value);
+        var withMetadata = options is { IncludeMetadata: true };
+        cancellationToken.ThrowIfCancellationRequested();
+        await rows.RequireOpenAsync(cancellationToken);
+        await foreach (var (id, head) in HeadsAsync(prefix, first, last, cancellationToken))
+        {
+            if (!Jobs.IsHidden(id))
+            {
+                var metadata = withMetadata ? await DescribeAsync(id, head, cancellationToken) : null;
+                yield return new(new JournalId(id), metadata);
+            }
+        }
+    }
+
+    /// <summary>A journal's metadata, as Orleans is to see it.</summary>
+    public async ValueTask<IJournalMetadata> DescribeAsync(
+        string id,
+        JournalHead head,
+        CancellationToken cancellationToken
+    )
+    {
+        if (JobShards.Contains(id))
+        {
+            await Jobs.HideForeignVersionAsync(head, cancellationToken);
+        }
+
+        return JournalProperties.ToMetadata(head);
+    }
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<JournalSummary> SummarizeAsync(
+        string? prefix,
+        string? first,
+        CancellationToken cancellationToken
+    ) =>
+        HeadsAsync(prefix, first, null, cancellationToken)
+            .Select(static found => new JournalSummary(
+                found.Id,
+                (long)found.Head.Extent.Bytes,
+                (long)found.Head.Extent.Appends,
+                found.Head.FormatKey,
+                JournalProperties.ToMetadata(found.Head).Properties
+            ));
+
+    private IAsyncEnumerable<(string Id, JournalHead Head)> HeadsAsync(
+        string? prefix,
+        string? first,
+        string? last,
+        CancellationToken cancellationToken
+    ) =>
+        rows.ListAsync(JournalKeys.HeadsOf(prefix, first, last), cancellationToken)
+            .Select(static row => (Id: JournalKeys.IdOf(row.Key.Span), row.Value))
+            .Where(row =>
+                row.Id.StartsWith(prefix ?? "", StringComparison.Ordinal)
+                && string.CompareOrdinal(row.Id, first) >= 0
+                && (last is null || string.CompareOrdinal(row.Id, last) <= 0)
+            )
+            .Select(static row => (row.Id, JournalHead.Parser.ParseFrom(row.Value.Span)));
+}

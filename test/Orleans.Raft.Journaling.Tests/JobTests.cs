@@ -1,0 +1,130 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.DurableJobs;
+using Orleans.Hosting;
+using Orleans.Journaling;
+using Orleans.Journaling.Json;
+using Orleans.Raft.Cluster;
+using Xunit;
+
+namespace Orleans.Raft.Journaling.Tests;
+
+/// <summary>Jobs whose silo or cluster is gone, or whose grain can't reach its state.</summary>
+public sealed class JobTests
+{
+    private static readonly CancellationToken None = CancellationToken.None;
+
+    [Fact]
+    public async Task A_job_far_ahead_from_a_cluster_with_a_longer_history_is_adopted_and_can_be_cancelled()
+    {
+        using var folder = new Folder();
+        var sink = new RaftBackupDirectory(folder.Path);
+        var (source, target) = (NewSilo(), NewSilo());
+        await Task.WhenAll(source.InitializeAsync(), target.InitializeAsync());
+        try
+        {
+            var request = new ScheduleJobRequest
+            {
+                Target = GrainId.Create("ledger", "a"),
+                JobName = "1",
+                DueTime = TimeProvider.System.GetUtcNow().AddDays(400),
+            };
+            var job = await JobsOf(source).ScheduleJobAsync(request, None);
+            var shard = await source.Services.GetRequiredService<IJournalStorageCatalog>().ListAsync().SingleAsync();
+            Assert.True(JobShards.Contains(shard.Id.Value));
+            await source
+                .Open(shard.Id.Value)
+                .UpdateMetadataAsync(new Dictionary<string, string> { ["DurableJobsMembershipVersion"] = "1000" });
+            await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
+            await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
+
+            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+            while (!await JobsOf(target).CancelAsync(job, limit.Token))
+            {
+                await timer.WaitForNextTickAsync(limit.Token);
+            }
+
+            Assert.False(await JobsOf(target).CancelAsync(job, None));
+        }
+        finally
+        {
+            await Task.WhenAll(source.DisposeAsync(), target.DisposeAsync());
+        }
+    }
+
+    [Fact]
+    public async Task Jobs_that_were_scheduled_before_a_split_can_be_cancelled_after_it_and_new_ones_run()
+    {
+        var silo = NewSilo();
+        await silo.InitializeAsync();
+        try
+        {
+            // A shard for each day, so that both groups get some.
+            var now = TimeProvider.System.GetUtcNow();
+            var jobs = await Task.WhenAll(Enumerable.Range(1, 20).Select(day => ScheduleAsync(now.AddDays(day))));
+            var grains = silo.Services.GetRequiredService<IGrainFactory>();
+            var management = grains.GetGrain<IRaftManagementGrain>(0);
+            await management.SplitGroupAsync(FamilySettings.Journals, 0);
+            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+            while ((await management.GetEventsAsync()).Count(static step => step.Kind is RaftPlanStepKind.Split) < 2)
+            {
+                await timer.WaitForNextTickAsync(limit.Token);
+            }
+
+            Assert.Equal(20, await silo.Services.GetRequiredService<IJournalStorageCatalog>().ListAsync().CountAsync());
+            await Assert.AllAsync(jobs, async job => Assert.True(await JobsOf(silo).CancelAsync(job, None)));
+            await ScheduleAsync(TimeProvider.System.GetUtcNow());
+            while (await grains.GetGrain<ILedgerGrain>("a").DescribeAsync() != "1;1;1")
+            {
+                await timer.WaitForNextTickAsync(limit.Token);
+            }
+        }
+        finally
+        {
+            await silo.DisposeAsync();
+        }
+
+        Task<DurableJob> ScheduleAsync(DateTimeOffset due) =>
+            JobsOf(silo)
+                .ScheduleJobAsync(
+                    new ScheduleJobRequest
+                    {
+                        Target = GrainId.Create("ledger", "a"),
+                        JobName = "1",
+                        DueTime = due,
+                    },
+                    None
+                );
+    }
+
+    [Fact]
+    public void A_job_is_never_given_up_because_of_an_outage()
+    {
+        var options = new DurableJobsOptions();
+        JobShards.SetDefaults(options, TimeProvider.System);
+        var outage = new InvalidOperationException("no activation", new RaftUnavailableException("no majority"));
+        Assert.NotNull(options.ShouldRetry(new Attempt(50), outage));
+        Assert.NotNull(options.ShouldRetry(new Attempt(1), new FormatException()));
+        Assert.Null(options.ShouldRetry(new Attempt(5), new FormatException()));
+    }
+
+    private static JournalSilo NewSilo() =>
+        new()
+        {
+            Groups = 1,
+            More = static silo =>
+                silo.UseJsonJournalFormat(LedgerJson.Default)
+                    .UseRaftDurableJobs(static jobs => jobs.ShardCheckInterval = TimeSpan.FromMilliseconds(200)),
+        };
+
+    private static ILocalDurableJobManager JobsOf(JournalSilo silo) =>
+        silo.Services.GetRequiredService<ILocalDurableJobManager>();
+
+    private sealed record Attempt(int DequeueCount) : IJobRunContext
+    {
+        public DurableJob Job => throw new NotSupportedException();
+
+        public string RunId => "run";
+    }
+}

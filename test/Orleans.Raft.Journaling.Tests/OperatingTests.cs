@@ -1,0 +1,174 @@
+using System.Text.Json.Nodes;
+using ClusteringSilo;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.DurableJobs;
+using Orleans.Hosting;
+using Orleans.Journaling;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Rows;
+using Xunit;
+using static Orleans.Raft.Journaling.Tests.JournalSilo;
+
+namespace Orleans.Raft.Journaling.Tests;
+
+/// <summary>Journals in backups, in the tool, in the health checks and in the sample.</summary>
+public sealed class OperatingTests : IAsyncLifetime
+{
+    private static readonly CancellationToken None = CancellationToken.None;
+
+    private readonly List<JournalSilo> _silos = [];
+
+    [Fact]
+    public async Task A_backup_brings_journals_and_their_properties_into_a_cluster_with_other_groups()
+    {
+        using var folder = new Folder();
+        var (sink, large) = (new RaftBackupDirectory(folder.Path), new string('x', 3 * JournalParts.MaxBytes));
+        var (source, target) = (await StartAsync(groups: 4), await StartAsync(groups: 3));
+        for (var number = 0; number < 20; number++)
+        {
+            var journal = source.Open($"j{number}");
+            await journal.CreateIfNotExistsAsync(new Dictionary<string, string> { ["n"] = $"{number}" });
+            await journal.ReplaceAsync(Bytes(number == 0 ? large : "a"), None);
+            await journal.AppendAsync(Bytes($"{number}"), None);
+        }
+
+        await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
+        var backups = target.Services.GetRequiredService<IRaftBackups>();
+        await backups.RestoreAsync("b", sink);
+        for (var number = 0; number < 20; number++)
+        {
+            var journal = target.Open($"j{number}");
+            Assert.Equal($"{number}", (await ReadAsync(journal)).Metadata!.Properties["n"]);
+            await journal.AppendAsync(Bytes("!"), None);
+            Assert.Equal($"{(number == 0 ? large : "a")}{number}!", await target.TextOfAsync($"j{number}"));
+        }
+
+        var error = await Assert.ThrowsAsync<RaftException>(() => backups.RestoreAsync("b", sink));
+        Assert.Contains("empty cluster", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Journals_keep_their_content_their_writers_and_their_place_in_listings_while_groups_split()
+    {
+        var (silo, large) = (await StartAsync(groups: 1), new string('x', 3 * JournalParts.MaxBytes));
+        var ids = Enumerable.Range(0, 30).Select(static number => $"j{number:d2}").ToArray();
+        var journals = Array.ConvertAll(ids, silo.Open);
+        await Task.WhenAll(journals.Select(journal => journal.ReplaceAsync(Bytes(large), None).AsTask()));
+        var management = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
+        var (list, appended) = (silo.Services.GetRequiredService<IJournalList>(), "");
+        Assert.Equal(1, await management.SplitGroupAsync(FamilySettings.Journals, 0));
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        while ((await management.GetEventsAsync()).Count(static step => step.Kind is RaftPlanStepKind.Split) < 2)
+        {
+            await Task.WhenAll(journals.Select(journal => journal.AppendAsync(Bytes("a"), limit.Token).AsTask()));
+            appended += "a";
+            Assert.Equal(ids, await list.SummarizeAsync(null, null, None).Select(static one => one.Id).ToArrayAsync());
+        }
+
+        foreach (var (id, journal) in ids.Zip(journals))
+        {
+            await journal.AppendAsync(Bytes("!"), None);
+            Assert.Equal($"{large}{appended}!", await silo.TextOfAsync(id));
+        }
+
+        using var folder = new Folder();
+        var (sink, target) = (new RaftBackupDirectory(folder.Path), await StartAsync(groups: 3));
+        await silo.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
+        await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
+        Assert.All(await Task.WhenAll(ids.Select(target.TextOfAsync)), text =>
+            Assert.Equal($"{large}{appended}!", text)
+        );
+    }
+
+    [Fact]
+    public async Task The_tool_lists_the_journals_of_each_storage()
+    {
+        var url = $"http://127.0.0.1:{LoopbackPorts.Take(1)[0]}/admin";
+        var silo = await StartAsync(2, orleans =>
+            orleans.AddRaftJournalStorage("other", other => other.Groups = 1).AddRaftAdmin(admin => admin.Url = url)
+        );
+        await Task.WhenAll(
+            Enumerable.Range(0, 1200).Select(n => silo.Open($"j/{n:d4}").AppendAsync(Bytes("abc"), None).AsTask())
+        );
+        var other = silo.Services.GetRequiredKeyedService<IJournalStorageProvider>("other");
+        await other.CreateStorage(new JournalId("\u001b[2Jelse")).CreateIfNotExistsAsync();
+
+        var json = JsonNode.Parse(
+            await Child.RunAsync("Tool", "journal", "list", "--limit", "0", "--json", "--url", url)
+        );
+        Assert.Equal(
+            Enumerable.Range(0, 1200).Select(static n => $"j/{n:d4} 3 json"),
+            json!["journals"]!.AsArray().Select(static one => $"{one!["id"]} {one["bytes"]} {one["format"]}")
+        );
+        var text = await Child.RunAsync("Tool", "journal", "list", "--storage", "other", "--url", url);
+        Assert.Contains("[2Jelse", text, StringComparison.Ordinal);
+        Assert.DoesNotContain('\u001b', text);
+    }
+
+    [Fact]
+    public async Task The_health_check_reports_jobs_that_Orleans_has_given_up()
+    {
+        var silo = await StartAsync(1, orleans =>
+            orleans.UseRaftDurableJobs().Services.AddHealthChecks().AddRaftDurableJobs()
+        );
+        var services = silo.Services;
+        Assert.Equal(
+            30,
+            services.GetRequiredService<IOptions<DurableJobsOptions>>().Value.ShardCheckInterval.TotalSeconds
+        );
+        var request = new ScheduleJobRequest
+        {
+            Target = GrainId.Create("ledger", "a"),
+            JobName = "1",
+            DueTime = TimeProvider.System.GetUtcNow().AddDays(1),
+        };
+        await services.GetRequiredService<ILocalDurableJobManager>().ScheduleJobAsync(request, None);
+        Assert.Equal(HealthStatus.Healthy, await CheckAsync());
+
+        var entry = await services.GetRequiredService<IJournalStorageCatalog>().ListAsync().SingleAsync();
+        await silo.Open(entry.Id.Value)
+            .UpdateMetadataAsync(new Dictionary<string, string> { ["DurableJobsPoisoned"] = "True" });
+        Assert.Equal(HealthStatus.Degraded, await CheckAsync());
+
+        async Task<HealthStatus> CheckAsync() =>
+            (
+                await services.GetRequiredService<HealthCheckService>().CheckHealthAsync(one => one.Name == "raft-jobs")
+            ).Status;
+    }
+
+    [Fact]
+    public async Task An_option_out_of_range_fails_the_start_and_is_named()
+    {
+        var error = await Assert.ThrowsAsync<OrleansConfigurationException>(
+            new JournalSilo { Groups = 0 }.InitializeAsync
+        );
+        Assert.Contains($"{nameof(RaftJournalOptions)}: Groups is 0", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Suite", "Slow")]
+    public async Task The_sample_finishes_the_order_that_its_last_run_left()
+    {
+        using var folder = new Folder();
+        var port = $"{LoopbackPorts.TakeAt([0, 1, 2, 100, 101, 102, 200, 201, 202])}";
+        var first = await Child.RunAsync("Sample", folder.Path, port);
+        Assert.Contains("At the end: 1 is ready, 2 is baking.", first, StringComparison.Ordinal);
+        var second = await Child.RunAsync("Sample", folder.Path, port);
+        Assert.Contains("At the end: 1 is ready, 2 is ready, 3 is ready, 4 is", second, StringComparison.Ordinal);
+    }
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public Task DisposeAsync() => Task.WhenAll(_silos.Select(static silo => silo.DisposeAsync()));
+
+    private async Task<JournalSilo> StartAsync(int groups, Action<ISiloBuilder>? more = null)
+    {
+        var silo = new JournalSilo { Groups = groups, More = more };
+        await silo.InitializeAsync();
+        _silos.Add(silo);
+        return silo;
+    }
+}
