@@ -1,0 +1,237 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Tests.Splits;
+using Orleans.Runtime;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Outbox;
+
+/// <summary>Pending events through splits, recoveries and restores, and the calls of a reentrant grain.</summary>
+public sealed class OutboxMoveTests
+{
+    private readonly ModelQueues _queues = new();
+
+    [Fact]
+    public void Streams_equal_states_whatever_overlaps_or_gets_lost_while_groups_split()
+    {
+        for (var seed = 1; seed <= 60; seed++)
+        {
+            var error = Record.Exception(() => RunSplits(seed));
+            Assert.True(error is null, $"Seed {seed}: {error}");
+        }
+    }
+
+    [Fact]
+    public void Both_groups_of_a_split_count_their_own_events_and_relay_them_in_any_order()
+    {
+        var model = new SplitModel(SplitModel.States, 1, seed: 1);
+        using var silo = NewSilo(model, _queues);
+        var grains = Enumerable.Range(0, 16).Select(key => new ModelGrain(silo, key)).ToArray();
+        model.Order.Run(async () =>
+        {
+            await WriteAsync(grains, 1);
+            await model.DriveAsync(model.Plan(0));
+            await WriteAsync(grains, 2);
+            var heads = (await ModelQueues.LanesOfAsync(model[0])).Concat(await ModelQueues.LanesOfAsync(model[1]));
+            Assert.Equal(32, heads.Sum(static one => one.Head.Events));
+            await _queues.CarryAsync(model[1], model[0]);
+            Assert.True(await _queues.CarryAsync(model[1], model[0]));
+        });
+        Assert.All(grains, grain => Assert.Equal([1, 2], _queues.EventsOf<int>(grain.Stream)));
+    }
+
+    [Fact]
+    public void After_a_recovery_a_relayed_event_is_not_repeated_and_a_new_one_is_not_taken_for_a_lost_one()
+    {
+        var (before, after) = (
+            new SplitModel(SplitModel.States, 1, seed: 1),
+            new SplitModel(SplitModel.States, 1, seed: 1)
+        );
+        using var first = NewSilo(before, _queues);
+        using var second = NewSilo(after, _queues);
+        var (old, recovered) = (new ModelGrain(first, 0), new ModelGrain(second, 0));
+        before.Order.Run(async () =>
+        {
+            await old.AddAndWriteAsync(1);
+            await old.AddAndWriteAsync(2);
+            await _queues.CarryAsync(before[0]);
+        });
+
+        // The survivor has only the first write. The former leader's command to remove both events arrives late.
+        after[0].Apply(before[0].Log[0]);
+        after[0].Term++;
+        after.Order.Run(async () =>
+        {
+            await recovered.ReadAsync();
+            await recovered.AddAndWriteAsync(3);
+            await _queues.TryRelayAsync(_queues.Sent[0].Queue, _queues.Sent[0].Content, default);
+            after[0].Apply(before[0].Log[^1]);
+            await _queues.CarryAsync(after[0]);
+        });
+        Assert.Equal([1, 2, 3], _queues.EventsOf<int>(old.Stream));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void Events_that_are_restored_into_other_groups_in_any_order_enter_their_streams_once(int groups)
+    {
+        var (before, after) = (
+            new SplitModel(SplitModel.States, 2, seed: 1),
+            new SplitModel(SplitModel.States, groups, seed: 1)
+        );
+        using var first = NewSilo(before, _queues);
+        using var second = NewSilo(after, _queues);
+        var grains = Enumerable.Range(0, 16).Select(key => new ModelGrain(first, key)).ToArray();
+        before.Order.Run(async () =>
+        {
+            await WriteAsync(grains, 1);
+            await WriteAsync(grains, 2);
+
+            // The queues take some of the events, and the outboxes keep all.
+            _queues.MaxBytes = 300;
+            await _queues.CarryAsync(before[0], before[1]);
+        });
+        Assert.InRange(grains.Sum(grain => _queues.EventsOf<int>(grain.Stream).Length), 1, 31);
+        _queues.MaxBytes = long.MaxValue;
+        after.Order.Run(async () =>
+        {
+            var owners = new SlotOwners(
+                await GroupFamily.FindAsync(second.GetRequiredService<IRaftGroupFactory>(), SplitModel.States, default)
+            );
+            var rows = before[0].Rows.Concat(before[1].Rows).Where(static row => OutboxKeys.IsEvent(row.Key)).Reverse();
+            foreach (var row in rows.Concat(rows))
+            {
+                var record = new RaftStateRecord(
+                    GrainId.Create(GrainType.Create("any"), new IdSpan(row.Key)),
+                    "any",
+                    row.Value
+                );
+                await OutboxBackup.RestoreAsync(owners, record, default);
+            }
+
+            await WriteAsync([.. grains.Select((_, key) => new ModelGrain(second, key))], 3);
+            await _queues.CarryAsync([.. owners.Family.Groups]);
+            Assert.True(await _queues.CarryAsync([.. owners.Family.Groups]));
+        });
+        Assert.All(grains, grain => Assert.Equal([1, 2, 3], _queues.EventsOf<int>(grain.Stream)));
+    }
+
+    [Fact]
+    public void An_event_that_is_added_during_a_write_goes_with_the_next_one_and_during_a_read_fails_it()
+    {
+        var model = new SplitModel(SplitModel.States, 1, seed: 1);
+        using var silo = NewSilo(model, _queues);
+        var grain = new ModelGrain(silo, 0);
+        model.Order.Run(async () =>
+        {
+            var writing = grain.AddAndWriteAsync(1);
+            grain.Add(2);
+            await writing;
+            await _queues.CarryAsync(model[0]);
+            Assert.Equal([1], _queues.EventsOf<int>(grain.Stream));
+            await grain.WriteAsync();
+
+            var reading = grain.ReadAsync();
+            grain.Add(3);
+            await reading;
+            await Assert.ThrowsAsync<RaftException>(grain.WriteAsync);
+            await grain.AddAndWriteAsync(4);
+            await _queues.CarryAsync(model[0]);
+        });
+        Assert.Equal([1, 2, 4], grain.Numbers);
+        Assert.Equal([1, 2, 4], _queues.EventsOf<int>(grain.Stream));
+    }
+
+    private static ServiceProvider NewSilo(SplitModel model, ModelQueues queues, string? feed = null) =>
+        model.NewSilo(options => options.ChangeFeedProvider = feed, ModelGrain.Services(queues));
+
+    private static async Task WriteAsync(ModelGrain[] grains, int number)
+    {
+        foreach (var grain in grains)
+        {
+            await grain.AddAndWriteAsync(number);
+        }
+    }
+
+    private static void RunSplits(int seed)
+    {
+        var model = new SplitModel(SplitModel.States, 1, seed) { LosesOneIn = 8 };
+        var (queues, isOver) = (new ModelQueues { Order = model.Order }, false);
+        using var silo = NewSilo(model, queues, ModelQueues.Name);
+        ModelGrain[] grains = [];
+        model.Order.Run(async () =>
+        {
+            var writers = Task.WhenAll(
+                Enumerable.Range(0, 6).Select(key => WriteUntilAsync(model, silo, key, () => isOver))
+            );
+            var relays = Task.WhenAll(RelayAsync(), RelayAsync());
+            await model.Order.YieldAsync(20);
+            await model.DriveAsync(model.Plan(0));
+            await Task.WhenAll(model.DriveAsync(model.Plan(0)), model.DriveAsync(model.Plan(1)));
+            isOver = true;
+            grains = await writers;
+            await relays;
+            (model.LosesOneIn, queues.Order) = (0, null);
+            while (!await queues.CarryAsync(model[3], model[2], model[1], model[0])) { }
+        });
+
+        // Whatever a relay has ever sent may arrive once more.
+        queues.Sent.ForEach(sent => queues.Apply(sent.Queue, sent.Content));
+        var changes = queues.EventsOf<RaftStateChange>(RaftStateChange.StreamOf(grains[0].Id.Type));
+        Assert.Distinct(changes.Select(static change => change.ETag));
+        foreach (var grain in grains)
+        {
+            Assert.Equal(grain.Numbers, queues.EventsOf<int>(grain.Stream));
+            var states = changes
+                .Where(change => change.GrainId == grain.Id)
+                .Select(static change => change.GetState<List<int>>()!)
+                .ToArray();
+            Assert.Equal(
+                states.Select(static state => state.Count).Distinct().Order(),
+                states.Select(static state => state.Count)
+            );
+            Assert.Equal(grain.Numbers, states[^1]);
+        }
+
+        async Task RelayAsync()
+        {
+            while (!isOver)
+            {
+                var group = model[model.Order.Random.Next(model.Family.Count)];
+                group.Term += model.Order.Random.Next(10) == 0 ? 1 : 0;
+                var error = await Record.ExceptionAsync(() => queues.CarryAsync(group));
+                Assert.True(error is null or OutcomeUnknownException, $"{error}");
+                await model.Order.YieldAsync(model.Order.Random.Next(30));
+            }
+        }
+    }
+
+    // After a failure it writes on, reads, or is activated again. It ends with a write that is done.
+    private static async Task<ModelGrain> WriteUntilAsync(
+        SplitModel model,
+        ServiceProvider silo,
+        int key,
+        Func<bool> isOver
+    )
+    {
+        var grain = new ModelGrain(silo, key);
+        for (var number = 0; ; number++)
+        {
+            await model.Order.YieldAsync(model.Order.Random.Next(60));
+            var error = await Record.ExceptionAsync(() => grain.AddAndWriteAsync(number));
+            Assert.True(error is null or OutcomeUnknownException, $"{error}");
+            if (error is null && isOver())
+            {
+                return grain;
+            }
+
+            for (var choice = error is null ? 0 : model.Order.Random.Next(3); choice > 0; )
+            {
+                grain = choice == 1 ? grain : new ModelGrain(silo, key);
+                choice = await Record.ExceptionAsync(grain.ReadAsync) is OutcomeUnknownException ? 2 : 0;
+            }
+        }
+    }
+}
