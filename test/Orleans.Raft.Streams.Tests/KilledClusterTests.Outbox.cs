@@ -1,0 +1,166 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Orleans.Streams;
+using Xunit;
+using static Orleans.Raft.Streams.Tests.StreamSilo;
+
+namespace Orleans.Raft.Streams.Tests;
+
+/// <content>A history of states, events and changes.</content>
+public sealed partial class KilledClusterTests
+{
+    [Fact]
+    public async Task Streams_and_the_change_feed_equal_the_states_through_splits_kills_and_a_migration()
+    {
+        _moreSettings =
+        [
+            "Orleans:GrainStorage:raft:ProviderType=Raft",
+            "Orleans:GrainStorage:raft:Groups=2",
+            "Orleans:GrainStorage:raft:ChangeFeedProvider=events",
+            "Orleans:GrainStorage:PubSubStore:ProviderType=Raft",
+            "Orleans:GrainStorage:PubSubStore:Groups=1",
+        ];
+        await StartAsync(0, 1, 2);
+        using var client = await ConnectAsync();
+        var grains = client.Services.GetRequiredService<IGrainFactory>();
+        await MigrateWithAnEventAsync(client);
+        Writer[] writers =
+        [
+            .. Enumerable.Range(0, 6).Select(n => new Writer(grains.GetGrain<IPlainListGrain>($"plain{n}"))),
+            .. Enumerable.Range(0, 2).Select(n => new Writer(grains.GetGrain<IReentrantListGrain>($"shared{n}"))),
+        ];
+        using var ending = new CancellationTokenSource();
+        var writing = Task.WhenAll(writers.Concat(writers[6..]).Select(writer => writer.RunAsync(ending.Token)));
+        try
+        {
+            await SplitAndKillAsync(grains.GetGrain<IRaftManagementGrain>(0), writers);
+        }
+        finally
+        {
+            await ending.CancelAsync();
+            await writing;
+        }
+
+        await Task.WhenAll(writers.Select(writer => writer.CheckAsync(client)));
+        output.WriteLine(
+            $"{writers.Sum(static one => one.Done.Count)} writes were done, and {writers.Sum(static one => one.Failed)} calls failed."
+        );
+        await client.StopAsync();
+    }
+
+    private static async Task MigrateWithAnEventAsync(IHost client)
+    {
+        var grains = client.Services.GetRequiredService<IGrainFactory>();
+        var grain = grains.GetGrain<IPlainListGrain>("migrant");
+        await grain.StageAsync("before", Events);
+        var (home, silos) = (await grain.MigrateAsync(null), new Dictionary<SiloAddress, SiloStatus>());
+        await Wait.UntilAsync(
+            async () => (silos = await grains.GetGrain<IManagementGrain>(0).GetHosts(onlyActive: true)).Count == 3,
+            () => "Not all silos are active."
+        );
+        var other = silos.Keys.First(silo => silo.ToParsableString() != home);
+        await grain.MigrateAsync(other);
+        await Wait.UntilAsync(async () => await grain.MigrateAsync(null) != home, () => "The grain stays.");
+        await grain.AppendAsync("after");
+        var events = await new Replay<string>().UntilAsync(StreamOf(client.Services, "migrant"), static one =>
+            one == "after"
+        );
+        Assert.Equal(await grain.GetAsync(), events);
+        Assert.Equal(["before", "after"], events);
+    }
+
+    private async Task SplitAndKillAsync(IRaftManagementGrain management, Writer[] writers)
+    {
+        await GoOnAsync("the start");
+        Assert.Equal(2, await management.SplitGroupAsync("raft", 0));
+        _silos[0].Kill();
+        await StartAsync(0);
+        await GoOnAsync("the kill of one");
+        Array.ForEach(_silos, static silo => silo.Kill());
+        await StartAsync(0, 1, 2);
+        await GoOnAsync("the kill of all");
+        await Wait.UntilAsync(
+            async () =>
+                (await management.GetPlanAsync()).UnderWay.All(static step => step.Kind is not RaftPlanStepKind.Split),
+            () => "The split does not end."
+        );
+        await GoOnAsync("the split");
+
+        async Task GoOnAsync(string after)
+        {
+            var before = Array.ConvertAll(writers, static writer => writer.Done.Count);
+            await Wait.UntilAsync(
+                () => writers.Zip(before).All(static one => one.First.Done.Count >= one.Second + 10),
+                () => $"Writing does not go on after {after}."
+            );
+            output.WriteLine($"{TimeProvider.System.GetUtcNow():T}: writing goes on after {after}.");
+        }
+    }
+
+    /// <summary>Appends unique items to one grain's list.</summary>
+    private sealed class Writer(IListGrain grain)
+    {
+        private int _next;
+
+        public ConcurrentQueue<string> Done { get; } = new();
+
+        public int Failed => _next - Done.Count;
+
+        public async Task RunAsync(CancellationToken ending)
+        {
+            using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+            while (!ending.IsCancellationRequested && await pace.WaitForNextTickAsync(CancellationToken.None))
+            {
+                await TryAppendAsync();
+            }
+        }
+
+        public async Task CheckAsync(IHost client)
+        {
+            await Wait.UntilAsync(TryAppendAsync, () => $"{grain} takes no last item.");
+            var (state, last, id) = (await grain.GetAsync(), Done.Last(), grain.GetGrainId());
+            state = state[..(state.IndexOf(last) + 1)];
+            Assert.Empty(Done.Except(state));
+            var events = await new Replay<string>().UntilAsync(
+                StreamOf(client.Services, grain.GetPrimaryKeyString()),
+                one => one == last
+            );
+            Assert.Equal(state, events.Take(state.Count));
+
+            var feed = client
+                .Services.GetRequiredService<IClusterClient>()
+                .GetStreamProvider(Events)
+                .GetStream<RaftStateChange>(RaftStateChange.StreamOf(id.Type));
+            var changes = await new Replay<RaftStateChange>().UntilAsync(feed, one =>
+                one.GrainId == id && one.GetState<List<string>>()!.Contains(last)
+            );
+            var states = changes
+                .Where(one => one.GrainId == id)
+                .Select(static one => one.GetState<List<string>>()!)
+                .ToArray();
+            Assert.Distinct(changes.Select(static one => (one.GrainId, one.ETag)));
+            Assert.All(states.Zip(states.Skip(1)), static pair =>
+                Assert.Equal(pair.First, pair.Second.Take(pair.First.Count))
+            );
+            if (grain is IPlainListGrain)
+            {
+                Assert.Empty(Done.Except(states.Select(static one => one[^1])));
+            }
+        }
+
+        private async Task<bool> TryAppendAsync()
+        {
+            // A call that a killed silo has taken along would otherwise hold up the test until its timeout.
+            var item = $"{Interlocked.Increment(ref _next)}";
+            var error = await Record.ExceptionAsync(() => grain.AppendAsync(item).WaitAsync(TimeSpan.FromSeconds(3)));
+            Assert.True(error is null or OrleansException or TimeoutException, $"{error}");
+            if (error is null)
+            {
+                Done.Enqueue(item);
+            }
+
+            return error is null;
+        }
+    }
+}
