@@ -124,7 +124,8 @@ async Task RepeatAsync(Func<Task> action)
             await action();
             return;
         }
-        catch (Exception exception) when (exception is OrleansException or TimeoutException && attempt < 20)
+        catch (Exception exception)
+            when (exception is OrleansException or TimeoutException or OperationCanceledException && attempt < 20)
         {
             await Task.Delay(TimeSpan.FromMilliseconds(100 * attempt));
         }

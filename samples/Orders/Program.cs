@@ -94,6 +94,7 @@ static async Task<T> RetryAsync<T>(Func<Task<T>> call)
                 && exception
                     is OrleansException
                         or TimeoutException
+                        or OperationCanceledException
                         or RaftException
                         or OutcomeUnknownException
                         or InconsistentStateException

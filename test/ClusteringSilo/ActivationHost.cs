@@ -101,7 +101,8 @@ internal static class ActivationHost
                 await grains.GetGrain<INotedGrain>(random.Next(Grains)).Call();
                 Interlocked.Increment(ref _called);
             }
-            catch (Exception failure) when (failure is OrleansException or TimeoutException or IOException)
+            catch (Exception failure)
+                when (failure is OrleansException or TimeoutException or IOException or OperationCanceledException)
             {
                 Interlocked.Increment(ref _failed);
                 Volatile.Write(ref _last, failure.Message.ReplaceLineEndings(" "));

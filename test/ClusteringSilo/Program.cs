@@ -53,7 +53,8 @@ internal static class Program
             {
                 Print($"answer {await grains.GetGrain<IPlaceGrain>(line["call ".Length..]).Where()}");
             }
-            catch (Exception failure) when (failure is OrleansException or TimeoutException)
+            catch (Exception failure)
+                when (failure is OrleansException or TimeoutException or OperationCanceledException)
             {
                 Print($"answer failed {failure.Message.ReplaceLineEndings(" ")}");
             }

@@ -107,6 +107,10 @@ public sealed class JobTests
         Assert.NotNull(options.ShouldRetry(new Attempt(50), outage));
         Assert.NotNull(options.ShouldRetry(new Attempt(1), new FormatException()));
         Assert.Null(options.ShouldRetry(new Attempt(5), new FormatException()));
+
+        var unplaced = new OperationCanceledException("Message expired before placement could complete for grain a.");
+        Assert.NotNull(options.ShouldRetry(new Attempt(50), unplaced));
+        Assert.Null(options.ShouldRetry(new Attempt(5), new OperationCanceledException()));
     }
 
     private static JournalSilo NewSilo() =>

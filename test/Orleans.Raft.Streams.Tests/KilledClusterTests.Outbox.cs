@@ -53,6 +53,7 @@ public sealed partial class KilledClusterTests
     {
         var grains = client.Services.GetRequiredService<IGrainFactory>();
         var grain = grains.GetGrain<IPlainListGrain>("migrant");
+        await RetryAsync(grain.GetAsync);
         await grain.StageAsync("before", Events);
         var (home, silos) = (await grain.MigrateAsync(null), new Dictionary<SiloAddress, SiloStatus>());
         await Wait.UntilAsync(
@@ -80,10 +81,10 @@ public sealed partial class KilledClusterTests
         Array.ForEach(_silos, static silo => silo.Kill());
         await StartAsync(0, 1, 2);
         await GoOnAsync("the kill of all");
-        await Wait.UntilAsync(
-            async () =>
-                (await management.GetPlanAsync()).UnderWay.All(static step => step.Kind is not RaftPlanStepKind.Split),
-            () => "The split does not end."
+        await RetryAsync(async () =>
+            Assert.DoesNotContain((await management.GetPlanAsync()).UnderWay, static step =>
+                step.Kind is RaftPlanStepKind.Split
+            )
         );
         await GoOnAsync("the split");
 
@@ -154,7 +155,12 @@ public sealed partial class KilledClusterTests
             // A call that a killed silo has taken along would otherwise hold up the test until its timeout.
             var item = $"{Interlocked.Increment(ref _next)}";
             var error = await Record.ExceptionAsync(() => grain.AppendAsync(item).WaitAsync(TimeSpan.FromSeconds(3)));
-            Assert.True(error is null or OrleansException or TimeoutException, $"{error}");
+
+            // Orleans cancels a call that expires while it waits for the grain directory of a killed silo.
+            Assert.True(
+                error is null or OrleansException or TimeoutException or OperationCanceledException,
+                $"{error}"
+            );
             if (error is null)
             {
                 Done.Enqueue(item);

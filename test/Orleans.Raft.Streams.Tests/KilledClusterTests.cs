@@ -23,10 +23,13 @@ public sealed partial class KilledClusterTests(ITestOutputHelper output) : IDisp
     private readonly ConcurrentQueue<string> _onClient = new();
     private readonly ConcurrentQueue<int>[] _acknowledged = [.. Names.Select(static _ => new ConcurrentQueue<int>())];
     private string[] _moreSettings = [];
+    private TimeSpan _responseTimeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task Each_acknowledged_event_arrives_in_order_with_one_token_through_a_stop_and_kills()
     {
+        // A call whose gateway is killed has no other end.
+        _responseTimeout = TimeSpan.FromSeconds(4);
         await StartAsync(0, 1, 2);
         using var client = await ConnectAsync();
         foreach (var name in Names)
@@ -188,8 +191,7 @@ public sealed partial class KilledClusterTests(ITestOutputHelper output) : IDisp
             .. Enumerable.Range(0, 3).Select(n => $"Orleans:Clustering:Voters:s{n}=127.0.0.1:{_ports[6 + n]}"),
             "Orleans:Streaming:events:ProviderType=Raft",
             "Orleans:Streaming:events:Groups=3",
-            // A call whose gateway is killed has no other end.
-            "Orleans:Messaging:ResponseTimeout=00:00:04",
+            $"Orleans:Messaging:ResponseTimeout={_responseTimeout}",
         ];
 
     private string[] SettingsOf(int silo) =>

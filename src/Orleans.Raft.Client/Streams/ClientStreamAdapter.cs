@@ -50,6 +50,7 @@ internal sealed class ClientStreamAdapter(IServiceProvider services, string name
         catch (Exception exception)
             when (exception
                     is TimeoutException
+                        or OperationCanceledException
                         or SiloUnavailableException
                         or OrleansMessageRejectionException
                         or ConnectionFailedException

@@ -116,7 +116,13 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     private static bool IsPassing(Exception? exception) =>
         IsOutage(exception)
         || exception is SiloUnavailableException or OrleansMessageRejectionException or InconsistentStateException
+        || IsUnplaced(exception)
         || (exception is not null && IsPassing(exception.InnerException));
+
+    // Only Orleans' words tell this from a job's own cancellation, which must not be repeated without end.
+    private static bool IsUnplaced(Exception? exception) =>
+        exception is OperationCanceledException
+        && exception.Message.StartsWith("Message expired before placement", StringComparison.Ordinal);
 
     private static bool IsOutage(Exception? exception) =>
         exception is RaftUnavailableException or RaftBusyException or OutcomeUnknownException

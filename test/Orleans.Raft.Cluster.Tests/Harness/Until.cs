@@ -32,7 +32,8 @@ public static class Until
                     _ => $"{answer}",
                 };
             }
-            catch (Exception exception) when (exception is OrleansException or TimeoutException)
+            catch (Exception exception)
+                when (exception is OrleansException or TimeoutException or OperationCanceledException)
             {
                 last = exception.Message;
             }

@@ -219,7 +219,8 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
 
                 _log.Add(key, operation with { Returned = _log.Now });
             }
-            catch (Exception exception) when (exception is OrleansException or TimeoutException)
+            catch (Exception exception)
+                when (exception is OrleansException or TimeoutException or OperationCanceledException)
             {
                 // The call was lost with an activation; what it did meanwhile nobody was told.
                 if (!isRead)
