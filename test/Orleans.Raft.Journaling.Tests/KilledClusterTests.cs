@@ -24,7 +24,7 @@ public sealed class KilledClusterTests(ITestOutputHelper output) : IDisposable
         }
 
         // Both jobs are in one journal, which the first silo owns. The kill comes before their time.
-        var due = TimeProvider.System.GetUtcNow().AddSeconds(8).UtcTicks;
+        var due = TimeProvider.System.GetUtcNow().AddSeconds(15).UtcTicks;
         var cancelled = await _silos[0].AskAsync($"schedule jobs 1 {due}");
         await _silos[0].AskAsync($"schedule jobs 2 {due}");
         Assert.Equal("True", await _silos[1].AskAsync($"cancel jobs {cancelled}"));

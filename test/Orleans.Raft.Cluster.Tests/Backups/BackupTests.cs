@@ -248,28 +248,27 @@ public sealed class BackupTests : IDisposable
     [Fact]
     public async Task One_silo_takes_each_scheduled_backup_and_all_know_its_age_after_a_restart()
     {
-        var (begun, isBroken) = (new ConcurrentQueue<(string Name, int Silo)>(), false);
+        var (begun, isBroken) = (new ConcurrentQueue<(string Name, int Silo, DateTimeOffset Period)>(), false);
         await File.WriteAllTextAsync(Path.Combine(_directory.Path, "notes.txt"), "not a backup");
         await using var scene = new BackupScene(3, 4, Scheduled, isOnDisk: true);
         await scene.StartAsync();
         await Until.AsyncTrue(() => Task.FromResult(begun.Count), count => count >= 2);
         await scene.Backups(1).CreateAsync("manual");
 
-        // Silos that took turns without agreeing would have begun three backups in each period of two seconds.
+        // Silos that took turns without agreeing would have begun three backups in each period of two seconds. Only
+        // the backup that the stop may have interrupted is repeated in its period.
         var (stopped, count) = (begun.Last().Silo, begun.Count);
         await scene.Silos.StopAsync(stopped);
         await Until.AsyncTrue(() => Task.FromResult(begun.Count), now => now >= count + 3);
-        Assert.All(begun.GroupBy(one => one.Name[..15]), second => Assert.Single(second));
+        var last = begun.Last(one => one.Silo == stopped);
+        Assert.All(begun.Where(one => one != last).GroupBy(one => one.Period), period => Assert.Single(period));
         var running = scene.Silos.Running.First();
         await Until.AsyncTrue(() => CheckAsync(scene, running), check => check.Status == HealthStatus.Healthy);
 
         isBroken = true;
         await Until.AsyncTrue(() => CheckAsync(scene, running), check => check.Description!.Contains("no room"));
-        var kept = await Sink.ListBackupsAsync();
-        Assert.Equal(
-            (2, 1),
-            (kept.Count(one => one is { IsScheduled: true, Problem: null }), kept.Count(one => !one.IsScheduled))
-        );
+        var kept = (await Sink.ListBackupsAsync()).Where(one => one.Problem is null).ToArray();
+        Assert.Equal((2, 1), (kept.Count(one => one.IsScheduled), kept.Count(one => !one.IsScheduled)));
         Assert.True(File.Exists(Path.Combine(_directory.Path, "notes.txt")));
 
         await scene.Silos.StopTogetherAsync([.. scene.Silos.Running]);
@@ -278,10 +277,9 @@ public sealed class BackupTests : IDisposable
         {
             var check = await Until.AsyncTrue(
                 () => CheckAsync(scene, silo),
-                found => found.Description!.Contains("at most")
+                found => found.Description!.Contains("at most") && found.Description.Contains(kept[0].Name)
             );
             Assert.Equal(HealthStatus.Degraded, check.Status);
-            Assert.Contains(kept[0].Name, check.Description, StringComparison.Ordinal);
             Assert.InRange(MeasureAge(scene.Silos[silo]), 4, (DateTimeOffset.UtcNow - kept[0].Time).TotalSeconds);
         }
 
@@ -292,13 +290,17 @@ public sealed class BackupTests : IDisposable
                 new("Orleans:Raft:Backup:Keep", "2"),
             ]);
             orleans.Services.AddHealthChecks().AddRaftBackup();
-            orleans.Services.AddSingleton<IRaftBackupSink>(new WatchedSink(_directory.Path) { BeforeRead = NoteAsync });
+            orleans.Services.AddSingleton<IRaftBackupSink>(services => new WatchedSink(_directory.Path)
+            {
+                BeforeRead = (name, file, _) => NoteAsync(name, file, services.GetRequiredService<BackupLedger>()),
+            });
 
-            Task NoteAsync(string name, string file, CancellationToken cancellationToken)
+            Task NoteAsync(string name, string file, BackupLedger ledger)
             {
                 if (file == "2-raft.bak" && name != "manual" && begun.All(one => one.Name != name))
                 {
-                    begun.Enqueue(isBroken ? throw new IOException("no room") : (name, silo));
+                    var period = ledger.Known.Turn!.Period;
+                    begun.Enqueue(isBroken ? throw new IOException("no room") : (name, silo, period));
                 }
 
                 return Task.CompletedTask;

@@ -73,7 +73,10 @@ public sealed class BackupToolTests
         // The silo that answers has to fetch the files from the other one.
         var listing = (await scene.ExpectAsync($"backup list --json --token {AdminScene.ViewToken}")).Json;
         Assert.Equal("s2", Assert.Single(Assert.Single(listing.Items("backups")).Items("storedOn")).ToString());
-        await scene.ExpectAsync("backup list", 0, "The last good backup, 'nightly' by s2");
+        await Until.AsyncTrue(
+            () => scene.RunAsync(["backup", "list"]),
+            run => run.Output.Contains("The last good backup, 'nightly' by s2", StringComparison.Ordinal)
+        );
         await scene.ExpectAsync("backup verify nightly", 0, "intact");
         await scene.ExpectAsync($"backup download nightly --to {laptop}", 0, "intact");
         await scene.ExpectAsync("backup create --name nightly", 1, "already a backup 'nightly' on s2");

@@ -91,12 +91,15 @@ public sealed class DeploymentTests(ITestOutputHelper output) : IDisposable
             deployment.Containers.Select(one => $"{one.Variables["Orleans__Name"]} {ZoneOf(one)} True True"),
             status.Items("silos").Select(one => $"{one["name"]} {one["zone"]} {one.Is("isHolder")} {one.Is("isVoter")}")
         );
-        Assert.Equal("1", await SucceedAsync(HttpMethod.Post, CounterAt(last, "before")));
+
+        // More than 1 if an attempt with an unknown outcome has counted too.
+        var count = await SucceedAsync(HttpMethod.Post, CounterAt(last, "before"));
+        Assert.Matches("^[1-9]$", count);
 
         // A silo that leads a group is stopped as an orchestrator does it. The others keep serving, and report the loss.
         await RunToolAsync($"group transfer raft/0 --to {last.Variables["Orleans__Name"]}");
         Assert.Equal(0, await local.Processes[^1].TerminateAsync());
-        Assert.Equal("1", await SucceedAsync(HttpMethod.Get, CounterAt(first, "before")));
+        Assert.Equal(count, await SucceedAsync(HttpMethod.Get, CounterAt(first, "before")));
         await SucceedAsync(HttpMethod.Post, CounterAt(first, "after"));
         await Until.AsyncTrue(
             async () => FindUnknown(deployment.Job, await ScrapeAsync(deployment.Targets[..^1])),

@@ -12,7 +12,9 @@ internal sealed class SoakSilo : IAsyncDisposable
 
     public SoakSilo(string name, string folder, Dictionary<string, string> settings)
     {
-        (_file, _settings) = (Path.Combine(folder, $"{name}.json"), settings);
+        // Not beside the disks: the silo watches the file's folder with all that is below it.
+        var watched = Directory.CreateDirectory(Path.Combine(folder, "settings")).FullName;
+        (_file, _settings) = (Path.Combine(watched, $"{name}.json"), settings);
         Disk = Path.Combine(folder, name);
         Process = new ProviderSilo(name, $"soak \"{_file}\"");
         Set("Orleans:Raft:DataDirectory", Disk);

@@ -35,6 +35,14 @@ public sealed class SplitTests : IDisposable
                 .Services.Configure<RaftGrainStorageOptions>(Provider, settings)
         );
         await scene.StartAsync();
+
+        // A health check that gets no answers at once judges by the last ones, so each silo must have some.
+        await scene.Silos.BecomeWholeAsync("orleans-reminders");
+        foreach (var host in scene.Silos.Running.Select(silo => scene.Silos[silo].GetRequiredService<RaftHost>()))
+        {
+            await Until.AsyncTrue(() => host.GetHealthWithClusterAsync(default), static now => now.Cluster.IsWell);
+        }
+
         var (sink, backups, text) = (new RaftBackupDirectory(_directory.Path), 0, new string('x', 400));
         await scene.WriteAsync(0, States, text);
 
