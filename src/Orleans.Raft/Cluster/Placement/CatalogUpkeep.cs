@@ -31,6 +31,8 @@ internal sealed partial class CatalogUpkeep(
     // Bounds the size of one command, and the requests that precede it.
     private const int MaxSilosPerRound = 256;
 
+    private readonly List<CatalogStep.Note> _voteNotes = [];
+
     /// <summary>One round. What is refused or not decided is planned again in the next.</summary>
     public async Task RunAsync(Catalog known, CancellationToken stopping)
     {
@@ -67,14 +69,22 @@ internal sealed partial class CatalogUpkeep(
         }
     }
 
-    // The voters' group has moved the votes already. The notes only complete the list of events, so they are not repeated.
+    // The voters' group has moved the votes already, and the notes only complete the list of events. A vote often moves
+    // while the control group elects a leader, so they are repeated. The version keeps them from being listed twice.
     private async Task NoteVotesAsync(Catalog known, CancellationToken stopping)
     {
-        if (known.FeatureLevel >= FeatureLevels.Autopilot && settings.Vote?.TakeMoves().ToArray() is [_, ..] moves)
+        _voteNotes.RemoveAll(note => known.Events.Any(listed => listed.Time == note.Event.Time));
+        if (_voteNotes.Count == 0 && known.FeatureLevel >= FeatureLevels.Autopilot && settings.Vote is { } vote)
         {
             var now = settings.Time.GetUtcNow();
-            var notes = moves.Select(move => new CatalogStep.Note(new(StepKind.Other, move) { Time = now }));
-            await control.TryProposeAsync(new CatalogChange(null, [.. notes]), stopping);
+            _voteNotes.AddRange(
+                vote.TakeMoves().Select(move => new CatalogStep.Note(new(StepKind.Other, move) { Time = now }))
+            );
+        }
+
+        if (_voteNotes.Count > 0)
+        {
+            await control.TryProposeAsync(new CatalogChange(known.Version, [.. _voteNotes]), stopping);
         }
     }
 
