@@ -35,18 +35,20 @@ internal sealed class LaneCarrier(Serializer serializer, TimeProvider time)
     /// <param name="group">The group that has the lane.</param>
     /// <param name="lane">The lane.</param>
     /// <param name="queues">The queues of the lane's provider.</param>
+    /// <param name="maxEvents">How many events of the page it carries at most.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<Carried> CarryAsync(
         IRaftGroup group,
         OutboxLane lane,
         IRelayQueues queues,
+        int maxEvents,
         CancellationToken cancellationToken
     )
     {
         // Not a local read: a restore adds events out of order, and a replica that is behind would show gaps.
         var query = new OutboxMessage(OutboxMessageKind.Events, lane.Encode());
         var answer = await group.ReadAsync(query.Encode(), RaftReadOptions.Linearizable, cancellationToken);
-        var page = OutboxPage.Decode(group.Id, answer);
+        var page = OutboxPage.Decode(group.Id, answer).Take(maxEvents);
 
         // They are all for the lane's queue, unless they were restored into a cluster with another number of queues.
         var events = new List<(int Queue, RelayedEvent Event)>();

@@ -179,12 +179,13 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
     private async Task PumpAsync(RaftGroupId group, OutboxLane lane)
     {
+        var maxEvents = OutboxPage.MaxRows;
         for (var (hasMore, failures) = (true, 0); TryGoOn(group, lane, hasMore); )
         {
             var (carried, reason) = (Carried.Blocked, "the queue is full");
             try
             {
-                carried = await CarryAsync(group, lane, _stopped);
+                carried = await CarryAsync(group, lane, maxEvents, _stopped);
             }
             catch (Exception exception)
             {
@@ -192,6 +193,9 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
             }
 
             (hasMore, failures) = (carried is not Carried.All, carried is Carried.Blocked ? failures + 1 : 0);
+
+            // A full queue writes to its log what it rejects, so it gets single events until it takes them again.
+            maxEvents = failures > 0 ? 1 : Math.Min(4 * maxEvents, OutboxPage.MaxRows);
             if (failures > QuietFailures)
             {
                 LogBlocked(group.Name, lane, group, reason);
@@ -205,7 +209,12 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         }
     }
 
-    private async Task<Carried> CarryAsync(RaftGroupId group, OutboxLane lane, CancellationToken cancellationToken)
+    private async Task<Carried> CarryAsync(
+        RaftGroupId group,
+        OutboxLane lane,
+        int maxEvents,
+        CancellationToken cancellationToken
+    )
     {
         var queues = _services.GetKeyedService<IRelayQueues>(lane.Provider)
             ?? throw new RaftException(
@@ -221,6 +230,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
                 _host.Groups.GetGroup(group.Name, group.Index),
                 lane,
                 queues,
+                maxEvents,
                 cancellationToken
             );
         }

@@ -73,7 +73,14 @@ internal sealed class ModelQueues(int count = 2, int maxRuns = 1000) : IRelayQue
         {
             foreach (var (lane, _) in await LanesOfAsync(group))
             {
-                await new LaneCarrier(Serializer, TimeProvider.System).CarryAsync(group, lane, this, default);
+                var maxEvents = Order?.Random.Next(4) == 0 ? 1 : OutboxPage.MaxRows;
+                await new LaneCarrier(Serializer, TimeProvider.System).CarryAsync(
+                    group,
+                    lane,
+                    this,
+                    maxEvents,
+                    default
+                );
                 isIdle = false;
             }
         }

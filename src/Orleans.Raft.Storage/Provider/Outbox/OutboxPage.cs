@@ -12,7 +12,8 @@ namespace Orleans.Raft.Storage.Provider;
 /// <param name="IsUncounted">Whether the lane's head is from before a split.</param>
 internal sealed record OutboxPage(SlotRange Slots, IReadOnlyList<Row> Rows, bool IsLast, bool IsUncounted = false)
 {
-    private const int MaxRows = 1024;
+    public const int MaxRows = 1024;
+
     private const int MaxBytes = 256 << 10;
 
     /// <summary>The answer of a group that owns no slots.</summary>
@@ -60,6 +61,10 @@ internal sealed record OutboxPage(SlotRange Slots, IReadOnlyList<Row> Rows, bool
                     + "the same release?"
             );
     }
+
+    /// <summary>The page with only its first rows.</summary>
+    public OutboxPage Take(int rows) =>
+        Rows.Count <= rows ? this : this with { Rows = [.. Rows.Take(rows)], IsLast = false };
 
     public byte[] Encode()
     {
