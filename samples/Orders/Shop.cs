@@ -40,9 +40,9 @@ public sealed class Order(
     {
         if (order.State.Cents == 0)
         {
-            order.State.Cents = cents;
             var stream = this.GetStreamProvider("events").GetStream<OrderPlaced>("orders", day);
             outbox.Add(stream, new OrderPlaced(this.GetPrimaryKeyString(), cents));
+            order.State.Cents = cents; // After Add, which can throw.
         }
 
         // One Raft command stores the order and its event, so a crash can't separate them.

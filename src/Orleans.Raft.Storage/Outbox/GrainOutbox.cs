@@ -40,7 +40,8 @@ internal sealed class GrainOutbox(ProviderOutbox provider, StagedEvents staged, 
             throw new RaftException(
                 $"The event was not added: with the {Count} others for state '{staged.StateName}' it has "
                     + $"{staged.Size + added.Size} bytes, and one write of provider '{provider.Name}' takes up to "
-                    + $"{nameof(RaftGrainStorageOptions.MaxStateSize)} = {provider.Options.MaxStateSize}. Write the state first."
+                    + $"{nameof(RaftGrainStorageOptions.MaxStateSize)} = {provider.Options.MaxStateSize}. Write the state first, "
+                    + "or call ReadStateAsync to discard the events and the changes that are not stored."
             );
         }
 

@@ -12,6 +12,15 @@ namespace Orleans.Raft;
 /// and the next write stores those that are not stored yet. <c>ReadStateAsync</c> and deactivation discard them. Like the
 /// state, the outbox must be used only on the grain's own scheduler.
 /// </remarks>
+/// <example>
+/// With the constructor parameters <c>[PersistentState("order", "raft")] IPersistentState&lt;Order&gt; order</c> and
+/// <c>[RaftOutbox("order", "raft")] IRaftOutbox outbox</c>:
+/// <code>
+/// outbox.Add(stream, new OrderPlaced(id));
+/// order.State.IsPlaced = true;
+/// await order.WriteStateAsync();
+/// </code>
+/// </example>
 public interface IRaftOutbox
 {
     /// <summary>The number of added events that are not known to be stored.</summary>

@@ -181,8 +181,11 @@ internal sealed partial class RaftGrainStorage(
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
         Ledger?.RequireOpen();
 
-        // After an unknown outcome, only a tombstone can tell whether the events were stored.
-        var deletes = options.DeleteStateOnClear && events is not { HasAdded: true };
+        // After an unknown outcome, only a tombstone can tell whether the events were stored. It stays if a lost first
+        // write could otherwise still apply, and store its events again.
+        var mayDelete =
+            options.DeleteStateOnClear && !(events is { FollowsLostEvents: true } && expectation.AcceptsAbsence);
+        var deletes = mayDelete && events is not { HasAdded: true };
         var kind = deletes ? GrainCommandKind.Delete : GrainCommandKind.Clear;
         var command = new GrainCommand(kind, location, OperationIds.Next(), expectation);
         await (events?.PrepareAsync(command, cancellationToken) ?? default);
@@ -191,7 +194,7 @@ internal sealed partial class RaftGrainStorage(
 
         // If the clear left no record, a lost first write may still land; the next write must accept that record too.
         grainState.ETag = expectation.AfterReading(answer.Record).ToETag();
-        if (options.DeleteStateOnClear && !deletes)
+        if (mayDelete && !deletes)
         {
             await DeleteTombstoneAsync(location, id, grainState, cancellationToken);
         }

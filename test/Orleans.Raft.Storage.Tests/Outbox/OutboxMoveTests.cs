@@ -3,6 +3,7 @@ using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Tests.Splits;
 using Orleans.Runtime;
+using Orleans.Storage;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Outbox;
@@ -136,7 +137,12 @@ public sealed class OutboxMoveTests
             var reading = grain.ReadAsync();
             grain.Add(3);
             await reading;
-            await Assert.ThrowsAsync<RaftException>(grain.WriteAsync);
+
+            // The write of that event may come after a further read, and after another call's write.
+            await grain.ReadAsync();
+            await Assert.ThrowsAsync<InconsistentStateException>(() => grain.AddAndWriteAsync(4));
+            await Assert.ThrowsAsync<InconsistentStateException>(grain.WriteAsync);
+            await grain.ReadAsync();
             await grain.AddAndWriteAsync(4);
             await _queues.CarryAsync(model[0]);
         });

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Streams;
@@ -18,6 +19,9 @@ public sealed class OutboxWriteTests : IDisposable
     private readonly FakeRaftGroups _groups = new() { Count = 1, FeatureLevel = FeatureLevels.Outbox };
     private readonly ModelQueues _queues = new();
     private readonly List<ServiceProvider> _silos = [];
+
+    private static GrainCommand Clear =>
+        new(GrainCommandKind.Clear, 5, 0, new OperationId(1, 2), Expectation.Absent, new byte[] { 9 }, 0, default);
 
     private IRaftGroup Group => _groups.GetGroup("raft", 0);
 
@@ -101,6 +105,7 @@ public sealed class OutboxWriteTests : IDisposable
     public async Task Events_and_doubts_migrate_with_the_state()
     {
         var grain = Activate();
+        await grain.ReadAsync();
         await grain.AddAndWriteAsync(1);
         await FailAsync(Fate.IsAppliedButUnanswered, () => grain.AddAndWriteAsync(2));
         grain.Add(3);
@@ -116,13 +121,57 @@ public sealed class OutboxWriteTests : IDisposable
     public async Task A_repeated_clear_publishes_its_event_once_and_leaves_no_record(bool isApplied)
     {
         var grain = Activate(static options => options.DeleteStateOnClear = true);
+        await grain.WriteAsync();
         grain.Add(1);
         await FailAsync(isApplied ? Fate.IsAppliedButUnanswered : Fate.IsLostForNow, grain.ClearAsync);
         await grain.ClearAsync();
+        ArriveAll();
         await _queues.CarryAsync(Group);
         Assert.Equal([1], _queues.EventsOf<int>(grain.Stream));
         Assert.Null(grain.State.ETag);
         await Activate().WriteAsync();
+    }
+
+    [Fact]
+    public async Task A_lost_first_write_that_arrives_after_a_clear_does_not_publish_its_event_again()
+    {
+        var grain = Activate(static options => options.DeleteStateOnClear = true);
+        await FailAsync(Fate.IsLostForNow, () => grain.AddAndWriteAsync(1));
+        await grain.ClearAsync();
+        ArriveAll();
+        await _queues.CarryAsync(Group);
+        Assert.Equal([1], _queues.EventsOf<int>(grain.Stream));
+    }
+
+    [Fact]
+    public void An_outbox_whose_state_does_not_exist_has_none_after_a_migration()
+    {
+        var moved = new StagedEvents("misspelled");
+        moved.OnMigrated(new StagedEvents("misspelled").Encode());
+        Assert.False(moved.HasState);
+    }
+
+    [Fact]
+    public async Task A_pending_event_enters_its_queue_although_the_limit_was_lowered_below_its_size()
+    {
+        await Activate().AddAndWriteAsync(1);
+        _queues.MaxBytes = 10;
+        await ExpectAsync(1);
+    }
+
+    [Fact]
+    public void Events_whose_head_was_not_copied_are_counted_with_the_next_write()
+    {
+        var (lane, store) = (new OutboxLane("e", 2), new MemoryStateStore());
+        var pending = new PendingEvent(false, StreamId.Create("n", "k"), new byte[] { 7 }).Encode();
+        var copied = new StateBatch(store, 1);
+        copied.Put(StateKeys.OfUser(OutboxKeys.EventOf(lane, new OutboxId(40, 1, 5))), pending);
+        Assert.True(store.WriteAsync(copied).IsCompletedSuccessfully);
+
+        var group = new LocalGroup(LocalGroup.Single, store);
+        group.ApplyAlone(new(3, 4, 0), new OutboxWrite(Clear.Encode(), 1024, [], [(lane, pending)]).Encode());
+        var head = group.Rows.Single(row => row.Key.SequenceEqual(OutboxKeys.HeadOf(lane))).Value;
+        Assert.True(OutboxHead.Decode(head, SlotMap.All) is { First: 40, Next: 42, Events: 2 });
     }
 
     [Fact]
@@ -226,22 +275,12 @@ public sealed class OutboxWriteTests : IDisposable
     public void The_bytes_of_commands_and_rows_never_change()
     {
         var (lane, stream) = (new OutboxLane("e", 2), StreamId.Create("n", "k"));
-        var command = new GrainCommand(
-            GrainCommandKind.Clear,
-            5,
-            0,
-            new OperationId(1, 2),
-            Expectation.Absent,
-            new byte[] { 9 },
-            0,
-            default
-        );
         (OutboxLane, ReadOnlyMemory<byte>)[] events =
         [
             (lane, new PendingEvent(false, stream, new byte[] { 7 }).Encode()),
             (lane, new PendingEvent(true, stream, default).Encode()),
         ];
-        var bytes = new OutboxWrite(command.Encode(), 1024, [new(new OperationId(1, 1), 1)], events).Encode();
+        var bytes = new OutboxWrite(Clear.Encode(), 1024, [new(new OperationId(1, 1), 1)], events).Encode();
         var group = new LocalGroup(LocalGroup.Single);
         group.ApplyAlone(new CommandPosition(3, 4, 0), bytes);
         string[] found =

@@ -41,7 +41,8 @@ internal sealed class EventOperation : IDisposable
             throw new RaftException(
                 $"State '{_staged?.StateName}' and its {_added.Length} events are {size} bytes serialized; provider "
                     + $"'{_outbox.Name}' takes up to {nameof(RaftGrainStorageOptions.MaxStateSize)} = "
-                    + $"{options.MaxStateSize} for both together. Nothing was written."
+                    + $"{options.MaxStateSize} for both together. Nothing was written. ReadStateAsync discards the "
+                    + "events and the changes that are not stored."
             );
         }
 

@@ -173,11 +173,13 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
         return XxHash64.HashToUInt64(bytes);
     }
 
-    // The head for a command. A split leaves it with the events of both groups counted.
+    // The head for a command. A split leaves it with the events of both groups counted. The target of a split
+    // that a recovery has cut short may have events and no head.
     private static OutboxHead HeadOf(IScannedRows rows, OutboxLane lane, SlotRange owned)
     {
-        var head = OutboxHead.Decode(rows.Get(OutboxKeys.HeadOf(lane)), owned);
-        return head.Slots == owned
+        var stored = rows.Get(OutboxKeys.HeadOf(lane));
+        var head = OutboxHead.Decode(stored, owned);
+        return stored is not null && head.Slots == owned
             ? head
             : Scan(rows, OutboxKeys.EventsOf(lane, 0), owned, CountedRows)
                 .Aggregate(new OutboxHead(owned, head.Next, head.Next, 0, 0, 0, 0), static (sum, row) => sum.With(row));

@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
+using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -50,7 +51,7 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
         Find(grain, stateName) is { } staged ? new EventOperation(this, staged, [], change: null) : null;
 
     /// <summary>Begins a write or clear, at the moment at which it takes the state; null if it can't have events.</summary>
-    /// <exception cref="RaftException">The events that it was to take were discarded.</exception>
+    /// <exception cref="InconsistentStateException">The events that it was to take were discarded.</exception>
     public EventOperation? BeginWrite(GrainId grain, string stateName)
     {
         var change = options.ChangeFeedProvider is null ? null : ChangeStreamOf(grain, stateName);
@@ -61,9 +62,10 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
 
         return staged.TryTake(out var events)
             ? new EventOperation(this, staged, events, change)
-            : throw new RaftException(
+            : throw new InconsistentStateException(
                 $"State '{stateName}' of grain {grain} was replaced by a read or a clear while another call was changing "
-                    + "it. Those changes and their events are discarded, and nothing was written. Repeat that call."
+                    + "it. Those changes and their events are discarded, and nothing was written. Read the state, and then "
+                    + "repeat that call."
             );
     }
 

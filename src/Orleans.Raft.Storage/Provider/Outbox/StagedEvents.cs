@@ -42,7 +42,10 @@ internal sealed class StagedEvents(string stateName)
     private long _taken;
     private long _interleaved;
     private int _operations;
+
+    // Whether a read or clear has discarded the events of waiting writes, and whether a write has reported that since.
     private bool _isOvertaken;
+    private bool _hasReported;
 
     /// <summary>The state's name.</summary>
     public string StateName => stateName;
@@ -79,10 +82,13 @@ internal sealed class StagedEvents(string stateName)
     /// <summary>It has ended, in whichever way.</summary>
     public void OnEnded() => _operations--;
 
-    /// <summary>Gives the events to a write. False, once, if those of a waiting write were discarded.</summary>
+    /// <summary>
+    /// Gives the events to a write. If those of a waiting write were discarded, returns false until the state is read again,
+    /// since any write may be that one.
+    /// </summary>
     public bool TryTake([NotNullWhen(true)] out StagedEvent[]? events)
     {
-        (events, _isOvertaken, _taken) = (_isOvertaken ? null : [.. _events], false, End);
+        (events, _hasReported, _taken) = (_isOvertaken ? null : [.. _events], _isOvertaken, End);
         return events is not null;
     }
 
@@ -106,25 +112,25 @@ internal sealed class StagedEvents(string stateName)
     public void OnReplaced()
     {
         // In a reentrant grain, the write of such an event waits behind this operation. It must not report success.
-        _isOvertaken |= _interleaved > Math.Max(_taken, _first);
-        HasState = true;
+        _isOvertaken = (_isOvertaken && !_hasReported) || _interleaved > Math.Max(_taken, _first);
+        (_hasReported, HasState) = (false, true);
         OnWritten(End);
     }
 
-    /// <summary>What moves with the state when the activation migrates.</summary>
+    /// <summary>What moves with the state when the activation migrates. Empty if the activation has no such state.</summary>
     public byte[] Encode()
     {
         (OutboxLane, ReadOnlyMemory<byte>)[] events =
         [
             .. _events.Select(static one => (new OutboxLane(one.Provider, 0), one.Encoded)),
         ];
-        return new OutboxWrite(default, 0, Lost, events).Encode();
+        return HasState ? new OutboxWrite(default, 0, Lost, events).Encode() : [];
     }
 
     /// <summary>Continues after a migration, with what <see cref="Encode"/> has returned, if anything.</summary>
     public void OnMigrated(byte[]? encoded)
     {
-        HasState = true;
+        HasState = encoded is not [];
         if (OutboxMessage.TryDecode(encoded, out var message) && OutboxWrite.TryDecode(message.Body) is { } moved)
         {
             _lost.AddRange(moved.Lost.Select(one => (one.Operation, End + one.Events)));

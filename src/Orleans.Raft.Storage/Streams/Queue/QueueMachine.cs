@@ -108,8 +108,9 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
 
         private bool TryMakeRoom(int size)
         {
-            // A queue that is far above a lowered limit need only stop growing.
-            var most = Math.Max(limits.MaxBytes, _head.Bytes) - size;
+            // A queue that is far above a lowered limit need only stop growing. An outbox may still have an event
+            // that exceeds that limit by itself, which an empty queue takes.
+            var most = Math.Max(0, Math.Max(limits.MaxBytes, _head.Bytes) - size);
             if (_head.Bytes <= most)
             {
                 return true;
