@@ -78,9 +78,10 @@ public static class RaftJournalingHostingExtensions
 
     /// <summary>
     /// Gives the silo durable jobs that are stored in Raft groups, and adds the default storage of journals if it is
-    /// missing. Four of Orleans' defaults change, so that no job is lost in an outage:
+    /// missing. Five of Orleans' defaults change, so that no job is lost in an outage:
     /// <see cref="DurableJobsOptions.ShardCheckInterval"/> is 30 s,
     /// <see cref="DurableJobsOptions.ShardLoadLookaheadPeriod"/> is 100 years,
+    /// <see cref="DurableJobsOptions.ShardClaimRampUpDuration"/> is zero,
     /// <see cref="DurableJobsOptions.MaxAdoptedCount"/> is 100, and <see cref="DurableJobsOptions.ShouldRetry"/> never
     /// gives up on a job that failed because a Raft group was unavailable.
     /// </summary>

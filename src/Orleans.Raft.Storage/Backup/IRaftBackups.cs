@@ -1,7 +1,7 @@
 namespace Orleans.Raft;
 
 /// <summary>
-/// Backs up and restores all Raft grain storage providers and reminders of the cluster together. It is a service of every
+/// Backs up and restores all states, reminders, journals and streams of the cluster together. It is a service of every
 /// silo that has one of them. To list, verify and delete backups, see <see cref="RaftBackupSinkExtensions"/>.
 /// </summary>
 /// <example>
@@ -40,7 +40,7 @@ public interface IRaftBackups
     );
 
     /// <summary>
-    /// Restores a backup into this cluster, which must have no states and no reminders. The whole backup is verified
+    /// Restores a backup into this cluster, which must have no data of its own. The whole backup is verified
     /// first. From the first write until the restore is complete, all silos reject grains' reads and writes, and no
     /// reminder fires. If the restore is interrupted, that continues until the call is repeated on any silo.
     /// </summary>

@@ -6,7 +6,7 @@ using static Orleans.Raft.Tool.RemoteCommands;
 
 namespace Orleans.Raft.Tool;
 
-/// <summary><c>orleans-raft backup</c>: backups of all states and reminders, on the silos or on this machine.</summary>
+/// <summary><c>orleans-raft backup</c>: backups of the whole cluster, on the silos or on this machine.</summary>
 internal sealed class BackupCommand : IRemoteCommand
 {
     public const string Manifest = "manifest.json";
@@ -27,7 +27,7 @@ internal sealed class BackupCommand : IRemoteCommand
     public int Order => 60;
 
     public Command Create(RemoteCommands commands) =>
-        new("backup", "Takes, lists and verifies backups of all states and reminders.")
+        new("backup", "Takes, lists and verifies backups of the whole cluster.")
         {
             commands.Make(
                 "create",
@@ -62,7 +62,13 @@ internal sealed class BackupCommand : IRemoteCommand
     /// <summary>Says what a backup contains.</summary>
     public static string Describe(JsonNode backup) =>
         $"{Figure.Of(Sum(backup, "records", "states"))} states and {Figure.Of(Sum(backup, "records", "reminders"))} "
-        + $"reminders as of {backup.Time("time")}";
+        + "reminders"
+        + (
+            Sum(backup, "records", "rows") is > 0 and var rows
+                ? $", and {Figure.Of(rows)} rows of journals and streams,"
+                : ""
+        )
+        + $" as of {backup.Time("time")}";
 
     /// <summary>The backups of a directory on this machine, as the HTTP API would list them.</summary>
     public static Task<JsonNode> ListAsync(RaftBackupDirectory directory, Session session) =>

@@ -9,7 +9,7 @@ internal sealed class RestoreCommand : IRemoteCommand
     private readonly BackupChoice _backup = new();
     private readonly Option<string[]> _skip = new("--skip")
     {
-        Description = "A provider in the backup that is not to be restored, or orleans-reminders. May be repeated.",
+        Description = "A family that is not to be restored, such as a provider or orleans-reminders. May be repeated.",
     };
 
     public int Order => 61;

@@ -6,7 +6,8 @@ import { recentJobs } from '../tables.js';
 
 const route = backup => `backups/${encodeURIComponent(backup.name)}`;
 const sum = (backup, field, kind) => backup.parts.filter(part => !kind || part.kind === kind).reduce((total, part) => total + part[field], 0);
-const contents = backup => `${count(sum(backup, 'records', 'states'), 'state')} and ${count(sum(backup, 'records', 'reminders'), 'reminder')}`;
+const contents = backup => `${count(sum(backup, 'records', 'states'), 'state')} and ${count(sum(backup, 'records', 'reminders'), 'reminder')}`
+  + (sum(backup, 'records', 'rows') > 0 ? `, and ${count(sum(backup, 'records', 'rows'), 'row')} of journals and streams` : '');
 const isKnown = backup => backup.parts.length > 0;
 
 // A backup contains all states, so most actions also need the right to read them.
@@ -15,7 +16,7 @@ const stateAction = (view, ...rest) => view.access.canReadStates && action(view,
 const create = (view, { place, leftOut }) => confirm(view, {
   title: 'Back up the cluster?',
   text: [
-    `All states and reminders are saved as of one moment, into ${place} on ${view.status.answeredBy}. Writes pause for a few milliseconds.`,
+    `All states, reminders, journals and streams are saved as of one moment, into ${place} on ${view.status.answeredBy}. Writes pause for a few milliseconds.`,
     ...leftOut.length > 0 ? [`The application's own groups are left out: ${leftOut.join(', ')}.`] : [],
   ],
   fields: [{ name: 'name', label: 'Name (optional)', placeholder: 'before-upgrade' }],
@@ -97,7 +98,7 @@ export default {
   icon: 'M3.5 4.5h17v4h-17zM5.5 8.5v11h13v-11M10 12.5h4',
   load: async () => Object.assign(...await Promise.all([get('backups'), get('jobs')])),
   render: (data, view) => [
-    heading('Backups', 'Each backup has all states and reminders as of one moment.',
+    heading('Backups', 'Each backup has all states, reminders, journals and streams as of one moment.',
       data.place && stateAction(view, 'Back up now…', () => create(view, data), 'primary')),
     !data.isEnabled ? card(null, empty('This silo has neither Raft grain storage nor Raft reminders to back up.')) : [
       notices(data),
