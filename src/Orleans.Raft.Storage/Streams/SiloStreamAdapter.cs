@@ -80,6 +80,7 @@ internal sealed partial class SiloStreamAdapter
         {
             IsFiltered = isFiltered,
             EntriesPerBatch = isFiltered ? 1 : _services.GetRequiredKeyedService<AgentSettings>(Name).EntriesPerBatch,
+            Pace = new ReadPace(_queues.Time),
             IsUpToDate = () => queue.Replica is { IsLeader: true },
         };
         var agent = _services.GetRequiredService<IGrainContextAccessor>().GrainContext;

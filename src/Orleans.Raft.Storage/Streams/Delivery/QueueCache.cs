@@ -67,6 +67,9 @@ internal sealed class QueueCache(
     /// <summary>Whether the replica has all entries that any subscriber can have seen.</summary>
     public Func<bool> IsUpToDate { get; init; } = static () => true;
 
+    /// <summary>Decides how long entries gather between two reads.</summary>
+    public ReadPace Pace { get; init; } = new(TimeProvider.System);
+
     /// <summary>The number of the next entry to read; 0 until the reader has begun.</summary>
     public long Position { get; private set; }
 
@@ -263,8 +266,12 @@ internal sealed class QueueCache(
     /// <summary>Never: a slow subscriber falls behind on disk.</summary>
     public bool IsUnderPressure() => false;
 
-    /// <inheritdoc/>
-    public int GetMaxAddCount() => MaxRead;
+    /// <summary>The agent asks for this at the beginning of each read.</summary>
+    public int GetMaxAddCount()
+    {
+        Pace.BeginWalk();
+        return MaxRead;
+    }
 
     // An agent adds the subscribers in the turn in which it has looked them up. If it has not, an unsubscribe has made it
     // forget the stream meanwhile, and the remaining subscribers would miss the entry.

@@ -49,8 +49,9 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
     /// <summary>Returns nothing only when the agent stops: after an empty read it would sleep until its next poll.</summary>
     public async Task<IList<IBatchContainer>> GetQueueMessagesAsync(int maxCount, CancellationToken cancellationToken)
     {
-        // Lets deliveries go on while a backlog is read.
-        await Task.Yield();
+        // Yields even without a pause, so that deliveries go on while a backlog is read.
+        await Task.Delay(cache.Pace.EndWalk(), Time, cancellationToken)
+            .ConfigureAwait(Quietly | ConfigureAwaitOptions.ForceYielding);
         while (!cancellationToken.IsCancellationRequested)
         {
             // Taken before the read, so that no entry is missed.
@@ -59,6 +60,7 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
             {
                 if (await IsReadyAsync(cancellationToken) && Read() is { Count: > 0 } notices)
                 {
+                    cache.Pace.OnRead(notices.Count);
                     return notices;
                 }
             }

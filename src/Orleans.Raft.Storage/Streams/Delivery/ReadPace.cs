@@ -1,0 +1,42 @@
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>Spaces the reads of a busy queue that has many streams.</summary>
+/// <remarks>
+/// Before each read, Orleans' agent walks all streams that it knows. With ten thousand streams that costs more than
+/// delivering an event, and a reader that returned each entry at once would spend most of its time there. So the walk is
+/// timed, and the reader lets entries gather for a multiple of that time. A quiet queue and a backlog are read without a pause.
+/// </remarks>
+internal sealed class ReadPace(TimeProvider time)
+{
+    private const int PausePerWalk = 50;
+
+    // Timers are not more exact than this.
+    private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan LongestPause = TimeSpan.FromMilliseconds(50);
+
+    private long _walkBegan;
+    private TimeSpan _lastWalk;
+    private int _lastEntries;
+
+    /// <summary>The pause after a read of some entries, if the agent's walk takes a certain time.</summary>
+    public static TimeSpan PauseAfter(int entries, TimeSpan walk) =>
+        entries is <= 1 or >= QueueCache.MaxRead || walk * PausePerWalk < ShortestPause
+            ? TimeSpan.Zero
+            : Shorter(walk * PausePerWalk, LongestPause);
+
+    /// <summary>The agent is about to walk its streams.</summary>
+    public void BeginWalk() => _walkBegan = time.GetTimestamp();
+
+    /// <summary>The agent asks for entries. Returns how long they are to gather.</summary>
+    public TimeSpan EndWalk()
+    {
+        // The shorter of two walks counts, since the thread may have been suspended during one.
+        (var before, _lastWalk) = (_lastWalk, time.GetElapsedTime(_walkBegan));
+        return PauseAfter(_lastEntries, Shorter(before, _lastWalk));
+    }
+
+    /// <summary>The agent gets some entries.</summary>
+    public void OnRead(int entries) => _lastEntries = entries;
+
+    private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
+}
