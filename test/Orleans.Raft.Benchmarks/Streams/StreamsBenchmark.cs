@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Provider;
 using Orleans.Raft.Benchmarks.Providers;
+using Orleans.Raft.Benchmarks.Silos;
 using Orleans.Streams;
 
 namespace Orleans.Raft.Benchmarks.Streams;
@@ -38,7 +39,7 @@ internal sealed class StreamsBenchmark : IBenchmark
             throw new InvalidOperationException($"This benchmark needs: {PostgreSqlServer.Needs}");
         }
 
-        _rounds = (arguments.Rounds ?? 3, TimeSpan.FromSeconds(arguments.Seconds ?? 2));
+        _rounds = (arguments.Rounds ?? 5, TimeSpan.FromSeconds(arguments.Seconds ?? 2));
         var (many, backlog) = ((int)arguments.Number("--streams", 100_000), (int)arguments.Number("--backlog", 1e6));
         await using var server = await PostgreSqlServer.StartAsync(Path.Combine(arguments.DataDirectory, "postgresql"));
         await server.ExecuteAsync(await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "streams.sql")));
@@ -50,10 +51,11 @@ internal sealed class StreamsBenchmark : IBenchmark
             cluster.Hosts,
             _arrivals
         ));
-        foreach (var load in _loads.Concat(_loads))
+        foreach (var load in _loads)
         {
-            var time = TimeSpan.FromSeconds(arguments.Number("--warm-up", 36) / (2 * _loads.Length));
-            await load.MeasureRateAsync(Producers, Few, long.MaxValue, time);
+            await WarmUp.UntilFlatAsync(load.Name, WarmUp.LeastOf(arguments), time =>
+                load.MeasureRateAsync(Producers, Few, long.MaxValue, time)
+            );
         }
 
         await CompareAsync("64 streams", Few);
