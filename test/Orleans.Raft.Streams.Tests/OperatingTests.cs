@@ -90,6 +90,8 @@ public sealed class OperatingTests : IAsyncLifetime
         var (done, lagging) = await FillAsync(source);
         await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
         await source.DisposeAsync();
+        var verified = await Child.RunAsync("Tool", "backup", "verify", "b", "--from", folder.Path);
+        Assert.Matches(@"[1-9]\d* rows of journals and streams", verified);
 
         var unfit = (await StartAsync(Queues(2))).Services.GetRequiredService<IRaftBackups>();
         var error = await Assert.ThrowsAsync<RaftException>(() => unfit.RestoreAsync("b", sink));
@@ -123,6 +125,32 @@ public sealed class OperatingTests : IAsyncLifetime
         lagging.Before = static _ => Task.CompletedTask;
         await Wait.UntilAsync(() => silo.Measure("orleans-raft-stream-lag") == 0, lagging.ToString);
         Assert.Equal(0, silo.Measure("orleans-raft-stream-lag-age"));
+    }
+
+    [Fact]
+    [Trait("Suite", "Slow")]
+    public async Task The_status_names_a_queue_that_a_failing_subscriber_fills_until_it_has_caught_up()
+    {
+        const string Finding = "no room in 1 queue: orleans-streams-events/0";
+        var url = $"http://127.0.0.1:{LoopbackPorts.Take(1)[0]}/admin";
+        var silo = await StartAsync(builder =>
+            Queues(1)(
+                builder
+                    .AddRaftAdmin(admin => admin.Url = url)
+                    .AddRaftStreams(Events, options => options.MaxQueueBytes = 16 << 10)
+            )
+        );
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        var (inbox, status) = (silo.Inboxes["implicit-a"], "");
+        inbox.Before = static _ => throw new InvalidOperationException("No.");
+        await silo.PublishAsync("implicit-a", Numbers(0, 14, 1000));
+        await Wait.UntilAsync(IsReportedAsync, () => status);
+
+        inbox.Before = static _ => Task.CompletedTask;
+        await Wait.UntilAsync(async () => !await IsReportedAsync(), () => status);
+
+        async Task<bool> IsReportedAsync() =>
+            (status = await http.GetStringAsync($"{url}/api/v1/status")).Contains(Finding, StringComparison.Ordinal);
     }
 
     [Fact]

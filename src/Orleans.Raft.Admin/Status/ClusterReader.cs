@@ -155,6 +155,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             .. silos.SelectMany(Diagnosis.OfSilo),
             .. Diagnosis.OfGroups(groups),
             .. Diagnosis.OfUnreported(silos.IntersectBy(silent, one => one.Name)),
+            .. Diagnosis.OfFullQueues([.. figures.Values.SelectMany(one => one.FullQueues).Distinct()]),
             .. BackupRoutes.Diagnose(silo),
             .. voters is null ? [Diagnosis.OfSilentVoters(silos)] : Array.Empty<Finding>(),
             .. figures

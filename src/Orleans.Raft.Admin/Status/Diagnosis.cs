@@ -125,6 +125,19 @@ internal static class Diagnosis
                 "If this persists, check its processor load, its disk and its log."
             ));
 
+    /// <summary>Reports queues of streams that reject producers or drop events, or soon will.</summary>
+    public static IEnumerable<Finding> OfFullQueues(string[] queues)
+    {
+        if (queues.Length > 0)
+        {
+            yield return new(
+                Verdict.Degraded,
+                $"Subscribers are so far behind that there is little or no room in {Words.Count(queues.Length, "queue")}: {Words.List(queues)}.",
+                "'orleans-raft stream list' shows the lagging streams. Fix their subscribers, or raise RaftStreamOptions.MaxQueueBytes."
+            );
+        }
+    }
+
     /// <summary>Reports a silo that keeps replicas without being a holder.</summary>
     public static Finding OfNonHolder(SiloView silo) =>
         silo.IsDraining

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Storage.Streams;
 
 namespace Orleans.Raft.Admin;
 
@@ -12,7 +13,11 @@ namespace Orleans.Raft.Admin;
 /// <param name="Started">When it started.</param>
 /// <param name="DataBytes">Its data directory's size as last measured; null if there is none.</param>
 /// <param name="Troubles">What its health checks report about the silo itself.</param>
-internal sealed record SiloFigures(string Version, DateTimeOffset Started, long? DataBytes, string[] Troubles);
+internal sealed record SiloFigures(string Version, DateTimeOffset Started, long? DataBytes, string[] Troubles)
+{
+    /// <summary>The queues of streams that it leads, and whose lag takes most of their room.</summary>
+    public string[] FullQueues { get; init; } = [];
+}
 
 /// <summary>Reads the figures of this silo.</summary>
 internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host, TimeProvider time)
@@ -42,7 +47,12 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
                 ? $"The voter {host.Silo} does not vote: {trouble}"
                 : null,
         ];
-        return new SiloFigures(Version, _started, DataBytes, [.. troubles.OfType<string>()]);
+        var full =
+            from provider in services.GetServices<StreamQueues>()
+            from queue in provider.Found
+            where queue is { IsNearlyFull: true, IsLedHere: true }
+            select queue.Id.ToString();
+        return new SiloFigures(Version, _started, DataBytes, [.. troubles.OfType<string>()]) { FullQueues = [.. full] };
     }
 
     public SiloLevels ReadLevels()

@@ -32,6 +32,9 @@ internal sealed class StreamQueue
 
     public bool IsLedHere => Replica is { IsLeader: true };
 
+    /// <summary>Whether its lag took most of its room at the last read. Valid only while it is led here.</summary>
+    public bool IsNearlyFull { get; set; }
+
     /// <summary>Lets the group decide a command. False if its condition does not hold.</summary>
     /// <exception cref="OutcomeUnknownException">It may have been applied.</exception>
     /// <exception cref="RaftException">It was not applied.</exception>

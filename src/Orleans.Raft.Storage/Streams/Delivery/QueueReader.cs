@@ -20,6 +20,9 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
     // With more lagging streams, checkpoints are too large to be taken often.
     private const int MaxOpenIfUrgent = 200;
 
+    // The share of a queue's limit from which its lag is reported to operators.
+    private const double NearlyFull = 0.8;
+
     private static readonly TimeSpan CheckpointInterval = TimeSpan.FromMilliseconds(500);
 
     // While the queue is filling up, since producers may have to wait for a checkpoint.
@@ -110,6 +113,7 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
     {
         var head = queue.Local.ReadHead();
         var undelivered = (double)head.Bytes * (head.Next - head.Undelivered) / Math.Max(1, head.Next - head.First);
+        queue.IsNearlyFull = undelivered > provider.Options.MaxQueueBytes * NearlyFull;
         var isUrgent = undelivered > provider.Options.MaxQueueBytes / 4.0 && _openStreams <= MaxOpenIfUrgent;
         _interval = isUrgent ? UrgentInterval : CheckpointInterval;
         if (cache.Position > 0 && _keeping.IsCompleted && Time.GetElapsedTime(_keptAt) >= _interval)
