@@ -174,7 +174,16 @@ public sealed class Replay<T> : IAsyncObserver<T>
     public async Task<T[]> UntilAsync(IAsyncStream<T> stream, Func<T, bool> isLast)
     {
         var handle = await stream.SubscribeAsync(this, StreamSubscriptionStartPosition.EarliestAvailable);
-        await Wait.UntilAsync(() => Events.Any(isLast), () => $"{stream.StreamId} ends with {Events.LastOrDefault()}.");
+
+        // A slow machine has a longer history, so each event is examined once, and only a standstill fails.
+        for (var seen = 0; Events is var events && !events.Skip(seen).Any(isLast); seen = events.Length)
+        {
+            await Wait.UntilAsync(
+                () => Events.Length > events.Length,
+                () => $"{stream.StreamId} stands still after {events.Length} events, at {events.LastOrDefault()}."
+            );
+        }
+
         await handle.UnsubscribeAsync();
         return Events;
     }
