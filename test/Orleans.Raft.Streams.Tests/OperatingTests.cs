@@ -3,8 +3,13 @@ using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Providers;
+using Orleans.Providers.Streams.Common;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Storage;
+using Orleans.Streaming.Diagnostics;
+using Orleans.Streams;
+using Orleans.Streams.Filtering;
 using Xunit;
 using static Orleans.Raft.Streams.Tests.StreamSilo;
 
@@ -153,6 +158,48 @@ public sealed class OperatingTests : IAsyncLifetime
             (status = await http.GetStringAsync($"{url}/api/v1/status")).Contains(Finding, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_agent_stops_without_waiting_for_a_stuck_subscriber_and_its_successor_delivers(bool isFiltered)
+    {
+        var silo = await StartAsync(builder =>
+        {
+            // Otherwise the stuck call would end by itself.
+            builder.Configure<SiloMessagingOptions>(static options => options.ResponseTimeout = TimeSpan.FromHours(1));
+            Queues(1)(isFiltered ? builder.AddStreamFilter<PassingFilter>(Events) : builder);
+        });
+        var (inbox, isStuck) = (silo.Inboxes["implicit-a"], false);
+        var release = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        inbox.Before = _ =>
+        {
+            isStuck = true;
+            return release.Task;
+        };
+        var handshakes = 0;
+        using var watch = new SubscriptionWatch(Events, silo.Address, happened =>
+            handshakes += happened is StreamingEvents.SubscriptionAdded ? 1 : 0
+        );
+        await silo.PublishAsync("implicit-a", ["0", "1"]);
+        await Wait.UntilAsync(() => isStuck, inbox.ToString);
+
+        // The first agent stops during a delivery, and the second while it asks the subscriber for its token.
+        await RestartAgentsAsync();
+        await Wait.UntilAsync(() => handshakes >= 2, () => "The second agent does not know the subscriber.");
+        await RestartAgentsAsync();
+        release.SetResult();
+        await Wait.UntilAsync(() => inbox.Texts.Distinct().SequenceEqual(["0", "1"]), inbox.ToString);
+
+        async Task RestartAgentsAsync()
+        {
+            var provider = (IControllable)silo.Services.GetRequiredKeyedService<IStreamProvider>(Events);
+            await provider
+                .ExecuteCommand((int)PersistentStreamProviderCommand.StopAgents, null)
+                .WaitAsync(TimeSpan.FromMinutes(1));
+            await provider.ExecuteCommand((int)PersistentStreamProviderCommand.StartAgents, null);
+        }
+    }
+
     [Fact]
     public async Task A_storage_for_subscriptions_that_is_added_later_takes_precedence()
     {
@@ -234,5 +281,10 @@ public sealed class OperatingTests : IAsyncLifetime
         await silo.InitializeAsync();
         _silos.Add(silo);
         return silo;
+    }
+
+    private sealed class PassingFilter : IStreamFilter
+    {
+        public bool ShouldDeliver(StreamId streamId, object item, string? filterData) => true;
     }
 }

@@ -35,7 +35,7 @@ internal sealed class AgentCallFilter(TimeProvider time) : IOutgoingGrainCallFil
     public Task Invoke(IOutgoingGrainCallContext context) =>
         context.SourceContext is not { } source || !_agents.TryGetValue(source, out var cache) ? context.Invoke()
         : context.MethodName == "GetSequenceToken" && !cache.IsFiltered ? AskAsync(context, cache)
-        : context.MethodName == "GetSequenceToken" ? CallAsync(context, cache)
+        : context.MethodName == "GetSequenceToken" ? AskPatientlyAsync(context, cache)
         : context.MethodName == "DeliverBatch" ? DeliverAsync(context, cache)
         : context.Invoke();
 
@@ -54,6 +54,14 @@ internal sealed class AgentCallFilter(TimeProvider time) : IOutgoingGrainCallFil
             cache.OnUnanswered(subscription);
             call.Result = null;
         }
+    }
+
+    // A stream filter would drop the empty batch, so the agent has to wait for the answer, unless it stops.
+    private Task AskPatientlyAsync(IOutgoingGrainCallContext call, QueueCache cache)
+    {
+        var asking = CallAsync(call, cache);
+        asking.Ignore();
+        return asking.WaitAsync(cache.Stopping.Token);
     }
 
     private async Task DeliverAsync(IOutgoingGrainCallContext call, QueueCache cache)
