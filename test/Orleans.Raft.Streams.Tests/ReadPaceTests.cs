@@ -7,18 +7,37 @@ namespace Orleans.Raft.Streams.Tests;
 public sealed class ReadPaceTests
 {
     [Theory]
-    [InlineData(1, 400, 0)]
-    [InlineData(QueueCache.MaxRead, 400, 0)]
-    [InlineData(8, 2, 0)]
-    [InlineData(8, 400, 20)]
-    [InlineData(8, 1_000_000, 50)]
+    [InlineData(new[] { 1, 1 }, 400, 0)]
+    [InlineData(new[] { 8, QueueCache.MaxRead }, 400, 0)]
+    [InlineData(new[] { 8, 8 }, 2, 0)]
+    [InlineData(new[] { 8, 1 }, 400, 20)]
+    [InlineData(new[] { 8, 1, 1, 1, 1, 1, 1, 1, 1 }, 400, 0)]
+    [InlineData(new[] { 8, 8 }, 1_000_000, 50)]
     public void Only_a_busy_queue_with_many_streams_and_no_backlog_pauses(
-        int entries,
+        int[] reads,
         int walkMicroseconds,
-        int pause
-    ) =>
-        Assert.Equal(
-            pause,
-            ReadPace.PauseAfter(entries, TimeSpan.FromMicroseconds(walkMicroseconds)).TotalMilliseconds
-        );
+        int milliseconds
+    )
+    {
+        var clock = new Clock();
+        var (pace, pause) = (new ReadPace(clock), TimeSpan.Zero);
+        foreach (var entries in reads)
+        {
+            pace.OnRead(entries);
+            pace.BeginWalk();
+            clock.Microseconds += walkMicroseconds;
+            pause = pace.EndWalk();
+        }
+
+        Assert.Equal(milliseconds, pause.TotalMilliseconds);
+    }
+
+    private sealed class Clock : TimeProvider
+    {
+        public long Microseconds { get; set; }
+
+        public override long TimestampFrequency => 1_000_000;
+
+        public override long GetTimestamp() => Microseconds;
+    }
 }

@@ -4,11 +4,15 @@ namespace Orleans.Raft.Storage.Streams;
 /// <remarks>
 /// Before each read, Orleans' agent walks all streams that it knows. With ten thousand streams that costs more than
 /// delivering an event, and a reader that returned each entry at once would spend most of its time there. So the walk is
-/// timed, and the reader lets entries gather for a multiple of that time. A quiet queue and a backlog are read without a pause.
+/// timed, and the reader lets entries gather for a multiple of that time. A quiet queue and a backlog are read
+/// without a pause.
 /// </remarks>
 internal sealed class ReadPace(TimeProvider time)
 {
     private const int PausePerWalk = 50;
+
+    // After a read of several entries, a queue counts as busy for this many reads.
+    private const int BusyReads = 8;
 
     // Timers are not more exact than this.
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(1);
@@ -16,13 +20,7 @@ internal sealed class ReadPace(TimeProvider time)
 
     private long _walkBegan;
     private TimeSpan _lastWalk;
-    private int _lastEntries;
-
-    /// <summary>The pause after a read of some entries, if the agent's walk takes a certain time.</summary>
-    public static TimeSpan PauseAfter(int entries, TimeSpan walk) =>
-        entries is <= 1 or >= QueueCache.MaxRead || walk * PausePerWalk < ShortestPause
-            ? TimeSpan.Zero
-            : Shorter(walk * PausePerWalk, LongestPause);
+    private int _busyReads;
 
     /// <summary>The agent is about to walk its streams.</summary>
     public void BeginWalk() => _walkBegan = time.GetTimestamp();
@@ -32,11 +30,18 @@ internal sealed class ReadPace(TimeProvider time)
     {
         // The shorter of two walks counts, since the thread may have been suspended during one.
         (var before, _lastWalk) = (_lastWalk, time.GetElapsedTime(_walkBegan));
-        return PauseAfter(_lastEntries, Shorter(before, _lastWalk));
+        var pause = Shorter(Shorter(before, _lastWalk) * PausePerWalk, LongestPause);
+        return _busyReads > 0 && pause >= ShortestPause ? pause : TimeSpan.Zero;
     }
 
     /// <summary>The agent gets some entries.</summary>
-    public void OnRead(int entries) => _lastEntries = entries;
+    public void OnRead(int entries) =>
+        _busyReads = entries switch
+        {
+            >= QueueCache.MaxRead => 0,
+            > 1 => BusyReads,
+            _ => Math.Max(0, _busyReads - 1),
+        };
 
     private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
 }
