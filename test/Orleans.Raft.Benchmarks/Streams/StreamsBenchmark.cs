@@ -39,7 +39,7 @@ internal sealed class StreamsBenchmark : IBenchmark
             throw new InvalidOperationException($"This benchmark needs: {PostgreSqlServer.Needs}");
         }
 
-        _rounds = (arguments.Rounds ?? 5, TimeSpan.FromSeconds(arguments.Seconds ?? 2));
+        _rounds = (arguments.Rounds ?? 3, TimeSpan.FromSeconds(arguments.Seconds ?? 5));
         var (many, backlog) = ((int)arguments.Number("--streams", 100_000), (int)arguments.Number("--backlog", 1e6));
         await using var server = await PostgreSqlServer.StartAsync(Path.Combine(arguments.DataDirectory, "postgresql"));
         await server.ExecuteAsync(await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "streams.sql")));
@@ -51,7 +51,9 @@ internal sealed class StreamsBenchmark : IBenchmark
             cluster.Hosts,
             _arrivals
         ));
-        foreach (var load in _loads)
+
+        // Raft has the most code to optimize. Its rate would look flat while the compiler is busy with the shared code.
+        foreach (var load in Enumerable.Reverse(_loads))
         {
             await WarmUp.UntilFlatAsync(load.Name, WarmUp.LeastOf(arguments), time =>
                 load.MeasureRateAsync(Producers, Few, long.MaxValue, time)
