@@ -64,8 +64,8 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
             ? new EventOperation(this, staged, events, change)
             : throw new InconsistentStateException(
                 $"State '{stateName}' of grain {grain} was replaced by a read or a clear while another call was changing "
-                    + "it. Those changes and their events are discarded, and nothing was written. Read the state, and then "
-                    + "repeat that call."
+                    + "it. Those changes and their events are discarded, and nothing was written. Let this exception "
+                    + "deactivate the grain, or read the state while no other call changes it. Then repeat that call."
             );
     }
 

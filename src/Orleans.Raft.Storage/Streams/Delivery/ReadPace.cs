@@ -4,8 +4,8 @@ namespace Orleans.Raft.Storage.Streams;
 /// <remarks>
 /// Before each read, Orleans' agent walks all streams that it knows. With ten thousand streams that costs more than
 /// delivering an event, and a reader that returned each entry at once would spend most of its time there. So the walk is
-/// timed, and the reader lets entries gather for a multiple of that time. A quiet queue and a backlog are read
-/// without a pause.
+/// timed, and the reader lets entries gather for a multiple of that time. There is no pause on a quiet queue,
+/// or after a read of the most entries that one can have.
 /// </remarks>
 internal sealed class ReadPace(TimeProvider time)
 {
