@@ -75,7 +75,7 @@ public sealed class BackupToolTests
         Assert.Equal("s2", Assert.Single(Assert.Single(listing.Items("backups")).Items("storedOn")).ToString());
         await Until.AsyncTrue(
             () => scene.RunAsync(["backup", "list"]),
-            run => run.Output.Contains("The last good backup, 'nightly' by s2", StringComparison.Ordinal)
+            run => run.Errors.Contains("The last good backup, 'nightly' by s2", StringComparison.Ordinal)
         );
         await scene.ExpectAsync("backup verify nightly", 0, "intact");
         await scene.ExpectAsync($"backup download nightly --to {laptop}", 0, "intact");
