@@ -154,6 +154,11 @@ internal static partial class Rules
             .SelectMany(file => file.All<BaseTypeSyntax>())
             .Select(type => type.Type.ToString().Split('<', '.')[^1])
             .ToHashSet();
+        var sealedNames = source
+            .SelectMany(file => file.All<TypeDeclarationSyntax>())
+            .Where(type => type.Modifiers.Any(SyntaxKind.SealedKeyword))
+            .Select(type => type.Identifier.Text)
+            .ToHashSet();
         foreach (var file in source)
         {
             foreach (
@@ -170,11 +175,7 @@ internal static partial class Rules
                     && !type.Modifiers.Any(SyntaxKind.SealedKeyword)
                     && !type.Modifiers.Any(SyntaxKind.AbstractKeyword)
                     && !type.Modifiers.Any(SyntaxKind.StaticKeyword);
-                var declaredSealed = source
-                    .SelectMany(other => other.All<TypeDeclarationSyntax>())
-                    .Any(other =>
-                        other.Identifier.Text == type.Identifier.Text && other.Modifiers.Any(SyntaxKind.SealedKeyword)
-                    );
+                var declaredSealed = sealedNames.Contains(type.Identifier.Text);
                 // Exceptions come in families, and a family's root may be thrown itself.
                 var exception = type.Identifier.Text.EndsWith("Exception", StringComparison.Ordinal);
                 if (open && !declaredSealed && !exception && !bases.Contains(type.Identifier.Text))
