@@ -7,6 +7,7 @@ namespace Orleans.Raft.Simulation;
 /// <summary>
 /// Three bugs of the kill list are planted and found in every run; <c>bash test/Mutants/run</c> plants them all.
 /// </summary>
+[Trait("Suite", "Slow")]
 public sealed class MutantTests(MutantTests.Table table) : IClassFixture<MutantTests.Table>
 {
     private const string AckBeforeDurable = "ack-before-durable";

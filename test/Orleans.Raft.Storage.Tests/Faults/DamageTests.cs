@@ -19,6 +19,7 @@ public sealed class DamageTests(ITestOutputHelper output)
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Suite", "Slow")]
     public async Task FlippedByte_Anywhere_NeverGivesOtherDataThanWasWritten(bool closed)
     {
         var seed = Environment.TickCount;

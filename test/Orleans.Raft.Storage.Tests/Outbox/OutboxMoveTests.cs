@@ -14,6 +14,7 @@ public sealed class OutboxMoveTests
     private readonly ModelQueues _queues = new();
 
     [Fact]
+    [Trait("Suite", "Slow")]
     public void Streams_equal_states_whatever_overlaps_or_gets_lost_while_groups_split()
     {
         for (var seed = 1; seed <= 60; seed++)
