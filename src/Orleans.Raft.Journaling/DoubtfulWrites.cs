@@ -19,7 +19,7 @@ internal sealed class DoubtfulWrites
     {
         if (_expected.Count >= Limit)
         {
-            // Journals that were read on other silos since would stay here for ever.
+            // Journals that were read on other silos since would never be removed.
             _expected.Clear();
         }
 

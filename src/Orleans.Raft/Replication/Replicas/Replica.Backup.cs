@@ -28,7 +28,7 @@ internal sealed partial class Replica
     /// </summary>
     public Task<long> LeaveAsync(WriteHold hold)
     {
-        // Not a question, which a hanging replica would refuse: it would then hold its writes for ever.
+        // Not a question, which a hanging replica would refuse: it would then never release its writes.
         var index = new TaskCompletionSource<long>(TaskCreationOptions.RunContinuationsAsynchronously);
         PostAction(() => index.SetResult(Leave(hold)));
         return index.Task;
