@@ -33,14 +33,14 @@ public sealed partial class PackageTests
         using var workshop = new Workshop();
         await workshop.RunAsync(BuiltAlready + "dotnet pack src/Orleans.Raft.Admin -o ~/made", Workshop.Repository);
 
-        var (raft, raftNeeds) = Read(workshop, "Orleans.Raft.0.2.0.nupkg");
-        var (client, clientNeeds) = Read(workshop, "Orleans.Raft.Client.0.2.0.nupkg");
-        var (storage, storageNeeds) = Read(workshop, "Orleans.Raft.Storage.0.2.0.nupkg");
+        var (raft, raftNeeds) = Read(workshop, "Orleans.Raft.0.3.0.nupkg");
+        var (client, clientNeeds) = Read(workshop, "Orleans.Raft.Client.0.3.0.nupkg");
+        var (storage, storageNeeds) = Read(workshop, "Orleans.Raft.Storage.0.3.0.nupkg");
         string[] papers = ["LICENSE", "README.md", "THIRD-PARTY-NOTICES.txt"];
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.xml").ToHashSet(), raft);
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Client.xml").ToHashSet(), client);
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
-        Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.2.0.snupkg")));
+        Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.3.0.snupkg")));
 
         Assert.Equal(
             ["Google.Protobuf", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Orleans.Server"],
@@ -51,7 +51,7 @@ public sealed partial class PackageTests
             ["Microsoft.Orleans.Reminders", "Orleans.Raft", "Orleans.Raft.Client", "RocksDB", "System.IO.Hashing"],
             storageNeeds.Keys
         );
-        var (admin, adminNeeds) = Read(workshop, "Orleans.Raft.Admin.0.2.0.nupkg");
+        var (admin, adminNeeds) = Read(workshop, "Orleans.Raft.Admin.0.3.0.nupkg");
         Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Admin.xml").ToHashSet(), admin);
         Assert.Equal(["Orleans.Raft.Storage"], adminNeeds.Keys);
         string[] ours =
@@ -61,7 +61,7 @@ public sealed partial class PackageTests
             storageNeeds["Orleans.Raft.Client"],
             clientNeeds["Orleans.Raft"],
         ];
-        Assert.All(ours, version => Assert.Equal("[0.2.0]", version));
+        Assert.All(ours, version => Assert.Equal("[0.3.0]", version));
     }
 
     [Fact]
@@ -69,7 +69,7 @@ public sealed partial class PackageTests
     {
         using var workshop = new Workshop();
         await workshop.RunAsync(BuiltAlready + "dotnet pack src/Orleans.Raft.Tool -o ~/made", Workshop.Repository);
-        var (files, needs) = Read(workshop, "Orleans.Raft.Tool.0.2.0.nupkg");
+        var (files, needs) = Read(workshop, "Orleans.Raft.Tool.0.3.0.nupkg");
         Assert.Superset(new HashSet<string> { "LICENSE", "README.md", "THIRD-PARTY-NOTICES.txt" }, files);
         Assert.Empty(needs);
 
@@ -87,7 +87,7 @@ public sealed partial class PackageTests
             """,
             workshop.Home
         );
-        Assert.Contains("\n0.2.0\n", printed, StringComparison.Ordinal);
+        Assert.Contains("\n0.3.0\n", printed, StringComparison.Ordinal);
         Assert.Contains("silo 's1' of service 'shop'", printed, StringComparison.Ordinal);
         Assert.EndsWith("\nclean\n", printed, StringComparison.Ordinal);
     }
