@@ -55,8 +55,11 @@ internal static class FeatureLevels
     /// <summary>Commands for grain states carry events, and queues take those events.</summary>
     public const int Outbox = 8;
 
+    /// <summary>Queues give back the room behind an event that cannot be delivered, and can skip or park it.</summary>
+    public const int StuckEvents = 9;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = Audits;
+    public const int Known = StuckEvents;
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>
