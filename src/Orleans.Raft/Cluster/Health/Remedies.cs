@@ -1,0 +1,285 @@
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// All advice that the status, the console, the health checks and the alerts give, so that they say the same.
+/// <para>
+/// Advice that is never followed goes wrong unnoticed, and is then first tried in an emergency. So for each command in a
+/// remedy there is a test that brings the situation about, runs the command as it is printed, and checks the result.
+/// That test has the trait <c>Remedy</c> with the kind and the command, such as <c>silo-down: silo remove</c>.
+/// <c>RemedyTests</c> fails if such a test is missing, or if an alert's text is not one of these. It calls each member
+/// with the names of its parameters in capitals, so all parameters are strings. Words in capitals are for the operator to
+/// fill in.
+/// </para>
+/// </summary>
+internal static class Remedies
+{
+    private const string Spare = "a silo whose Voters setting also lists itself";
+
+    // Lost majorities.
+
+    /// <summary>The catalog has no majority, so no command for a running cluster can change anything.</summary>
+    /// <param name="directory">The rest of the command line, from the first survivor's directory on.</param>
+    public static Remedy CatalogLost(string directory) =>
+        new(
+            "catalog-lost",
+            "If the missing silos still have their data directories, start them with those, and nothing is lost. If "
+                + $"not, stop all silos and run 'orleans-raft recover --from-survivor {directory}', with one "
+                + "--from-survivor for each silo that still has its data. That can lose the latest writes. Then start "
+                + "all silos, the lost ones with empty directories."
+        );
+
+    /// <summary>No silo that runs has a replica of the catalog, without which there is no recovery.</summary>
+    public static Remedy CatalogGone(string silos) =>
+        new(
+            "catalog-gone",
+            $"Only {silos} had the catalog. Start them with their data directories. If none of those is left, start "
+                + "all silos with empty directories, and run 'orleans-raft restore BACKUP'."
+        );
+
+    /// <summary>Groups have no majority, and the catalog has one.</summary>
+    public static Remedy MajorityLost() =>
+        new(
+            "majority-lost",
+            "If the missing silos still have their data directories, start them with those, and nothing is lost. If "
+                + "not, run 'orleans-raft group recover --all'. That can lose the latest writes."
+        );
+
+    /// <summary>The membership table has no majority, and the catalog has not lost its own.</summary>
+    public static Remedy MembershipLost() =>
+        new(
+            "membership-lost",
+            "Start the voters that are down. If a majority of the voters is gone for good or has lost the folder "
+                + "clustering, stop all silos, empty that folder on each, take the silos that are gone out of Voters, "
+                + "and start all silos together. The folder holds no states."
+        );
+
+    /// <summary>A group's state machine throws on a committed command.</summary>
+    public static Remedy CommandThrows(string group, string entry, string command) =>
+        new(
+            "command-throws",
+            "Deploy a fix of the state machine, and the group continues. To give the command up instead, run "
+                + $"'orleans-raft group skip {group} --entry {entry} --command {command}' while all its silos run.",
+            Group: group
+        );
+
+    /// <summary>A group or the membership table has a majority and no leader.</summary>
+    public static Remedy Electing() =>
+        new("electing", "An election takes a few seconds. If this persists, check the network between the silos.");
+
+    // Silos.
+
+    /// <summary>A start waits for other silos.</summary>
+    public static Remedy StartSilos(string silos) =>
+        new("start-silos", $"Start {silos}. If they run, check their names and addresses, and read their logs.");
+
+    /// <summary>A silo is on its way into the cluster.</summary>
+    public static Remedy SiloStarting(string silo) =>
+        new("silo-starting", "Wait for it, and do not stop another silo. If this persists, read its log.", silo);
+
+    /// <summary>A silo stops, or is down while no command can replace it.</summary>
+    public static Remedy StartAgain(string silo) => new("start-again", "Start it again with its data directory.", silo);
+
+    /// <summary>A silo runs without the data that it had, and can't get it back from a majority.</summary>
+    public static Remedy DirectoryLost(string silo) =>
+        new("directory-lost", "If its former data directory still exists, restart the silo with that one.", silo);
+
+    /// <summary>A silo is down, and all its groups have a majority.</summary>
+    public static Remedy SiloDown(string silo) =>
+        new(
+            "silo-down",
+            $"Start {silo} again, with an empty data directory if its own is lost. If it runs, check the network. If it "
+                + $"is gone for good, run 'orleans-raft silo remove {silo}'. For a voter, that needs a running spare: "
+                + $"{Spare}.",
+            silo
+        );
+
+    /// <summary>A voter is down, and all silos that run are voters.</summary>
+    public static Remedy VoterNeedsNewSilo(string silo) =>
+        new(
+            "voter-needs-new-silo",
+            $"Start {silo} again, with an empty data directory if its own is lost. If it is gone for good, its vote "
+                + $"needs a spare, and none runs. Start a new holder as {Spare}, and then run "
+                + $"'orleans-raft silo remove {silo}'.",
+            silo
+        );
+
+    /// <summary>A voter is down, and a holder runs that could be a spare. It may restart once no group needs it.</summary>
+    public static Remedy VoterNeedsSpare(string silo, string holder) =>
+        new(
+            "voter-needs-spare",
+            $"Start {silo} again, with an empty data directory if its own is lost. If it is gone for good, its vote "
+                + $"needs a spare, and none runs. First run 'orleans-raft silo drain {silo}'. Then add {holder} to the "
+                + $"Voters setting of {holder}, restart it, and run 'orleans-raft silo remove {silo}'.",
+            silo
+        );
+
+    /// <summary>A silo's own voter takes no part.</summary>
+    public static Remedy VoterIdle(string silo) =>
+        new("voter-idle", "Do not stop another voter until this one votes again.", silo);
+
+    /// <summary>A silo runs, and its report is late.</summary>
+    public static Remedy SiloSlow(string silo) =>
+        new("silo-slow", $"Check the processor load, the disk and the log of {silo}.", silo);
+
+    /// <summary>A silo has replicas and is not a holder.</summary>
+    public static Remedy NotHolder(string silo) =>
+        new(
+            "not-holder",
+            $"If {silo} has a persistent volume, run 'orleans-raft silo add {silo}' or call AddSiloAsync. If not, run "
+                + $"'orleans-raft silo drain {silo}' or call RemoveSiloAsync before it stops.",
+            silo
+        );
+
+    /// <summary>A silo is to give its replicas away, and still has some.</summary>
+    public static Remedy Draining(string silo) =>
+        new(
+            "draining",
+            $"Do not stop {silo} yet. 'orleans-raft silo drain {silo}' moves its replicas and waits for them, also "
+                + "without the autopilot. 'orleans-raft autopilot plan' shows what is in their way.",
+            silo
+        );
+
+    // Copies.
+
+    /// <summary>Groups lack a working copy, and have a majority.</summary>
+    public static Remedy CopiesLacking() =>
+        new(
+            "copies-lacking",
+            "Start the silos that are down, and do not stop another one. 'orleans-raft autopilot plan' shows what the "
+                + "cluster repairs by itself, and what keeps it from doing so."
+        );
+
+    /// <summary>Groups have fewer copies than configured, and a silo runs that could take one.</summary>
+    public static Remedy FewCopies(string silo) =>
+        new(
+            "few-copies",
+            $"If {silo} has a persistent volume, run 'orleans-raft silo add {silo}' or call AddSiloAsync. The autopilot "
+                + "gives copies only to holders, and only after SettleTime.",
+            silo
+        );
+
+    /// <summary>A replica differs from the majority, or has stopped for a reason that a restart does not remove.</summary>
+    public static Remedy ReplicaDamaged(string group, string silo) =>
+        new(
+            "replica-damaged",
+            $"Check the disk of {silo}. The autopilot rebuilds a damaged replica while it is On and a majority is "
+                + $"intact. To do that yourself, run 'orleans-raft group rebuild {group} {silo}'.",
+            silo,
+            group
+        );
+
+    /// <summary>A file in a silo's data directory is damaged.</summary>
+    public static Remedy DirectoryDamaged(string silo) =>
+        new(
+            "directory-damaged",
+            $"Check the disk of {silo}. While the autopilot is On, the silo renews the directory as soon as the others "
+                + $"have all its data. To do that yourself, wait until 'orleans-raft silo can-stop {silo}' succeeds, and "
+                + "restart the silo with an empty directory.",
+            silo
+        );
+
+    /// <summary>The replicas of a group differ, and no majority agrees.</summary>
+    public static Remedy Disputed(string group) =>
+        new(
+            "disputed",
+            "Start any silo that is down. Otherwise read the evidence that 'orleans-raft autopilot events' names, and "
+                + $"decide which replica is right. Run 'orleans-raft group rebuild {group} WRONG --from RIGHT' with the "
+                + "names of their silos, once for each wrong replica. The next audit ends the alarm.",
+            Group: group
+        );
+
+    /// <summary>A silo's store or one of its replicas has stopped, and may start again.</summary>
+    public static Remedy Faulted(string silo) =>
+        new(
+            "faulted",
+            $"Read the cause in the log of {silo}, fix it, and restart the silo. If the fault returns, "
+                + "'orleans-raft status' names the group and the command that repairs it.",
+            silo
+        );
+
+    /// <summary>A grain call filter rejects the calls between silos.</summary>
+    public static Remedy CallsRejected(string silo) =>
+        new("calls-rejected", "Change the grain call filter so that it lets the calls of Raft pass.", silo);
+
+    // Disks and load.
+
+    /// <summary>A volume is full, or nearly so.</summary>
+    public static Remedy DiskFull(string silo) =>
+        new(
+            "disk-full",
+            $"Enlarge the volume of {silo}, or delete the files of other programs from it. The silo needs no restart. "
+                + "Never delete files in the data directory.",
+            silo
+        );
+
+    /// <summary>Writes to a log take too long.</summary>
+    public static Remedy DiskHangs(string silo) =>
+        new(
+            "disk-hangs",
+            $"Check the disk of {silo}, and its limits for throughput and operations per second. Move to a faster one.",
+            silo
+        );
+
+    /// <summary>Requests arrive faster than they are served.</summary>
+    public static Remedy Overloaded() => new("overloaded", "Add silos, or limit the concurrency of the callers.");
+
+    /// <summary>A state store does not keep up with the writes.</summary>
+    public static Remedy StateStoreBehind() =>
+        new(
+            "state-store-behind",
+            "If this is the only such silo, check its disk and its processor load. Otherwise add silos, or raise "
+                + "RaftEngineOptions.StateCompactionBytesPerSecond if the disks have throughput to spare."
+        );
+
+    /// <summary>A silo keeps losing the leadership of its groups.</summary>
+    public static Remedy LeadersUnstable() =>
+        new(
+            "leaders-unstable",
+            "Look for a processor limit, blocked thread pool threads, long garbage collections or packet loss. If the "
+                + "pauses cannot be avoided, raise RaftOptions.ElectionTicks."
+        );
+
+    /// <summary>Reads or writes have failed.</summary>
+    public static Remedy RequestsFail() =>
+        new(
+            "requests-fail",
+            "'orleans-raft status' names the cause and its remedy while it lasts. Afterwards, read the logs of the silos. "
+                + "A write with an unknown outcome may have been stored."
+        );
+
+    /// <summary>The monitoring does not reach silos.</summary>
+    public static Remedy NotScraped() =>
+        new(
+            "not-scraped",
+            "Start what is down, with an empty volume if its own is lost. If it runs, check the token and the addresses "
+                + "on the page of targets in Prometheus."
+        );
+
+    // Backups.
+
+    /// <summary>There is no recent backup.</summary>
+    public static Remedy BackupOverdue() =>
+        new(
+            "backup-overdue",
+            "Run 'orleans-raft backup create'. It takes a backup now, or says what keeps backups from succeeding. "
+                + "Directory and Interval in the section Orleans:Raft:Backup set the schedule."
+        );
+
+    /// <summary>The cluster rejects grains until a backup has been restored, or its restore has been completed.</summary>
+    public static Remedy Restore(string backup) =>
+        new(
+            "restore",
+            $"Unless a restore is running, run 'orleans-raft restore {backup}'. 'orleans-raft backup list' shows the "
+                + "backups. For a backup on your own machine, add --from DIRECTORY to both."
+        );
+
+    // Streams.
+
+    /// <summary>Subscribers lag so far that queues have little or no room.</summary>
+    public static Remedy QueuesFull() =>
+        new(
+            "queues-full",
+            "'orleans-raft stream list' shows the lagging streams. Fix their subscribers, or raise "
+                + "RaftStreamOptions.MaxQueueBytes."
+        );
+}
