@@ -50,6 +50,8 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
                     + $"{nameof(IRaftBackupSink)}.",
             _ when hasSink => $"Directory is set, and an {nameof(IRaftBackupSink)} is registered. Remove one of them.",
             ['~', ..] => $"Directory is '{options.Directory}', but only a shell expands '~'. Give the full path.",
+            var url when LocalFiles.IsUrl(url) => $"Directory: {LocalFiles.DescribeUrl(url)} Mount the storage as a "
+                + $"volume, or register an {nameof(IRaftBackupSink)} instead.",
             var directory when !string.IsNullOrWhiteSpace(dataDirectory) && IsWithin(directory, dataDirectory) =>
                 $"Directory is '{directory}', which is inside the data directory, and would be lost with it. Choose "
                     + "another directory.",

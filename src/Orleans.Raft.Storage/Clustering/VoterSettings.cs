@@ -81,6 +81,13 @@ internal sealed record VoterSettings
     {
         var own = ClusteringNodeSettings.OwnKey(options, process.Name);
         var root = options.DataDirectory ?? dataDirectory ?? Path.Combine("raft-data", process.Name);
+        if (LocalFiles.IsUrl(root) && !System.IO.Directory.Exists(root))
+        {
+            throw new OrleansConfigurationException(
+                $"DataDirectory: {LocalFiles.DescribeUrl(root)} Name a directory on the silo's own disk."
+            );
+        }
+
         var directory = Path.Combine(root, "clustering");
         if (own is null && !System.IO.Directory.Exists(Path.Combine(directory, "log")))
         {

@@ -112,7 +112,7 @@ internal sealed class BackupCommand : IRemoteCommand
         {
             session.Rows(
                 all.Items("backups"),
-                "There is no backup.",
+                session.Get(_backup.From) is { } from ? $"{from} has no backup." : "No running silo stores a backup.",
                 ("name", backup => backup.Text("name")),
                 ("as of", backup => backup.Items("parts").Length > 0 ? backup.Time("time") : "-"),
                 ("kind", backup => backup["problem"] is not null ? "unusable"
@@ -152,6 +152,10 @@ internal sealed class BackupCommand : IRemoteCommand
                 ? $"The application's own groups are not backed up: {string.Join(", ", leftOut.Select(name => $"{name}"))}."
                 : "",
             all.Text("description"),
+            all["lastGood"] is { } good && all.Items("backups").All(backup => backup.Text("id") != good.Text("id"))
+                ? $"'{good["name"]}' is not listed here. It was brought to another machine with --to, or its silo does not "
+                    + "run, or its files were moved. To list a directory of this machine, add --from DIRECTORY."
+                : "",
             all.Text("whyClosed"),
         ];
 
@@ -254,25 +258,25 @@ internal sealed class BackupChoice
 
     public Option<string> Id { get; } = Text("--id", "The backup's id, if several on the silos have the same name.");
 
-    public static RaftBackupDirectory DirectoryAt(string path) =>
-        string.IsNullOrWhiteSpace(path)
-            ? throw new CommandException(ExitCode.Misused, "the directory's path is empty.")
-            : new RaftBackupDirectory(path);
+    public static RaftBackupDirectory DirectoryAt(string path) => new(OutputFile.RequireLocal(path));
+
+    /// <summary>A backup's name, and its directory if the text is the path of its folder.</summary>
+    public static (string Name, RaftBackupDirectory? Directory) Parse(string name)
+    {
+        if (!IsPath(name))
+        {
+            return (name, null);
+        }
+
+        var folder = Path.TrimEndingDirectorySeparator(Path.GetFullPath(OutputFile.RequireLocal(name)));
+        return (Path.GetFileName(folder), DirectoryAt(Path.GetDirectoryName(folder) ?? folder));
+    }
 
     public bool IsLocal(ParseResult parsed) => parsed.GetValue(From) is not null || IsPath(parsed.GetValue(Name)!);
 
     /// <summary>The backup's name, and its directory if it is on this machine.</summary>
-    public (string Name, RaftBackupDirectory? Directory) Read(Session session)
-    {
-        var (name, from) = (session.Get(Name)!, session.Get(From));
-        if (from is not null || !IsPath(name))
-        {
-            return (name, from is null ? null : DirectoryAt(from));
-        }
-
-        var folder = Path.TrimEndingDirectorySeparator(Path.GetFullPath(name));
-        return (Path.GetFileName(folder), DirectoryAt(Path.GetDirectoryName(folder) ?? folder));
-    }
+    public (string Name, RaftBackupDirectory? Directory) Read(Session session) =>
+        session.Get(From) is { } from ? (session.Get(Name)!, DirectoryAt(from)) : Parse(session.Get(Name)!);
 
     private static bool IsPath(string name) => name.Contains('/') || name.Contains(Path.DirectorySeparatorChar);
 }

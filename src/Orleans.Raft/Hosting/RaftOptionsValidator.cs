@@ -155,6 +155,14 @@ internal sealed class RaftOptionsValidator(
             );
         }
 
+        // A folder of that name may exist, and hold the silo's data.
+        if (value.DataDirectory is { } path && LocalFiles.IsUrl(path) && !Directory.Exists(path))
+        {
+            throw new OrleansConfigurationException(
+                $"RaftOptions.DataDirectory: {LocalFiles.DescribeUrl(path)} Name a directory on the silo's own disk."
+            );
+        }
+
         var name = silo.Value.SiloName;
         if (value is { InMemory: false, DataDirectory: null } && FindOtherSpelling(name) is { } other)
         {

@@ -5,7 +5,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// Keeps each backup in a folder of a directory. It never overwrites a file, and rejects names that could lead out of the
-/// directory with an <see cref="ArgumentException"/>.
+/// directory with an <see cref="ArgumentException"/>. On Unix, only the owner can read the files and folders that it creates.
 /// </summary>
 public sealed class RaftBackupDirectory : IRaftBackupSink
 {
@@ -14,9 +14,18 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
     private readonly string _path;
 
     /// <summary>Uses a directory, which is created with the first backup.</summary>
+    /// <exception cref="ArgumentException">The path is empty, or is a URL such as <c>s3://bucket</c>.</exception>
     public RaftBackupDirectory(string path)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(path);
+        if (LocalFiles.IsUrl(path))
+        {
+            throw new ArgumentException(
+                $"{LocalFiles.DescribeUrl(path)} For an object store, implement {nameof(IRaftBackupSink)}.",
+                nameof(path)
+            );
+        }
+
         _path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
     }
 
@@ -25,8 +34,9 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
     {
         ArgumentNullException.ThrowIfNull(content);
         var (folder, path) = PathsOf(backup, file);
-        Directory.CreateDirectory(folder);
-        var stream = new FileStream(path, FileMode.CreateNew, FileAccess.Write, FileShare.Read, 0);
+        LocalFiles.CreatePrivateDirectory(_path);
+        LocalFiles.CreatePrivateDirectory(folder);
+        var stream = LocalFiles.CreatePrivate(path);
         try
         {
             await using (stream)
