@@ -30,22 +30,29 @@ internal static class BackupSchedule
     }
 
     /// <summary>
-    /// The backups to delete once a new one is verified (docs/safety.md#backup-retention): scheduled ones of the same
-    /// cluster that are incomplete, or older than the newest <paramref name="keep"/> that are not known to be damaged.
+    /// The backups to delete (docs/safety.md#backup-retention): scheduled ones of the cluster that are incomplete, or
+    /// older than the newest <paramref name="keep"/> that are not known to be damaged.
     /// </summary>
+    /// <param name="all">The backups in one sink.</param>
+    /// <param name="cluster">This cluster.</param>
+    /// <param name="lastGood">The id of the last good backup, which is kept whatever its time says.</param>
+    /// <param name="keep">How many are kept.</param>
+    /// <param name="notes">Tell which backups are damaged.</param>
     public static IEnumerable<RaftBackup> Expired(
         IEnumerable<RaftBackup> all,
-        RaftBackup verified,
+        Guid cluster,
+        Guid? lastGood,
         int keep,
         BackupNotes notes
     )
     {
         // A cluster that replaces a lost one has the same configuration, and is empty until it is restored.
-        var own = all.Where(backup => backup.IsScheduled && backup.Cluster == verified.Cluster)
-            .Where(backup => backup.Id != verified.Id)
+        var own = all.Where(backup => backup.IsScheduled && backup.Cluster == cluster)
             .ToLookup(static backup => backup.Problem is null);
-        var kept = 1;
-        foreach (var backup in own[true].OrderByDescending(static backup => backup.Time))
+        var kept = own[true].Any(backup => backup.Id == lastGood) ? 1 : 0;
+        foreach (
+            var backup in own[true].Where(one => one.Id != lastGood).OrderByDescending(static backup => backup.Time)
+        )
         {
             if (kept >= keep)
             {

@@ -68,6 +68,8 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers)
         var (name, backup, failure) = (BackupNames.New(silo.Time.GetUtcNow()), default(RaftBackup), default(string));
         try
         {
+            // First, because a sink that is full would never get to the deletion after a success.
+            await DeleteExpiredAsync(verified: null, own, either.Token);
             var run = new BackupRun(silo, peers, silo.RequireSink(), progress: null);
             backup = await run.RunAsync(name, isScheduled: true, either.Token).WaitAsync(limit.Token);
             BackupEvents.LogTaken(silo.Logger, name, backup.Time, silo.Sink);
@@ -94,28 +96,70 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers)
         );
     }
 
-    private async Task DeleteExpiredAsync(RaftBackup verified, BackupTurn own, CancellationToken cancellationToken)
+    private async Task DeleteExpiredAsync(RaftBackup? verified, BackupTurn own, CancellationToken cancellationToken)
     {
         var sink = silo.RequireSink();
         try
         {
-            // If this silo has lost its turn, the list may have the backup that its successor is writing.
+            var cluster = (await silo.RequireLevelAsync(cancellationToken)).Cluster;
             var all = await sink.ListBackupsAsync(cancellationToken).WaitAsync(cancellationToken);
             var notes = await silo.Ledger.ReadAsync(cancellationToken);
-            if (notes.Turn != own)
+            RaftBackup[] expired =
+            [
+                .. BackupSchedule.Expired(all, cluster, verified?.Id ?? notes.LastGood?.Id, silo.Options.Keep, notes),
+                .. await FindAbandonedAsync(sink, all.Where(one => one.Cluster == cluster), cancellationToken),
+            ];
+            foreach (var backup in expired)
             {
-                return;
-            }
+                // If this silo has lost its turn, the list may have the backup that its successor is writing.
+                if ((await silo.Ledger.ReadAsync(cancellationToken)).Turn != own)
+                {
+                    return;
+                }
 
-            foreach (var expired in BackupSchedule.Expired(all, verified, silo.Options.Keep, notes))
-            {
-                await sink.DeleteFilesAsync(expired, cancellationToken).WaitAsync(cancellationToken);
-                BackupEvents.LogDeleted(silo.Logger, expired.Name);
+                await DeleteAsync(sink, backup, cancellationToken);
             }
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
             BackupEvents.LogNotExpired(silo.Logger, exception);
         }
+    }
+
+    // A backup that cannot be deleted must not keep the others from making room.
+    private async Task DeleteAsync(IRaftBackupSink sink, RaftBackup backup, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await sink.DeleteFilesAsync(backup, cancellationToken).WaitAsync(cancellationToken);
+            BackupEvents.LogDeleted(silo.Logger, backup.Name);
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            BackupEvents.LogNotExpired(silo.Logger, exception);
+        }
+    }
+
+    // The remains of backups by hand. The manifest is looked for last, since a backup may complete after the listing.
+    private async Task<List<RaftBackup>> FindAbandonedAsync(
+        IRaftBackupSink sink,
+        IEnumerable<RaftBackup> own,
+        CancellationToken cancellationToken
+    )
+    {
+        var abandoned = new List<RaftBackup>();
+        foreach (var backup in own.Where(static one => one is { IsScheduled: false, Problem: not null }))
+        {
+            if (
+                await peers.IsRunningAsync(backup.Silo, backup.Id) is false
+                && !await sink.HasAsync(backup.Name, BackupManifest.Complete, cancellationToken)
+                    .WaitAsync(cancellationToken)
+            )
+            {
+                abandoned.Add(backup);
+            }
+        }
+
+        return abandoned;
     }
 }

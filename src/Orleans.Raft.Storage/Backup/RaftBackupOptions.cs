@@ -26,8 +26,9 @@ public sealed class RaftBackupOptions
     public TimeSpan Offset { get; set; }
 
     /// <summary>
-    /// How many scheduled backups are kept, at least 1. The default is 7. Older ones are deleted after a new one has been
-    /// verified. Backups that were requested by hand, and those of other clusters, are never deleted.
+    /// How many scheduled backups are kept, at least 1. The default is 7. Older ones are deleted before each scheduled
+    /// backup, and after it has been verified, so the directory needs room for one more than this. Backups that were
+    /// requested by hand, and those of other clusters, are never deleted.
     /// </summary>
     public int Keep { get; set; } = 7;
 

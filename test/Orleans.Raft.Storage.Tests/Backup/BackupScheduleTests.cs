@@ -69,7 +69,29 @@ public sealed class BackupScheduleTests
         Assert.Equal(["interrupted"], Expired(keep: 2, BackupNotes.None.WithDamage("newer", isDamaged: true)));
 
         IEnumerable<string> Expired(int keep, BackupNotes notes) =>
-            BackupSchedule.Expired(all, verified, keep, notes).Select(one => one.Name);
+            BackupSchedule.Expired(all, Cluster, verified.Id, keep, notes).Select(one => one.Name);
+    }
+
+    [Fact]
+    public void Before_a_run_the_newest_good_backup_stays_even_if_the_last_good_one_is_elsewhere()
+    {
+        RaftBackup[] all =
+        [
+            Backup("old", 1),
+            Backup("good", 2),
+            Backup("bad", 3),
+            Backup("cut", 4) with
+            {
+                Problem = "incomplete",
+            },
+        ];
+        var notes = BackupNotes.None.WithDamage("bad", isDamaged: true);
+        Assert.All([null, Guid.NewGuid(), all[1].Id], (Guid? lastGood) =>
+            Assert.Equal(
+                ["old", "cut"],
+                BackupSchedule.Expired(all, Cluster, lastGood, keep: 1, notes).Select(one => one.Name)
+            )
+        );
     }
 
     [Fact]
@@ -96,6 +118,10 @@ public sealed class BackupScheduleTests
     [InlineData("Directory=~/backups", false, "full path")]
     [InlineData("Interval=01:00:00 Offset=02:00:00", true, "Offset")]
     [InlineData("Interval=00:00:00", true, "Interval is")]
+    [InlineData("Directory=s3://bucket/shop", false, "is a URL")]
+    [InlineData("Directory=nas:/backups", false, "is a URL")]
+    [InlineData("Directory=/mnt/s3://bucket", false, null)]
+    [InlineData("Directory=C:/backups", false, null)]
     [InlineData("Keep=0", false, "at least 1")]
     [InlineData("MaxHold=00:00:00", false, "MaxHold")]
     [InlineData("MaxAge=00:00:00", false, "positive")]
