@@ -1,6 +1,8 @@
 using System.Net;
+using System.Security.Claims;
 using System.Security.Cryptography;
 using System.Text;
+using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Authorization.Policy;
 using Microsoft.AspNetCore.Http;
@@ -32,6 +34,9 @@ internal sealed class AdminAccess(RaftAdminOptions options, bool canAuthorize)
 
     public bool HasTokens { get; } = options.Tokens().Any();
 
+    private IEnumerable<(string Name, AdminRights Rights)> Policies =>
+        canAuthorize ? options.Policies().Select(policy => (policy.Value, policy.Rights)) : [];
+
     /// <summary>Whether a browser sends this request for a page of another origin. Programs send neither header.</summary>
     public static bool IsCrossSite(HttpRequest request) =>
         request.Headers["Sec-Fetch-Site"].ToString() is { Length: > 0 } site
@@ -58,14 +63,50 @@ internal sealed class AdminAccess(RaftAdminOptions options, bool canAuthorize)
 
         var (token, rights) = FindToken(context.Request.Headers.Authorization.ToString());
         rights |= hasPassed ? AdminRights.View : AdminRights.None;
-        foreach (var policy in canAuthorize ? options.Policies() : [])
+        var users = new List<(string? Name, AdminRights Rights)>();
+        foreach (var policy in Policies)
         {
-            rights |= await MeetsAsync(context, policy.Value) ? policy.Rights : AdminRights.None;
+            var (seen, isMet) = await EvaluateAsync(context, policy.Name);
+            users.Add((seen, isMet ? policy.Rights : AdminRights.None));
+            rights |= users[^1].Rights;
         }
 
-        var user = context.User.Identity is { IsAuthenticated: true } identity ? $"the user '{identity.Name}'" : null;
+        if (hasPassed || users.Count == 0)
+        {
+            users.Add((NameOf(context.User), hasPassed ? AdminRights.View : AdminRights.None));
+        }
+
+        // Each policy may have its own scheme, and so its own user. The log names the one that may change the cluster.
+        var user = users
+            .OrderByDescending(one => one.Rights.HasFlag(AdminRights.Change))
+            .ThenByDescending(one => one.Rights)
+            .Select(one => one.Name)
+            .FirstOrDefault(one => one is not null);
         var name = token is null ? user : $"the holder of {token}";
         return new Caller($"{name ?? "an anonymous caller"} at {address}", rights, name is not null || rights != 0);
+    }
+
+    /// <summary>Asks the caller to sign in, with the scheme of the first policy; false if no policy has one.</summary>
+    public async Task<bool> TryChallengeAsync(HttpContext context)
+    {
+        var schemes = context.RequestServices.GetService<IAuthenticationSchemeProvider>();
+        var fallback = schemes is null ? null : (await schemes.GetDefaultChallengeSchemeAsync())?.Name;
+        foreach (var (name, _) in Policies)
+        {
+            IReadOnlyList<string> own = (await PolicyOfAsync(context, name)).AuthenticationSchemes;
+            IReadOnlyList<string> chosen = own.Count > 0 || fallback is null ? own : [fallback];
+            foreach (var scheme in chosen)
+            {
+                await context.ChallengeAsync(scheme);
+            }
+
+            if (chosen.Count > 0)
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     /// <summary>Why a caller may not do something; null if it may.</summary>
@@ -96,18 +137,26 @@ internal sealed class AdminAccess(RaftAdminOptions options, bool canAuthorize)
         && metadata.GetMetadata<IAuthorizeData>() is not null
         && metadata.GetMetadata<IAllowAnonymous>() is null;
 
-    private static async Task<bool> MeetsAsync(HttpContext context, string name)
+    private static string? NameOf(ClaimsPrincipal user) =>
+        user.Identities.FirstOrDefault(identity => identity.IsAuthenticated) is { } known
+            ? $"the user '{known.Name ?? (known.FindFirst(ClaimTypes.NameIdentifier) ?? known.FindFirst("sub"))?.Value}'"
+            : null;
+
+    private static async Task<AuthorizationPolicy> PolicyOfAsync(HttpContext context, string name) =>
+        (await context.RequestServices.GetRequiredService<IAuthorizationPolicyProvider>().GetPolicyAsync(name))!;
+
+    private static async Task<(string? User, bool IsMet)> EvaluateAsync(HttpContext context, string name)
     {
-        var services = context.RequestServices;
-        var policy = (await services.GetRequiredService<IAuthorizationPolicyProvider>().GetPolicyAsync(name))!;
-        var evaluator = services.GetRequiredService<IPolicyEvaluator>();
+        var policy = await PolicyOfAsync(context, name);
+        var evaluator = context.RequestServices.GetRequiredService<IPolicyEvaluator>();
         var before = context.User;
         var user = await evaluator.AuthenticateAsync(policy, context);
         var isMet = (await evaluator.AuthorizeAsync(policy, user, context, context)).Succeeded;
 
         // A policy with its own schemes replaces the user, whom the next policy must not mistake for the default one.
+        var seen = NameOf(context.User);
         context.User = before;
-        return isMet;
+        return (seen, isMet);
     }
 
     // Compares hashes in constant time, so that the time taken reveals neither a token's length nor its characters.

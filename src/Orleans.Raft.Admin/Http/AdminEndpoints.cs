@@ -1,4 +1,3 @@
-using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -110,18 +109,10 @@ internal sealed partial class AdminEndpoints(AdminAccess access, Func<AdminSilo?
         {
             await file.SendAsync(context);
         }
-        else if (!caller.IsKnown && await CanChallengeAsync(context.RequestServices))
-        {
-            await context.ChallengeAsync();
-        }
-        else
+        else if (caller.IsKnown || !await access.TryChallengeAsync(context))
         {
             throw rejection;
         }
-
-        static async Task<bool> CanChallengeAsync(IServiceProvider services) =>
-            services.GetService<IAuthenticationSchemeProvider>() is { } schemes
-            && await schemes.GetDefaultChallengeSchemeAsync() is not null;
     }
 
     private async Task CallAsync(HttpContext context, IEnumerable<AdminRoute> routes)

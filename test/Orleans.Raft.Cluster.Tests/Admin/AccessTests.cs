@@ -1,5 +1,6 @@
 using System.Net;
 using System.Security.Claims;
+using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -101,6 +102,24 @@ public sealed class AccessTests
     }
 
     [Fact]
+    public async Task A_policy_with_its_own_scheme_names_its_user_and_is_the_one_that_challenges()
+    {
+        await using var app = await StartAsync(admin => admin.ChangePolicy = "staff");
+        using var client = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+
+        // A user of the default scheme has not signed in as far as this policy is concerned.
+        client.DefaultRequestHeaders.Add("customer", "bob");
+        using var challenge = await client.GetAsync(new Uri($"{app.Urls.Single()}/admin/"));
+        Assert.Equal("staff", challenge.Headers.WwwAuthenticate.ToString());
+
+        await using var scope = app.Services.CreateAsyncScope();
+        var context = new DefaultHttpContext { RequestServices = scope.ServiceProvider };
+        context.Request.Headers["staff"] = "alice";
+        var access = new AdminAccess(new RaftAdminOptions { ChangePolicy = "staff" }, canAuthorize: true);
+        Assert.StartsWith("the user 'alice'", (await access.IdentifyAsync(context)).Name, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Every_route_that_is_not_a_GET_needs_the_right_to_change() =>
         Assert.All(AdminEndpoints.All, route =>
             Assert.Equal(route.Method != "GET", route.Needs.HasFlag(AdminRights.Change))
@@ -145,7 +164,14 @@ public sealed class AccessTests
             .Configure(configure)
             .AddAuthorizationBuilder()
             .AddPolicy("operator", policy => policy.RequireRole("operator"))
-            .AddPolicy("support", policy => policy.RequireRole("support"));
+            .AddPolicy("support", policy => policy.RequireRole("support"))
+            .AddPolicy("staff", policy => policy.AddAuthenticationSchemes("staff").RequireAuthenticatedUser());
+        builder.Services.AddAuthenticationCore(schemes =>
+        {
+            schemes.AddScheme<HeaderScheme>("customer", null);
+            schemes.AddScheme<HeaderScheme>("staff", null);
+            schemes.DefaultScheme = "customer";
+        });
         var app = builder.Build();
         app.Use(
             (context, next) =>
@@ -180,5 +206,32 @@ public sealed class AccessTests
         using var response = await client.SendAsync(request);
         Assert.Equal("application/problem+json", response.Content.Headers.ContentType?.MediaType);
         return (int)response.StatusCode;
+    }
+
+    /// <summary>Takes the user from the header that has the scheme's name.</summary>
+    private sealed class HeaderScheme : IAuthenticationHandler
+    {
+        private (string Name, HttpContext Context) _request;
+
+        public Task InitializeAsync(AuthenticationScheme scheme, HttpContext context) =>
+            Task.FromResult(_request = (scheme.Name, context));
+
+        public Task<AuthenticateResult> AuthenticateAsync() =>
+            Task.FromResult(
+                _request.Context.Request.Headers[_request.Name] is [{ } user]
+                    ? AuthenticateResult.Success(
+                        new(new(new ClaimsIdentity([new Claim("sub", user)], _request.Name)), _request.Name)
+                    )
+                    : AuthenticateResult.NoResult()
+            );
+
+        public Task ChallengeAsync(AuthenticationProperties? properties)
+        {
+            _request.Context.Response.Headers.WWWAuthenticate = _request.Name;
+            return Task.FromResult(_request.Context.Response.StatusCode = 401);
+        }
+
+        public Task ForbidAsync(AuthenticationProperties? properties) =>
+            Task.FromResult(_request.Context.Response.StatusCode = 403);
     }
 }
