@@ -13,24 +13,13 @@ internal static class CommandLine
 
     /// <summary>Runs one command line.</summary>
     /// <returns>The exit code.</returns>
-    public static async Task<int> RunAsync(string[] arguments, TextReader input, TextWriter output, TextWriter errors)
+    public static Task<int> RunAsync(string[] arguments, TextReader input, TextWriter output, TextWriter errors)
     {
+        // Looked for before parsing, because a command line that cannot be parsed is to be answered in JSON too.
         var terminal = new Terminal(input, output, errors);
-        var (root, help) = Create(terminal);
-        if (arguments is [])
-        {
-            await errors.WriteLineAsync(help);
-            return ExitCode.Misused;
-        }
-
-        // Without response files, because a grain key may begin with '@'.
-        var parsed = root.Parse(
-            arguments is ["help", .. var topic] ? [.. topic, "--help"] : arguments,
-            new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false }
-        );
-        return parsed.Action is null or ParseErrorAction
-            ? Misused(errors, PathOf(parsed), MistakeIn(parsed))
-            : await parsed.InvokeAsync(new InvocationConfiguration { Output = output, Error = errors });
+        return arguments.TakeWhile(argument => argument != "--").Contains("--json")
+            ? JsonErrors.RunAsync(terminal, watched => RunAsync(arguments, watched))
+            : RunAsync(arguments, terminal);
     }
 
     /// <summary>Reports what is wrong with a command line and where the options are described.</summary>
@@ -57,11 +46,31 @@ internal static class CommandLine
     public static Option HelpOption(string text, Terminal terminal) =>
         new HelpOption("--help", "-h") { Action = new Print(terminal, text), Recursive = false };
 
-    // Without the revision that the build adds behind a plus.
-    private static string Version =>
+    /// <summary>The tool's version, without the revision that the build adds behind a plus.</summary>
+    public static string Version =>
         typeof(CommandLine)
             .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
             .InformationalVersion.Split('+')[0];
+
+    private static async Task<int> RunAsync(string[] arguments, Terminal terminal)
+    {
+        var (_, output, errors) = terminal;
+        var (root, help) = Create(terminal);
+        if (arguments is [])
+        {
+            await errors.WriteLineAsync(help);
+            return ExitCode.Misused;
+        }
+
+        // Without response files, because a grain key may begin with '@'.
+        var parsed = root.Parse(
+            arguments is ["help", .. var topic] ? [.. topic, "--help"] : arguments,
+            new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false }
+        );
+        return parsed.Action is null or ParseErrorAction
+            ? Misused(errors, PathOf(parsed), MistakeIn(parsed))
+            : await parsed.InvokeAsync(new InvocationConfiguration { Output = output, Error = errors });
+    }
 
     private static (Command Root, string Help) Create(Terminal terminal)
     {
