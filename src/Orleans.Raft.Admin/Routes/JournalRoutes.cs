@@ -20,19 +20,39 @@ internal sealed class JournalRoutes : IAdminRoutes
             (int)call.Number("limit", 1, StateRoutes.MaxLimit, StateRoutes.DefaultLimit),
             call.Optional("after")
         );
+        var (keys, written) = (new GrainKeys(call.Silo.Services), call.Optional("programKey"));
         var found = storage is null
             ? []
             : await storage
                 .SummarizeAsync(call.Optional("prefix"), after, call.Aborted)
                 .Where(journal => journal.Id != after)
+                .Where(journal =>
+                    written is null || (keys.Parse(journal.Id) is var (type, key) && keys.Matches(type, key, written))
+                )
                 .Take(limit + 1)
                 .ToListAsync(call.Aborted);
         return new
         {
             Storages = names,
             Storage = storage?.Name,
-            Journals = found.Take(limit),
+            Journals = found.Take(limit).Select(journal => Describe(journal, keys)),
             Next = found.Count > limit ? found[limit - 1].Id : null,
+        };
+    }
+
+    // The journal of a durable grain has the grain's id.
+    private static object Describe(JournalSummary journal, GrainKeys keys)
+    {
+        var grain = keys.Parse(journal.Id);
+        return new
+        {
+            journal.Id,
+            journal.Bytes,
+            journal.Appends,
+            journal.Format,
+            journal.Properties,
+            ProgramKey = grain is var (type, key) ? keys.ProgramKeyOf(type, key) : null,
+            KeyKind = grain is null ? default(KeyKind?) : keys.KindOf(grain.Value.Type),
         };
     }
 }

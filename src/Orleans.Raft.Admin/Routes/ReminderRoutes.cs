@@ -20,12 +20,14 @@ internal sealed class ReminderRoutes : IAdminRoutes
         }
 
         var (type, prefix) = (call.Optional("type"), call.Optional("prefix") ?? "");
+        var (keys, written) = (new GrainKeys(call.Silo.Services), call.Optional("programKey"));
         var limit = (int)call.Number("limit", 1, StateRoutes.MaxLimit, StateRoutes.DefaultLimit);
         var skipped = (int)call.Number("after", 0, int.MaxValue - StateRoutes.MaxLimit, fallback: 0);
         var found = await catalog
             .ExportAsync(call.Aborted)
             .Where(entry => type is null || entry.GrainId.Type.ToString() == type)
             .Where(entry => $"{entry.GrainId.Key}".StartsWith(prefix, StringComparison.Ordinal))
+            .Where(entry => written is null || keys.Matches($"{entry.GrainId.Type}", $"{entry.GrainId.Key}", written))
             .Skip(skipped)
             .Take(limit + 1)
             .ToListAsync(call.Aborted);
@@ -39,6 +41,8 @@ internal sealed class ReminderRoutes : IAdminRoutes
                 {
                     Type = $"{entry.GrainId.Type}",
                     Key = $"{entry.GrainId.Key}",
+                    ProgramKey = keys.ProgramKeyOf($"{entry.GrainId.Type}", $"{entry.GrainId.Key}"),
+                    KeyKind = keys.KindOf($"{entry.GrainId.Type}"),
                     Name = entry.ReminderName,
                     entry.StartAt,
                     entry.Period,

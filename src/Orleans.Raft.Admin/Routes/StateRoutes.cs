@@ -1,23 +1,38 @@
-using System.Buffers.Text;
-using System.Globalization;
-using System.Text;
-using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Provider;
 
 namespace Orleans.Raft.Admin;
 
-/// <summary>Lists, shows and clears grain states, without activating their grains.</summary>
+/// <summary>Lists, exports, shows and clears grain states, without activating their grains.</summary>
 internal sealed class StateRoutes : IAdminRoutes
 {
     public const int DefaultLimit = 100;
     public const int MaxLimit = 1000;
 
+    // A page of an export ends with the state that exceeds this.
+    private const int MaxExportBytes = 4 << 20;
+
     public IEnumerable<AdminRoute> Routes =>
         [
-            new("GET", "state-types", AdminRights.States, async call => new { Types = await KindsAsync(call) }),
+            new("GET", "state-types", AdminRights.States, ListKindsAsync),
             new("GET", "states", AdminRights.States, ListAsync),
+            new("GET", "states/export", AdminRights.States, ExportAsync),
             new("GET", "state", AdminRights.States, GetAsync),
             new("POST", "state/clear", AdminRights.States | AdminRights.Change, ClearAsync),
         ];
+
+    /// <summary>The warning that the other reading of a key has a state too; null if it has none.</summary>
+    public static async Task<string?> FindAmbiguityAsync(AdminCall call, StateChoice choice, StateId chosen)
+    {
+        var store = StateStore.Select(call.Silo.Services, chosen.Provider).Single();
+        var kind = new StateKind(store, choice.Type, StateView.Of(chosen, choice.Forms).Name);
+        return
+            choice.OtherKeys is [var other, ..]
+            && await store.ReadStoredAsync(kind.KeyOf(other), call.Aborted) is { Exists: true }
+            ? choice.DescribeAmbiguity()
+            : null;
+    }
+
+    private static async Task<object?> ListKindsAsync(AdminCall call) => new { Types = await KindsAsync(call) };
 
     // The kinds that match the arguments provider, type and name, in the order of their keys.
     private static async Task<List<StateKind>> KindsAsync(AdminCall call)
@@ -39,54 +54,94 @@ internal sealed class StateRoutes : IAdminRoutes
     private static async Task<object?> ListAsync(AdminCall call)
     {
         var limit = (int)call.Number("limit", 1, MaxLimit, DefaultLimit);
-        var after = call.Optional("after") is { } cursor ? StateId.Parse(cursor) : null;
-        var states = new List<StateView>();
-        foreach (var kind in await KindsAsync(call))
+        var states = await ScanAsync(call, new GrainKeys(call.Silo.Services))
+            .Select(found => found.View)
+            .Take(limit + 1)
+            .ToListAsync(call.Aborted);
+        return new { States = states.Take(limit), Next = states.Count > limit ? states[limit - 1].Id : null };
+    }
+
+    private static async Task<object?> ExportAsync(AdminCall call)
+    {
+        var (limit, keys) = (call.Number("limit", 1, MaxLimit, DefaultLimit), new GrainKeys(call.Silo.Services));
+        var (states, bytes) = (new List<ShownState>(), 0L);
+        await foreach (var (store, view, (key, stored)) in ScanAsync(call, keys))
         {
-            var order = after is null ? 1 : string.CompareOrdinal(kind.Provider, after.Provider);
-            if (order < 0)
+            if (states.Count == limit || bytes > MaxExportBytes)
             {
-                continue;
+                return new { States = states, Next = states[^1].State.Id };
             }
 
-            var prefix = kind.KeyOf(call.Optional("prefix") ?? "");
-            await foreach (
-                var (group, item) in kind.Store.ScanAsync(prefix, order == 0 ? after!.Key : [], call.Aborted)
-            )
-            {
-                if (states.Count == limit)
-                {
-                    return new { States = states, Next = states[^1].Id };
-                }
-
-                var id = new StateId(kind.Provider, item.Key.ToArray());
-                states.Add(StateView.Of(id, group, item.Record.Version.ToString(), item.Record.Payload.Length));
-            }
+            // The catalog finds the serializer of a state from an old release, and reports damage.
+            var record = stored is { Damage: null, Operation.Serializer: { IsNone: false } mark }
+                ? store.ToRecord(key.ToArray(), mark, stored.Payload)
+                : await store.ReadAsync(key.ToArray(), call.Aborted);
+            states.AddRange(record is null ? [] : [ShownState.Of(view, record, keys, isBrief: true)]);
+            bytes += view.Bytes;
         }
 
         return new { States = states, Next = (string?)null };
     }
 
+    // The states that match a listing's arguments, from its cursor on.
+    private static async IAsyncEnumerable<(StateStore Store, StateView View, KeyedRecord Item)> ScanAsync(
+        AdminCall call,
+        GrainKeys keys
+    )
+    {
+        var after = call.Optional("after") is { } cursor ? StateId.Parse(cursor) : null;
+        var (prefix, written) = (call.Optional("prefix") ?? "", call.Optional("programKey"));
+        foreach (var kind in await KindsAsync(call))
+        {
+            var order = after is null ? 1 : string.CompareOrdinal(kind.Provider, after.Provider);
+            var keyKind = keys.KindOf(kind.Type);
+
+            // A key sorts directly before the compound keys that extend it.
+            IEnumerable<string> starts =
+                order < 0 ? []
+                : written is null ? [prefix]
+                : GrainKeys.ToStored(keyKind, written).Order(StringComparer.Ordinal);
+            foreach (var start in starts)
+            {
+                var found = kind.Store.ScanAsync(kind.KeyOf(start), order == 0 ? after!.Key : [], call.Aborted);
+                await foreach (var (group, item) in found)
+                {
+                    var view = StateView.Of(new StateId(kind.Provider, item.Key.ToArray()), keys) with
+                    {
+                        Group = $"{group}",
+                        Etag = item.Record.Version.ToString(),
+                        Bytes = item.Record.Payload.Length,
+                    };
+                    if (written is not null && !GrainKeys.Extends(keyKind, view.Key, start))
+                    {
+                        break;
+                    }
+
+                    yield return (kind.Store, view, item);
+                }
+            }
+        }
+    }
+
     private static async Task<object?> GetAsync(AdminCall call)
     {
-        var (store, id, record) = await FindAsync(call);
-        var group = await store.GroupOfAsync(record, call.Aborted);
-        var (value, type, note) = StateJson.Read(record, call.Silo.Services);
-        return new
+        var choice = StateChoice.Of(call);
+        var (store, id, record) = await FindAsync(call, choice);
+        var view = StateView.Of(id, choice.Forms) with
         {
-            State = StateView.Of(id, group, record.ETag, record.Payload.Length),
-            Serializer = record.Mark.ToString(),
-            ValueType = type?.ToString(),
-            Value = value,
-            Note = note,
-            record.Payload,
+            Group = $"{await store.GroupOfAsync(record, call.Aborted)}",
+            Etag = record.ETag,
+        };
+        return ShownState.Of(view, record, choice.Forms) with
+        {
+            Ambiguity = await FindAmbiguityAsync(call, choice, id),
         };
     }
 
     private static async Task<object?> ClearAsync(AdminCall call)
     {
-        var etag = call.Required("etag");
-        var (store, _, record) = await FindAsync(call);
+        var (etag, choice) = (call.Required("etag"), StateChoice.Of(call));
+        var (store, id, record) = await FindAsync(call, choice);
         if (record.ETag != etag)
         {
             throw new AdminException(
@@ -96,88 +151,40 @@ internal sealed class StateRoutes : IAdminRoutes
         }
 
         await store.ClearAsync(record);
-        return new { Message = $"The state '{record.StateName}' of {record.GrainId} was cleared." };
+        return new
+        {
+            Message = $"The state '{record.StateName}' of {StateView.Of(id, choice.Forms).Grain} was cleared.",
+        };
     }
 
-    // Finds the one state that the arguments name: by its id, or by grain type and key.
-    private static async Task<(StateStore Store, StateId Id, RaftStateRecord Record)> FindAsync(AdminCall call)
+    private static async Task<(StateStore Store, StateId Id, RaftStateRecord Record)> FindAsync(
+        AdminCall call,
+        StateChoice choice
+    )
     {
-        StateId[] candidates = call.Optional("id") is { } text
-            ? [StateId.Parse(text)]
-            : await NameAsync(call, call.Required("type"), call.Required("key"));
-        var found = new List<(StateStore Store, StateId Id, RaftStateRecord Record)>();
+        StateId[] candidates = choice.Id is { } exact
+            ? [exact]
+            :
+            [
+                .. from kind in await KindsAsync(call)
+                from key in choice.Keys
+                select new StateId(kind.Provider, kind.KeyOf(key)),
+            ];
+        var found = new List<(StateId, (StateStore, StateId, RaftStateRecord))>();
         foreach (var id in candidates)
         {
             var store = StateStore.Select(call.Silo.Services, id.Provider).Single();
             if (await store.ReadAsync(id.Key, call.Aborted) is { } record)
             {
-                found.Add((store, id, record));
+                found.Add((id, (store, id, record)));
             }
         }
 
-        var choices = found.Select(one => $"'{one.Record.StateName}' in the provider '{one.Id.Provider}'");
-        return found switch
-        {
-            [var only] => only,
-            [] => throw new AdminException(
+        return candidates.Length > 0
+            ? choice.Single(found)
+            : throw new AdminException(
                 404,
-                DescribeMissing(call.Optional("type"), call.Optional("key"), candidates.Length > 0)
-            ),
-            _ => throw new AdminException(
-                409,
-                $"The grain has several states. Give the name or the provider of one: {string.Join(", ", choices)}."
-            ),
-        };
-    }
-
-    private static async Task<StateId[]> NameAsync(AdminCall call, string type, string key) =>
-        [
-            .. (await KindsAsync(call))
-                .Where(kind => kind.Type == type)
-                .Select(kind => new StateId(kind.Provider, kind.KeyOf(key))),
-        ];
-
-    private static string DescribeMissing(string? type, string? key, bool isTypeKnown) =>
-        key is null ? "The state does not exist, or has been cleared."
-        : !isTypeKnown ? $"No grain of the type '{type}' has a state. 'orleans-raft state types' lists the types."
-        : $"The grain {type}/{key} has no such state."
-            + (
-                long.TryParse(key, CultureInfo.InvariantCulture, out var number) && $"{number:X}" != key
-                    ? $" Orleans writes integer keys in hexadecimal: {number} is {number:X}."
-                : Guid.TryParse(key, out var guid) && $"{guid:N}" != key ? $" Orleans writes this GUID key as {guid:N}."
-                : ""
+                $"No grain of the type '{choice.Type}' has a state. 'orleans-raft state types' lists the types."
             );
-}
-
-/// <summary>Names a state exactly, whatever bytes its key has. Its text is also the cursor of a listing.</summary>
-/// <param name="Provider">The storage provider.</param>
-/// <param name="Key">The state's <see cref="RecordKey"/>.</param>
-internal sealed record StateId(string Provider, byte[] Key)
-{
-    public static StateId Parse(string text) =>
-        text.Split('.') is [var provider, var key] && Base64Url.IsValid(provider) && Base64Url.IsValid(key)
-            ? new(Encoding.UTF8.GetString(Base64Url.DecodeFromChars(provider)), Base64Url.DecodeFromChars(key))
-            : throw new AdminException(400, "This is not the id of a state. Take it from a listing.");
-
-    public override string ToString() =>
-        $"{Base64Url.EncodeToString(Encoding.UTF8.GetBytes(Provider))}.{Base64Url.EncodeToString(Key)}";
-}
-
-/// <summary>A state as the HTTP API lists it.</summary>
-internal sealed record StateView(
-    string Id,
-    string Provider,
-    string Type,
-    string Key,
-    string Name,
-    string Group,
-    string Etag,
-    int Bytes
-)
-{
-    public static StateView Of(StateId id, RaftGroupId group, string etag, int bytes)
-    {
-        RecordKey.TryParse(id.Key, out var grain, out var name);
-        return new($"{id}", id.Provider, $"{grain.Type}", $"{grain.Key}", name, $"{group}", etag, bytes);
     }
 }

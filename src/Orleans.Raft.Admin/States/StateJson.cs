@@ -2,11 +2,13 @@ using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
-using Microsoft.Extensions.DependencyInjection;
-using Orleans.Metadata;
+using Orleans.Providers;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;
+
+/// <summary>A state that a grain class declares.</summary>
+internal sealed record DeclaredState(string Name, string Provider, Type Type);
 
 /// <summary>
 /// Turns a stored state into JSON. A payload that is JSON already is shown as it is. Any other payload does not name its
@@ -16,21 +18,31 @@ internal static class StateJson
 {
     private const BindingFlags Members = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
-    private static readonly JsonSerializerOptions Options = new()
-    {
-        IncludeFields = true,
-        ReferenceHandler = ReferenceHandler.IgnoreCycles,
-        NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals,
-        Converters = { new JsonStringEnumConverter(), new GrainConverter() },
-        TypeInfoResolver = new DefaultJsonTypeInfoResolver { Modifiers = { AddHiddenMembers } },
-    };
+    private static readonly Type[] WithComparers =
+    [
+        typeof(Dictionary<,>),
+        typeof(SortedDictionary<,>),
+        typeof(SortedList<,>),
+        typeof(HashSet<>),
+        typeof(SortedSet<>),
+        typeof(System.Collections.Concurrent.ConcurrentDictionary<,>),
+    ];
+
+    public static JsonSerializerOptions Options { get; } =
+        new()
+        {
+            UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+            IncludeFields = true,
+            ReferenceHandler = ReferenceHandler.IgnoreCycles,
+            NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals,
+            Converters = { new JsonStringEnumConverter(), new GrainConverter(null) },
+            TypeInfoResolver = new DefaultJsonTypeInfoResolver { Modifiers = { AddHiddenMembers, AddSetters } },
+        };
 
     /// <summary>The state as JSON, its type if that is known, and otherwise why there is no JSON.</summary>
-    public static (JsonElement? Value, Type? Type, string? Note) Read(RaftStateRecord record, IServiceProvider services)
+    public static (JsonElement? Value, Type? Type, string? Note) Read(RaftStateRecord record, Type? grain)
     {
-        var type = services.GetRequiredService<GrainClassMap>().TryGetGrainClass(record.GrainId.Type, out var grain)
-            ? FindStateType(grain, record.StateName)
-            : null;
+        var type = FindDeclared(grain).FirstOrDefault(state => state.Name == record.StateName)?.Type;
         if (record.Mark != SerializerMark.Binary && TryParse(record.Payload) is { } stored)
         {
             return (stored, type, null);
@@ -60,16 +72,29 @@ internal static class StateJson
         return (null, null, "The state's type is not known, because no grain class in this silo declares this state.");
     }
 
-    private static Type? FindStateType(Type grain, string name)
+    /// <summary>Options that also read JSON, and turn grain ids into references.</summary>
+    public static JsonSerializerOptions OptionsToRead(Func<string, Type, IAddressable> findGrain)
     {
+        var options = new JsonSerializerOptions(Options);
+        options.Converters.Insert(0, new GrainConverter(findGrain));
+        return options;
+    }
+
+    /// <summary>The states of a grain class: those with <c>[PersistentState]</c>, and that of its base class.</summary>
+    public static IEnumerable<DeclaredState> FindDeclared(Type? grain)
+    {
+        const string Default = ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
         var declared =
-            from parameter in grain.GetConstructors(Members).SelectMany(constructor => constructor.GetParameters())
+            from parameter in grain?.GetConstructors(Members).SelectMany(one => one.GetParameters()) ?? []
             let attribute = parameter.GetCustomAttribute<PersistentStateAttribute>()
-            where
-                attribute is not null
-                && (string.IsNullOrEmpty(attribute.StateName) ? parameter.Name : attribute.StateName) == name
-            select parameter.ParameterType.GenericTypeArguments.FirstOrDefault();
-        return declared.FirstOrDefault() ?? (name == "state" ? FindInherited(grain) : null);
+            where attribute is not null && parameter.ParameterType.IsGenericType
+            select new DeclaredState(
+                string.IsNullOrEmpty(attribute.StateName) ? parameter.Name! : attribute.StateName,
+                string.IsNullOrEmpty(attribute.StorageName) ? Default : attribute.StorageName,
+                parameter.ParameterType.GenericTypeArguments[0]
+            );
+        var provider = grain?.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName ?? Default;
+        return declared.Concat(FindInherited(grain) is { } state ? [new("state", provider, state)] : []).Distinct();
 
         static Type? FindInherited(Type? type) =>
             type is null ? null
@@ -77,7 +102,7 @@ internal static class StateJson
             : FindInherited(type.BaseType);
     }
 
-    private static JsonElement? TryParse(ReadOnlyMemory<byte> payload)
+    public static JsonElement? TryParse(ReadOnlyMemory<byte> payload)
     {
         try
         {
@@ -101,14 +126,46 @@ internal static class StateJson
                     var (field, property) = (member as FieldInfo, member as PropertyInfo);
                     var added = info.CreateJsonPropertyInfo(field?.FieldType ?? property!.PropertyType, member.Name);
                     added.Get = field is null ? property!.GetValue : field.GetValue;
+                    added.AttributeProvider = member;
                     info.Properties.Add(added);
                 }
             }
         }
     }
 
-    /// <summary>Writes a reference to a grain as the grain's id.</summary>
-    private sealed class GrainConverter : JsonConverter<IAddressable>
+    // Orleans also fills members that have no public setter.
+    private static void AddSetters(JsonTypeInfo info)
+    {
+        foreach (var shown in info.Kind is JsonTypeInfoKind.Object ? info.Properties : [])
+        {
+            var property = shown.AttributeProvider as PropertyInfo;
+            var field =
+                shown.AttributeProvider as FieldInfo
+                ?? property?.DeclaringType!.GetField($"<{property.Name}>k__BackingField", Members);
+            var set = shown.Set
+                ?? (
+                    property?.SetMethod is not null ? property.SetValue
+                    : field is not null ? field.SetValue
+                    : default(Action<object, object?>)
+                );
+            if (shown.Get is { } get && set is not null)
+            {
+                var keepsComparer = shown.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable));
+                shown.Set = keepsComparer ? (owner, value) => set(owner, WithComparerOf(get(owner), value)) : set;
+            }
+        }
+    }
+
+    // JSON has no comparer, so a collection keeps the one that the state's constructor has given it.
+    private static object? WithComparerOf(object? initial, object? value) =>
+        initial?.GetType() is { IsGenericType: true } type
+        && type == value?.GetType()
+        && WithComparers.Contains(type.GetGenericTypeDefinition())
+            ? Activator.CreateInstance(type, value, type.GetProperty("Comparer")!.GetValue(initial))
+            : value;
+
+    /// <summary>A reference to a grain is the grain's id.</summary>
+    private sealed class GrainConverter(Func<string, Type, IAddressable>? findGrain) : JsonConverter<IAddressable>
     {
         public override bool CanConvert(Type typeToConvert) => typeToConvert.IsAssignableTo(typeof(IAddressable));
 
@@ -116,7 +173,9 @@ internal static class StateJson
             ref Utf8JsonReader reader,
             Type typeToConvert,
             JsonSerializerOptions options
-        ) => throw new NotSupportedException("States are only written as JSON.");
+        ) =>
+            findGrain?.Invoke(reader.GetString()!, typeToConvert)
+            ?? throw new NotSupportedException("These options only write JSON.");
 
         public override void Write(Utf8JsonWriter writer, IAddressable value, JsonSerializerOptions options) =>
             writer.WriteStringValue(value.GetGrainId().ToString());

@@ -46,6 +46,9 @@ internal sealed class StateStore(IServiceProvider services, string provider)
 
     public string Provider => provider;
 
+    public StateSerializers Serializers =>
+        field ??= (StateSerializers)services.GetRequiredKeyedService<IMarkedSerializers>(provider);
+
     /// <summary>The provider with a name, or else all Raft providers of the silo, ordered by name.</summary>
     /// <exception cref="AdminException">There is no such provider.</exception>
     public static StateStore[] Select(IServiceProvider services, string? name)
@@ -104,6 +107,36 @@ internal sealed class StateStore(IServiceProvider services, string provider)
                 .GetRequiredKeyedService<IRaftStorageCatalog>(provider)
                 .ReadAsync(grain, name, RaftReadOptions.Linearizable, cancellationToken)
             : null;
+
+    /// <summary>The record as it is stored, even if it is damaged or only marks a cleared state.</summary>
+    public async Task<GrainRecord?> ReadStoredAsync(byte[] key, CancellationToken cancellationToken)
+    {
+        RecordKey.TryParse(key, out var grain, out var name);
+        var location = await _router.LocateAsync(grain, name, cancellationToken);
+        return await _router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
+    }
+
+    /// <summary>A record that this provider's serializers read.</summary>
+    public RaftStateRecord ToRecord(byte[] key, SerializerMark mark, ReadOnlyMemory<byte> payload)
+    {
+        RecordKey.TryParse(key, out var grain, out var name);
+        return new RaftStateRecord(grain, name, mark, payload, etag: "", Serializers);
+    }
+
+    /// <summary>Writes a state's bytes, if the stored record is still the one that was read.</summary>
+    /// <returns>The new ETag.</returns>
+    public async Task<string?> WriteAsync(byte[] key, GrainRecord? replaced, SerializedState state)
+    {
+        RecordKey.TryParse(key, out var grain, out var name);
+
+        // An application's wrapper around the provider would not know what to do with bytes.
+        var storage =
+            services.GetRequiredKeyedService<IGrainStorage>(provider) as RaftGrainStorage
+            ?? RaftGrainStorageFactory.Create(services, provider);
+        var written = new GrainState<SerializedState>(state) { ETag = replaced?.Version.ToString() };
+        await storage.WriteStateAsync(name, grain, written);
+        return written.ETag;
+    }
 
     public async Task<RaftGroupId> GroupOfAsync(RaftStateRecord record, CancellationToken cancellationToken) =>
         (await _router.LocateAsync(record.GrainId, record.StateName, cancellationToken)).Group.Id;

@@ -136,8 +136,10 @@ internal sealed partial class RaftGrainStorage(
         {
             // The state object is the grain's own and may change while this waits, so it becomes bytes before the first
             // await.
-            (writer, data) = serializers.Writer is { } known
-                ? (known, known.Serializer.Serialize(grainState.State))
+            (writer, data) =
+                grainState is GrainState<SerializedState> { State: { } bytes }
+                    ? (serializers.Of(bytes.Mark), bytes.Payload)
+                : serializers.Writer is { } known ? (known, known.Serializer.Serialize(grainState.State))
                 : await serializers.ChooseAndSerializeAsync(grainState.State, cancellationToken);
         }
         catch (CodecNotFoundException exception)

@@ -91,8 +91,9 @@ public sealed partial class ConsoleTests
 
     private static async Task BrowseStatesAsync(Browser browser, AdminScene scene)
     {
-        await OpenAsync(browser, "states?type=till", "till");
+        await OpenAsync(browser, "states?programKey=42", "2A");
         await browser.PressAsync("a.key", Enter);
+        await WaitAsync(browser, "main", "till/2A (key 42 in the program)");
         await WaitAsync(browser, "pre", $"{long.MaxValue}");
 
         await OpenAsync(browser, "states", Markup);

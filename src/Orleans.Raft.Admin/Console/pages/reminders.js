@@ -1,6 +1,6 @@
 import { h } from '../dom.js';
 import { get } from '../api.js';
-import { date, visible } from '../format.js';
+import { date, programKey, visible } from '../format.js';
 import { card, cursorPager, empty, heading, search, table } from '../parts.js';
 
 export default {
@@ -10,15 +10,17 @@ export default {
   icon: 'M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18zm0 4v5l3.5 2',
   needsStates: true,
   isManual: true,
-  load: ({ parameters: { type, prefix, after } }) => get('reminders', { type, prefix, after, limit: 50 }),
+  load: ({ parameters: { type, prefix, programKey, after } }) => get('reminders', { type, prefix, programKey, after, limit: 50 }),
   render: ({ isEnabled, reminders, next }, view) => [
     heading('Reminders', 'The reminders that are stored in Raft groups.', h('button', { type: 'button', onclick: view.refresh }, 'Refresh')),
     card(null, !isEnabled ? empty('This cluster keeps no reminders in Raft, because it does not call UseRaftReminderService.') : [
       h('div.filters',
         search('Grain type', view.parameters.type, 'The whole name', type => view.set({ type, after: null })),
-        search('Key starts with', view.parameters.prefix, null, prefix => view.set({ prefix, after: null }))),
+        search('Key starts with', view.parameters.prefix, 'Integer keys are hexadecimal', prefix => view.set({ prefix, after: null })),
+        search('Key in the program', view.parameters.programKey, 'Such as 42, or a GUID', programKey => view.set({ programKey, after: null }))),
       reminders.length === 0 ? empty('No reminder matches.') : table(reminders, reminder => `${reminder.key} ${reminder.name}`, [
         { title: 'Key', cell: reminder => h('div.key', visible(reminder.key)) },
+        { title: 'Key in the program', cell: reminder => h('div.key', programKey(reminder)) },
         { title: 'Grain type', cell: reminder => h('div.key', visible(reminder.type)), isMinor: true },
         { title: 'Reminder', cell: reminder => h('div.key', visible(reminder.name)) },
         { title: 'Period', cell: reminder => reminder.period, isNumber: true, isMinor: true },

@@ -1,10 +1,10 @@
 import { h } from '../dom.js';
 import { get, post } from '../api.js';
-import { bytes, visible } from '../format.js';
+import { bytes, programKey, visible } from '../format.js';
 import { action, card, confirm, cursorPager, empty, facts, groupLink, heading, href, search, select, table } from '../parts.js';
 
-async function load({ parameters: { id, type, prefix, after } }) {
-  return id ? get('state', { id }) : Object.assign(...await Promise.all([get('state-types'), get('states', { type, prefix, after, limit: 50 })]));
+async function load({ parameters: { id, type, prefix, programKey, after } }) {
+  return id ? get('state', { id }) : Object.assign(...await Promise.all([get('state-types'), get('states', { type, prefix, programKey, after, limit: 50 })]));
 }
 
 const renderList = ({ types, states, next }, view) => [
@@ -13,9 +13,11 @@ const renderList = ({ types, states, next }, view) => [
     h('div.filters',
       select('Grain type', view.parameters.type, [['', 'All types'], ...[...new Set(types.map(kind => kind.type))].map(type => [type, visible(type)])],
         type => view.set({ type, after: null })),
-      search('Key starts with', view.parameters.prefix, 'Integer keys are hexadecimal', prefix => view.set({ prefix, after: null }))),
+      search('Key starts with', view.parameters.prefix, 'Integer keys are hexadecimal', prefix => view.set({ prefix, after: null })),
+      search('Key in the program', view.parameters.programKey, 'Such as 42, or a GUID', programKey => view.set({ programKey, after: null }))),
     states.length === 0 ? empty('No state matches.') : table(states, state => state.id, [
       { title: 'Key', cell: state => h('a.key', { href: href('states', { id: state.id }) }, visible(state.key) || '(empty)') },
+      { title: 'Key in the program', cell: state => h('div.key', programKey(state)) },
       { title: 'Grain type', cell: state => h('div.key', visible(state.type)) },
       { title: 'State', cell: state => visible(state.name), isMinor: true },
       { title: 'Group', cell: state => groupLink(state.group), isMinor: true },
@@ -28,7 +30,7 @@ const renderList = ({ types, states, next }, view) => [
 const clear = (view, state) => confirm(view, {
   title: 'Clear this state?',
   text: [
-    `The state “${visible(state.name)}” of ${visible(state.type)}/${visible(state.key)} is deleted on all replicas. Only a backup can bring it back.`,
+    `The state “${visible(state.name)}” of ${visible(state.grain)} is deleted on all replicas. Only a backup can bring it back, with the command “orleans-raft state restore”.`,
     'If the grain is active, it keeps its copy in memory, and its next write fails with a conflict.',
   ],
   phrase: 'clear',
@@ -45,7 +47,7 @@ function highlight(json) {
 }
 
 const renderOne = ({ state, serializer, valueType, value, note, payload }, view) => [
-  heading(h('span.key', visible(state.key)), visible(state.type),
+  heading(h('span.key', visible(state.key)), visible(programKey(state) ? state.grain : state.type),
     h('button', { type: 'button', onclick: view.refresh }, 'Refresh'),
     action(view, 'Clear…', () => clear(view, state), 'risky')),
   card(null, facts(

@@ -1,0 +1,216 @@
+using System.Buffers;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Core.Internal;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>
+/// Writes one grain state, from JSON or from the bytes that a backup has. The state is the request's body, which is never
+/// logged. With the argument <c>dryRun</c>, a route makes all its checks and describes the state that it would replace.
+/// </summary>
+internal sealed class StateWriteRoutes : IAdminRoutes
+{
+    private const AdminRights Rights = AdminRights.States | AdminRights.Change;
+    private const string NoState = "none";
+
+    // The largest MaxStateSize.
+    private const int MaxBodyBytes = 64 << 20;
+
+    private static readonly TimeSpan DeactivationLimit = TimeSpan.FromSeconds(5);
+
+    public IEnumerable<AdminRoute> Routes =>
+        [
+            new("POST", "state/put", Rights, PutAsync) { StreamsBody = true },
+            new("POST", "state/restore", Rights, RestoreAsync) { StreamsBody = true },
+        ];
+
+    private static async Task<object?> PutAsync(AdminCall call)
+    {
+        var (choice, etag) = (StateChoice.Of(call), call.Required("etag"));
+        var given = JsonInput.Parse(await ReadBodyAsync(call));
+        var (target, type) = await FindDeclaredAsync(call, choice, etag);
+        RequireETag(target, etag);
+
+        // The state stays with its serializer, because the form of its JSON depends on that.
+        var current = target.Stored is { Exists: true, Damage: null }
+            ? await target.Store.ReadAsync(target.Id.Key, call.Aborted)
+            : null;
+        var serializers = target.Store.Serializers;
+        var writer = current is null ? await serializers.ChooseAsync(call.Aborted) : serializers.Of(current.Mark);
+        var state = StateFromJson.For(type, writer, call.Silo.Services).Convert(given, current?.Payload);
+        return await WriteAsync(call, choice, target, state, "written");
+    }
+
+    private static async Task<object?> RestoreAsync(AdminCall call)
+    {
+        var choice = StateChoice.Of(call);
+        var mark = new SerializerMark((uint)call.Number("serializerId", 1, (1 << SerializerMark.Bits) - 1));
+        var payload = await ReadBodyAsync(call);
+        var target = await ReadTargetAsync(call, StateId.Parse(call.Required("id")));
+        RequireETag(target, IsDryRun(call) ? call.Optional("etag") ?? target.ETag : call.Required("etag"));
+        var writer = target.Store.Serializers.Of(mark);
+        return await WriteAsync(call, choice, target, new(writer.Mark, new BinaryData(payload)), "restored");
+    }
+
+    private static async Task<object> WriteAsync(
+        AdminCall call,
+        StateChoice choice,
+        Target target,
+        SerializedState state,
+        string done
+    )
+    {
+        var view = StateView.Of(target.Id, choice.Forms);
+        if (IsDryRun(call))
+        {
+            return new
+            {
+                State = view with
+                {
+                    Etag = target.ETag,
+                    Bytes = target.Stored?.Payload.Length ?? 0,
+                },
+                Exists = target.Stored is { Exists: true },
+                Ambiguity = await StateRoutes.FindAmbiguityAsync(call, choice, target.Id),
+            };
+        }
+
+        var etag = await target.Store.WriteAsync(target.Id.Key, target.Stored, state);
+        RecordKey.TryParse(target.Id.Key, out var grain, out _);
+        return new
+        {
+            State = view with
+            {
+                Etag = etag,
+                Bytes = state.Payload.Length,
+            },
+            Message = $"The state '{view.Name}' of {view.Grain} was {done}.{await DeactivateAsync(call, grain)}",
+        };
+    }
+
+    // The state that a grain class declares, since it need not exist yet.
+    private static async Task<(Target Target, Type Type)> FindDeclaredAsync(
+        AdminCall call,
+        StateChoice choice,
+        string etag
+    )
+    {
+        var (kind, stores) = (choice.Forms.KindOf(choice.Type), StateStore.Select(call.Silo.Services, choice.Provider));
+        var found = new List<(StateId Id, (Target Target, Type Type) Value)>();
+        foreach (var declared in StateJson.FindDeclared(choice.Forms.ClassOf(choice.Type)))
+        {
+            if (
+                (choice.Name ?? declared.Name) == declared.Name
+                && Array.Find(stores, one => one.Provider == (choice.Provider ?? declared.Provider)) is { } store
+            )
+            {
+                // A key that no call of GetGrain produces would make a state that no grain reads.
+                foreach (
+                    var key in choice.Keys.Where(key =>
+                        kind == KeyKind.Unknown || GrainKeys.ToProgram(kind, key) is not null
+                    )
+                )
+                {
+                    var id = choice.Id
+                        ?? new(store.Provider, new StateKind(store, choice.Type, declared.Name).KeyOf(key));
+                    found.Add((id, (await ReadTargetAsync(call, id), declared.Type)));
+                }
+
+                if (found.Count == 0)
+                {
+                    return choice.Single(found);
+                }
+            }
+        }
+
+        var matching = found.FindAll(one => one.Value.Target.ETag == etag);
+        return found.Count > 0
+            ? choice.Single(matching.Count > 0 ? matching : found)
+            : throw new AdminException(
+                409,
+                $"No class of the grain type '{choice.Type}' in this silo declares such a state with [PersistentState] or "
+                    + "Grain<TState> in a Raft provider, so the JSON cannot be checked against its type. Nothing was "
+                    + "written. Use a silo that has the class, or restore the state from a backup."
+            );
+    }
+
+    private static async Task<Target> ReadTargetAsync(AdminCall call, StateId id)
+    {
+        var store = StateStore.Select(call.Silo.Services, id.Provider).Single();
+        return new Target(store, id, await store.ReadStoredAsync(id.Key, call.Aborted));
+    }
+
+    private static void RequireETag(Target target, string etag)
+    {
+        if (target.ETag != etag)
+        {
+            throw new AdminException(
+                409,
+                target.ETag == NoState
+                    ? $"The state does not exist, so nothing was written. To create it, give the ETag '{NoState}'."
+                    : $"The state does not have the ETag '{etag}', so nothing was written. Read it again."
+            );
+        }
+    }
+
+    private static bool IsDryRun(AdminCall call) =>
+        call.Optional("dryRun") switch
+        {
+            null or "false" => false,
+            "true" => true,
+            _ => throw new AdminException(400, "The argument 'dryRun' must be true or false."),
+        };
+
+    private static async Task<byte[]> ReadBodyAsync(AdminCall call)
+    {
+        if (call.Context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } limit)
+        {
+            limit.MaxRequestBodySize = null;
+        }
+
+        var reader = call.Context.Request.BodyReader;
+        var read = await reader.ReadAtLeastAsync(MaxBodyBytes + 1, call.Aborted);
+        var body = read.Buffer.Length > MaxBodyBytes ? null : read.Buffer.ToArray();
+        reader.AdvanceTo(read.Buffer.End);
+        return body ?? throw new AdminException(413, $"The body may have at most {MaxBodyBytes} bytes.");
+    }
+
+    // An active grain would keep answering from the state in its memory. Returns what the caller should know.
+    private static async Task<string> DeactivateAsync(AdminCall call, GrainId id)
+    {
+        try
+        {
+            var working = TryAsync(call.Silo.Services.GetRequiredService<IGrainFactory>());
+            working.Ignore();
+            return await working.WaitAsync(DeactivationLimit, call.Silo.Time)
+                ? " Its grain was active, and is deactivated so that it reads the state again."
+                : "";
+        }
+        catch (Exception exception)
+        {
+            // The state is written, whatever the application's call filters throw.
+            return " If its grain is active, it keeps its copy in memory until its next write fails with a conflict, "
+                + $"because it could not be deactivated: {exception.Message}";
+        }
+
+        async Task<bool> TryAsync(IGrainFactory grains)
+        {
+            var grain = grains.GetGrain<IGrainManagementExtension>(id);
+            if (await grains.GetGrain<IManagementGrain>(0).GetActivationAddress(grain) is null)
+            {
+                return false;
+            }
+
+            await grain.DeactivateOnIdle();
+            return true;
+        }
+    }
+
+    private sealed record Target(StateStore Store, StateId Id, GrainRecord? Stored)
+    {
+        public string ETag => Stored is { Exists: true } record ? record.Version.ToString() : NoState;
+    }
+}

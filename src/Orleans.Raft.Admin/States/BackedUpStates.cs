@@ -1,0 +1,61 @@
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>
+/// Finds one state in a backup. The files have no index, so it reads those of the providers in question to their ends,
+/// and reports a state only if they match their checksums.
+/// </summary>
+internal sealed class BackedUpStates(IServiceProvider services, StateChoice choice)
+{
+    private readonly Dictionary<string, StateStore> _stores = StateStore
+        .Select(services, choice.Provider)
+        .ToDictionary(store => store.Provider);
+
+    /// <summary>A <see cref="ShownState"/>, or an object with the <c>Problem</c> that there is none, or several.</summary>
+    public async Task<object> FindAsync(
+        IRaftBackupSink source,
+        RaftBackup backup,
+        IProgress<RaftBackupProgress> progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var (type, place) = (GrainType.Create(choice.Type), $" in the backup '{backup.Name}'");
+        var (found, hasOther) = (new List<(StateId, (StateId, RaftStateRecord))>(), false);
+        var parts = backup with { Parts = [.. backup.Parts.Where(part => _stores.ContainsKey(part.Name))] };
+        await source.ReadPartsAsync(parts, "Searching", SearchAsync, progress, cancellationToken);
+        try
+        {
+            var (id, record) = choice.Single(found, place);
+            return ShownState.Of(StateView.Of(id, choice.Forms), record, choice.Forms) with
+            {
+                Ambiguity = hasOther ? choice.DescribeAmbiguity(place) : null,
+                Backup = new { backup.Name, backup.Time },
+            };
+        }
+        catch (AdminException exception)
+        {
+            return new { Problem = new AdminProblem(exception.Status, exception.Message) };
+        }
+
+        async Task SearchAsync(RaftBackupPart part, Stream content)
+        {
+            await foreach (var record in new BackupReader(content).ReadAsync(part.Name, cancellationToken))
+            {
+                if (record.GrainId.Type != type || (choice.Name ?? record.StateName) != record.StateName)
+                {
+                    continue;
+                }
+
+                var (key, id) = ($"{record.GrainId.Key}", RecordKey.Create(record.GrainId, record.StateName));
+                hasOther |= choice.OtherKeys.Contains(key);
+                if (choice.Id?.Key.AsSpan().SequenceEqual(id) ?? choice.Keys.Contains(key))
+                {
+                    var own = new StateId(part.Name, id);
+                    found.Add((own, (own, _stores[part.Name].ToRecord(id, record.Mark, record.Payload))));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,121 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>
+/// Turns JSON, in the form that <see cref="StateJson"/> shows, into the bytes of a state. JSON can hold less than
+/// Orleans' serializer does, and a person who edits one value must not lose another unnoticed. So it rejects a type that
+/// JSON cannot hold, a stored state that would not come back from its own JSON, and JSON of which the bytes would not keep
+/// every value (docs/safety.md#states-by-hand).
+/// </summary>
+internal abstract class StateFromJson
+{
+    /// <summary>The converter for one type of state.</summary>
+    public static StateFromJson For(Type type, StateSerializer serializer, IServiceProvider services) =>
+        (StateFromJson)Activator.CreateInstance(typeof(Typed<>).MakeGenericType(type), serializer, services)!;
+
+    /// <summary>The state's bytes.</summary>
+    /// <param name="given">The JSON.</param>
+    /// <param name="current">The bytes that are to be replaced, if there are any.</param>
+    /// <exception cref="AdminException">Something would be lost, or the JSON is not a state of this type.</exception>
+    public abstract SerializedState Convert(JsonNode given, ReadOnlyMemory<byte>? current);
+
+    private sealed class Typed<T>(StateSerializer writer, IServiceProvider services) : StateFromJson
+    {
+        private readonly IGrainStorageSerializer _serializer = writer.Serializer;
+        private readonly JsonSerializerOptions _options = StateJson.OptionsToRead(
+            (id, type) =>
+                (IAddressable)
+                    services
+                        .GetRequiredService<IGrainFactory>()
+                        .GetGrain(
+                            new GrainIdTexts(services.GetService<IClusterManifestProvider>()).Restore(GrainId.Parse(id))
+                        )
+                        .AsReference(type)
+        );
+
+        public override SerializedState Convert(JsonNode given, ReadOnlyMemory<byte>? current)
+        {
+            // The JSON of such a serializer is shown as it is stored, and so it is read by that serializer.
+            var isStoredAsJson =
+                writer.Mark != SerializerMark.Binary
+                && StateJson.TryParse(current ?? Try(() => _serializer.Serialize(0))?.ToMemory() ?? default)
+                    is not null;
+            if (!isStoredAsJson && (JsonFitness.WhyUnfit(typeof(T)) ?? WhyUnfit(current)) is { } reason)
+            {
+                throw new AdminException(
+                    409,
+                    $"States of the type {typeof(T)} do not survive the round trip through JSON: {reason}. Nothing was "
+                        + "written. Change the state in its grain, or restore it from a backup."
+                );
+            }
+
+            BinaryData payload;
+            JsonNode? kept;
+            try
+            {
+                payload = _serializer.Serialize(
+                    isStoredAsJson
+                        ? _serializer.Deserialize<T>(BinaryData.FromString(given.ToJsonString()))
+                        : given.Deserialize<T>(_options)
+                );
+                var back = _serializer.Deserialize<T>(payload);
+                kept = isStoredAsJson ? JsonNode.Parse(payload) : JsonSerializer.SerializeToNode(back, _options);
+            }
+            catch (Exception exception)
+            {
+                // Serializers and the state's own constructors and properties may throw anything.
+                throw new AdminException(400, $"The JSON is not a state of the type {typeof(T)}: {exception.Message}");
+            }
+
+            return JsonInput.FindLoss(given, kept) is { } loss
+                ? throw new AdminException(
+                    400,
+                    $"The JSON does not survive the round trip through {typeof(T)}: {loss}. Nothing was written. Correct "
+                        + "that member, or remove it if the type computes it or does not store it."
+                )
+                : new SerializedState(writer.Mark, payload);
+        }
+
+        private static TResult? Try<TResult>(Func<TResult> read)
+            where TResult : class
+        {
+            try
+            {
+                return read();
+            }
+            catch (Exception)
+            {
+                // The callers have an answer for what a serializer cannot do, whatever it throws.
+                return null;
+            }
+        }
+
+        // A state that cannot be read has nothing to lose, and replacing it is a way to repair it.
+        private string? WhyUnfit(ReadOnlyMemory<byte>? current)
+        {
+            if (current is not { } bytes || Try<object>(() => _serializer.Deserialize<T>(new(bytes))!) is not T stored)
+            {
+                return null;
+            }
+
+            try
+            {
+                var read = JsonSerializer.Deserialize<T>(JsonSerializer.Serialize(stored, _options), _options);
+                var back = _serializer.Deserialize<T>(_serializer.Serialize(read));
+                return JsonFitness.FindDifference(stored, back) is { } path
+                    ? $"the stored state would come back changed at {path}"
+                    : null;
+            }
+            catch (Exception exception)
+            {
+                return $"the stored state cannot be read back from its JSON ({exception.Message.TrimEnd('.')})";
+            }
+        }
+    }
+}

@@ -1,0 +1,172 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Raft.Admin;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Runtime;
+using Orleans.Serialization;
+using Orleans.Storage;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+/// <summary>Which JSON becomes a state, and how keys are read. There is no silo.</summary>
+[Trait("Suite", "Quick")]
+[Trait("Pace", "Light")]
+public sealed class StateFromJsonTests : IDisposable
+{
+    private const string Clean = "{\n  \"Name\": \"Zoë 😀\",\n  \"Stock\": { \"tea\": 1 }\n}\n";
+
+    private readonly ServiceProvider _services = new ServiceCollection().AddSerializer().BuildServiceProvider();
+
+    private OrleansGrainStorageSerializer Binary => new(_services.GetRequiredService<Serializer>());
+
+    public void Dispose() => _services.Dispose();
+
+    [Theory]
+    [InlineData("utf-8")]
+    [InlineData("utf-16")]
+    [InlineData("utf-16BE")]
+    [InlineData("utf-32")]
+    public void A_file_gives_the_same_state_however_an_editor_saved_it(string name)
+    {
+        var encoding = Encoding.GetEncoding(name);
+        var bytes = encoding.GetBytes(Clean.ReplaceLineEndings("\r\n"));
+        var expected = Put<Shelf>(Clean).ToArray();
+        Assert.Equal(expected, Put<Shelf>(bytes, Binary).ToArray());
+        Assert.Equal(expected, Put<Shelf>([.. encoding.Preamble, .. bytes], Binary).ToArray());
+    }
+
+    [Fact]
+    public void Hidden_members_records_and_comparers_survive()
+    {
+        var stored = new Shelf
+        {
+            Name = "a",
+            Stock = { ["Tea"] = 1 },
+            Places = [new(1, "x"), new(2, "x")],
+        };
+        stored.Open(new DateTime(2026, 1, 2, 3, 4, 5, DateTimeKind.Utc));
+        var json = JsonSerializer
+            .Serialize(stored, StateJson.Options)
+            .Replace("\"a\"", "\"b\"", StringComparison.Ordinal);
+        var edited = Binary.Deserialize<Shelf>(Put(json, stored))!;
+        Assert.Equal(("b", 1), (edited.Name, edited.Stock["TEA"]));
+        edited.Name = "a";
+        Assert.Null(JsonFitness.FindDifference(stored, edited));
+    }
+
+    [Theory]
+    [InlineData("", "empty")]
+    [InlineData("null", "empty or null")]
+    [InlineData("{\n\"Name\": 'a'}", "in line 2")]
+    [InlineData("{\"Name\": \"a\", \"Name\": \"b\"}", "Name")]
+    [InlineData("{\"Nmae\": \"a\"}", "Nmae")]
+    [InlineData("{\"Stock\": {\"tea\": 1.5}}", "$.Stock.tea")]
+    [InlineData("{\"Stock\": {\"tea\": 1, \"TEA\": 2}}", "not a state")]
+    [InlineData("{\"Cache\": 5}", "$.Cache is 5, and would be stored as 0")]
+    public void Json_that_would_not_be_stored_as_it_is_written_is_rejected(string json, string reason) =>
+        Rejects(() => Put<Shelf>(json), reason);
+
+    [Fact]
+    public void Text_in_a_legacy_encoding_is_rejected() =>
+        Rejects(() => Put<Shelf>(Encoding.Latin1.GetBytes("{\"Name\": \"Zoë\"}"), Binary), "Save the file as UTF-8");
+
+    [Fact]
+    public void A_type_or_a_stored_state_that_json_cannot_hold_is_rejected()
+    {
+        Rejects(() => Put<Dictionary<string, object>>("{}"), "$[] is declared as System.Object");
+        Rejects(() => Put<List<Crate>>("[]"), "which class it has");
+        Rejects(() => Put<SealedCrate>("{}"), "$.Code is stored, and JSON leaves it out");
+        Rejects(() => Put<int[,]>("[]"), "round trip");
+        Rejects(() => Put("[]", new Stack<int>([1, 2])), "changed at $[0]");
+        Rejects(() => Put("[]", new HashSet<string>(StringComparer.OrdinalIgnoreCase)), "its comparer");
+        List<int> shared = [1];
+        Rejects(() => Put<List<List<int>>>("[]", [shared, shared]), "shares with another member");
+    }
+
+    [Fact]
+    public void A_state_that_is_stored_as_json_is_read_by_its_own_serializer()
+    {
+        var options = new OrleansJsonSerializerOptions { JsonSerializerSettings = new() };
+        options.JsonSerializerSettings.PreserveReferencesHandling = Newtonsoft.Json.PreserveReferencesHandling.All;
+        var json = new JsonGrainStorageSerializer(new OrleansJsonSerializer(Options.Create(options)));
+        var shown = json.Serialize(new Shelf { Name = "a", Places = [new(1, "x")] }).ToArray();
+        Assert.Equal(shown, Put<Shelf>(shown, json).ToArray());
+        Assert.Equal("Zoë 😀", json.Deserialize<Shelf>(Put<Shelf>(Encoding.UTF8.GetBytes(Clean), json))!.Name);
+        Rejects(() => Put<Shelf>([.. "{\"Nmae\": \"a\"}"u8], json), "$.Nmae would not be stored");
+    }
+
+    [Fact]
+    public void Both_forms_of_a_key_are_those_of_Orleans()
+    {
+        var guid = Guid.Parse("0f8fad5b-d9cb-469f-a165-70867728950e");
+        (KeyKind Kind, IdSpan Stored, string Written)[] keys =
+        [
+            (KeyKind.Integer, GrainIdKeyExtensions.CreateIntegerKey(0), "0"),
+            (KeyKind.Integer, GrainIdKeyExtensions.CreateIntegerKey(long.MinValue), $"{long.MinValue}"),
+            (KeyKind.Integer, GrainIdKeyExtensions.CreateIntegerKey(42, "eu+west"), "42+eu+west"),
+            (KeyKind.Guid, GrainIdKeyExtensions.CreateGuidKey(guid), $"{guid}"),
+            (KeyKind.Guid, GrainIdKeyExtensions.CreateGuidKey(guid, "eu"), $"{guid}+eu"),
+            (KeyKind.String, IdSpan.Create("42"), "42"),
+        ];
+        Assert.All(keys, key =>
+        {
+            Assert.Equal(key.Written, GrainKeys.ToProgram(key.Kind, $"{key.Stored}"));
+            Assert.Equal([$"{key.Stored}"], GrainKeys.ToStored(key.Kind, key.Written));
+        });
+        Assert.Equal(["42", "2A"], GrainKeys.ToStored(KeyKind.Unknown, "42"));
+    }
+
+    private static void Rejects(Func<BinaryData> put, string reason) =>
+        Assert.Contains(reason, Assert.Throws<AdminException>(put).Message, StringComparison.Ordinal);
+
+    private BinaryData Put<T>(string json, T? stored = default) => Put(Encoding.UTF8.GetBytes(json), Binary, stored);
+
+    private BinaryData Put<T>(byte[] json, IGrainStorageSerializer serializer, T? stored = default) =>
+        StateFromJson
+            .For(typeof(T), new StateSerializer(serializer), _services)
+            .Convert(
+                JsonInput.Parse(json),
+                stored is null ? default(ReadOnlyMemory<byte>?) : serializer.Serialize(stored).ToMemory()
+            )
+            .Payload;
+}
+
+[GenerateSerializer]
+public sealed record ShelfPlace(int Row, string Label);
+
+[GenerateSerializer]
+public sealed class Shelf
+{
+    [Id(0)]
+    private DateTime _opened;
+
+    [Id(1)]
+    public string? Name { get; set; }
+
+    [Id(2)]
+    public Dictionary<string, int> Stock { get; } = new(StringComparer.OrdinalIgnoreCase);
+
+    [Id(3)]
+    public List<ShelfPlace> Places { get; init; } = [];
+
+    public int Cache { get; set; }
+
+    public bool IsOpen => _opened != default;
+
+    public void Open(DateTime time) => _opened = time;
+}
+
+[GenerateSerializer]
+public class Crate;
+
+[GenerateSerializer]
+public sealed class SealedCrate : Crate
+{
+    [Id(0)]
+    [JsonIgnore]
+    public int Code { get; set; }
+}
