@@ -110,8 +110,31 @@ internal sealed partial class AdminSilo : ISiloExtension
         return (answers, [.. replies.Where(reply => reply.IsSilent).Select(reply => reply.Silo)]);
     }
 
+    /// <summary>Asks one silo, which may be this one; null if it does not know the answer.</summary>
+    public async Task<T?> AskAsync<T>(string silo, SiloTopic topic, string argument)
+        where T : class
+    {
+        var question = $"{topic} {argument}";
+        var text = await (silo == Host.Silo ? AnswerAsync(question) : _others.AskAsync(silo, question));
+        return text is null ? null : JsonSerializer.Deserialize<T>(text, AdminJson.Options);
+    }
+
     /// <inheritdoc/>
-    public string? Answer(string question)
+    public async Task<string?> AnswerAsync(string question)
+    {
+        if (question.Split(' ', 2) is not [nameof(SiloTopic.Transfer), var argument])
+        {
+            return Answer(question);
+        }
+
+        var message = JsonSerializer.Deserialize<TransferMessage>(argument, AdminJson.Options)!;
+        return Jobs.Find(message.Job)?.Transfer is { } transfer
+            ? JsonSerializer.Serialize(await transfer.HandleAsync(message), AdminJson.Options)
+            : null;
+    }
+
+    // The topics that need no waiting.
+    private string? Answer(string question)
     {
         if (question.Split(' ', 2) is not [var name, var argument] || !Enum.TryParse<SiloTopic>(name, out var topic))
         {
@@ -125,6 +148,9 @@ internal sealed partial class AdminSilo : ISiloExtension
             SiloTopic.Jobs => Jobs.List(),
             SiloTopic.Job => Jobs.Find(argument)?.View,
             SiloTopic.CancelJob => Jobs.Find(argument)?.Cancel(),
+            SiloTopic.TakeJobState => Jobs.Find(argument)?.TakeState(),
+            SiloTopic.Diagnostics => SiloDiagnostics.Read(this),
+            SiloTopic.Transfer => null,
         };
         return answer is null ? null : JsonSerializer.Serialize(answer, AdminJson.Options);
     }
@@ -178,4 +204,7 @@ internal enum SiloTopic
     Jobs,
     Job,
     CancelJob,
+    Transfer,
+    TakeJobState,
+    Diagnostics,
 }

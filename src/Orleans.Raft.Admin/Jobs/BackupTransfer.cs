@@ -1,6 +1,4 @@
 using System.Threading.Channels;
-using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Admin;
@@ -8,107 +6,92 @@ namespace Orleans.Raft.Admin;
 /// <summary>
 /// A sink whose files are on the machine of the caller that started a job, so that a backup needs no directory on any silo.
 /// Each call of the job becomes a step. The caller asks for the next step, which also confirms the one before, and sends
-/// or receives the step's file in a request of its own. Nothing is buffered.
+/// or receives the step's file in a request of its own. These requests may reach any silo, where a
+/// <see cref="TransferRelay"/> turns them into messages for this class. A file passes in chunks, of which two are buffered.
 /// </summary>
 /// <param name="isUpload">True if the job reads the caller's files, false if it writes them.</param>
 /// <param name="time">Limits the waits for the caller.</param>
 internal sealed class BackupTransfer(bool isUpload, TimeProvider time) : IRaftBackupSink
 {
-    private const int CopyBytes = 256 * 1024;
+    public const int ChunkBytes = 256 * 1024;
 
     private static readonly TimeSpan CallerLimit = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan PollLimit = TimeSpan.FromSeconds(10);
+
+    // Well below the timeout of a call between silos.
+    private static readonly TimeSpan PollLimit = TimeSpan.FromSeconds(1);
 
     private readonly Channel<Step> _steps = Channel.CreateBounded<Step>(1);
     private volatile Step? _current;
+    private int _count;
 
     /// <summary>Tells the caller that no step follows.</summary>
-    public void End() => _steps.Writer.TryComplete();
-
-    /// <summary>Confirms the step before, and waits a while for the next one.</summary>
-    /// <param name="failure">Why the caller could not do the step before; null if it has.</param>
-    /// <param name="aborted">Ends the wait.</param>
-    public async Task<object> NextAsync(string? failure, CancellationToken aborted)
+    public void End()
     {
-        Interlocked.Exchange(ref _current, null)?.Confirmed.TrySetResult(failure);
-        var waiting = _steps.Reader.WaitToReadAsync(aborted).AsTask();
-        await Task.WhenAny(waiting, Task.Delay(PollLimit, time, aborted));
-        if (!_steps.Reader.TryRead(out var step))
-        {
-            return new { Action = _steps.Reader.Completion.IsCompleted ? "end" : "wait" };
-        }
-
-        _current = step;
-        return new
-        {
-            step.Action,
-            step.Backup,
-            step.File,
-        };
+        _steps.Writer.TryComplete();
+        _current?.Break("The job has ended.");
     }
 
-    /// <summary>Lends a request to the current step, for its file.</summary>
-    public async Task ServeAsync(HttpContext context)
+    /// <summary>Answers a message within a second.</summary>
+    public async Task<TransferReply> HandleAsync(TransferMessage message)
     {
-        if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } limit)
+        using var poll = new CancellationTokenSource(PollLimit, time);
+        try
         {
-            limit.MaxRequestBodySize = null;
+            return (message.Operation, _current) switch
+            {
+                (TransferOperation.Next, _) => await NextAsync(message.Failure, poll.Token),
+                (TransferOperation.Open, { Action: not "delete" } step) when step.Opened.TrySetResult() => step.Reply,
+                (_, null) => new(TransferReply.Broken),
+                (_, { } step) when step.Number != message.Step => new(TransferReply.Broken),
+                (TransferOperation.Pull, { } step) => await step.PullAsync(poll.Token),
+                (TransferOperation.Push, { } step) => await step.PushAsync(message.Data ?? [], poll.Token),
+                (_, { } step) => step.Close(message.Failure),
+            };
         }
-
-        if (_current is not { Action: not "delete" } step || !step.Request.TrySetResult(context))
+        catch (OperationCanceledException) when (poll.IsCancellationRequested)
         {
-            throw new AdminException(409, "The job does not expect a file now.");
+            return new(TransferReply.Wait);
         }
-
-        await step.Served.Task;
     }
 
     /// <inheritdoc/>
     public async Task WriteAsync(string backup, string file, Stream content, CancellationToken cancellationToken)
     {
-        var step = new Step("write", backup, file);
-        if (await ConnectAsync(step, cancellationToken) is not { } context)
-        {
-            throw new IOException($"The caller has not fetched {file}.");
-        }
-
+        var step = await BeginAsync("write", backup, file, cancellationToken)
+            ?? throw new IOException($"The caller has not fetched {file}.");
         try
         {
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(
-                cancellationToken,
-                context.RequestAborted
-            );
-            context.Response.ContentType = "application/octet-stream";
-            await content.CopyToAsync(context.Response.Body, CopyBytes, either.Token);
-        }
-        catch (Exception exception)
-        {
-            // The caller must not take what it has received for the whole file.
-            var isLost = context.RequestAborted.IsCancellationRequested;
-            context.Abort();
-            if (isLost && !cancellationToken.IsCancellationRequested)
+            var buffer = new byte[ChunkBytes];
+            while (await content.ReadAtLeastAsync(buffer, ChunkBytes, false, cancellationToken) is > 0 and var length)
             {
-                throw new IOException($"The caller has stopped receiving {file}.", exception);
+                var writing = step.Chunks.Writer.WriteAsync(buffer[..length], cancellationToken);
+                await WithinAsync(writing.AsTask(), cancellationToken);
             }
 
-            throw;
+            step.Close(failure: null);
+        }
+        catch (ChannelClosedException exception)
+        {
+            throw new IOException($"The caller has stopped receiving {file}.", exception);
         }
         finally
         {
-            step.Served.TrySetResult();
+            // Unless the file is complete: the caller must not take what it has received for the whole file.
+            step.Break("The job has failed.");
         }
 
         await RequireConfirmedAsync(step, cancellationToken);
+        if (!step.IsReceived)
+        {
+            throw new IOException($"The caller has not received all of {file}.");
+        }
     }
 
     /// <inheritdoc/>
-    public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
-    {
-        var step = new Step("read", backup, file);
-        return isUpload && await ConnectAsync(step, cancellationToken) is { } context
-            ? new Upload(context.Request.Body, step)
+    public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken) =>
+        isUpload && await BeginAsync("read", backup, file, cancellationToken) is { } step
+            ? new Upload(this, step)
             : null;
-    }
 
     /// <inheritdoc/>
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
@@ -116,29 +99,43 @@ internal sealed class BackupTransfer(bool isUpload, TimeProvider time) : IRaftBa
 
     /// <inheritdoc/>
     public async Task DeleteAsync(string backup, string file, CancellationToken cancellationToken) =>
-        await ConnectAsync(new Step("delete", backup, file), cancellationToken);
+        await BeginAsync("delete", backup, file, cancellationToken);
 
     /// <inheritdoc/>
     public override string ToString() => "the caller's directory";
 
-    // Null if the caller confirms the step without a request for its file.
-    private async Task<HttpContext?> ConnectAsync(Step step, CancellationToken cancellationToken)
+    private async Task<TransferReply> NextAsync(string? failure, CancellationToken poll)
     {
+        if (Interlocked.Exchange(ref _current, null) is { } done)
+        {
+            done.Break(failure ?? $"The caller has not sent all of {done.File}.");
+            done.Confirmed.TrySetResult(failure);
+        }
+
+        return !await _steps.Reader.WaitToReadAsync(poll) ? new(TransferReply.End)
+            : _steps.Reader.TryRead(out var step) ? (_current = step).Reply
+            : new(TransferReply.Wait);
+    }
+
+    // Null if the caller confirms the step without a request for its file.
+    private async Task<Step?> BeginAsync(string action, string backup, string file, CancellationToken cancellationToken)
+    {
+        var step = new Step(Interlocked.Increment(ref _count), action, backup, file);
         try
         {
             await WithinAsync(_steps.Writer.WriteAsync(step, cancellationToken).AsTask(), cancellationToken);
-            await WithinAsync(Task.WhenAny(step.Request.Task, step.Confirmed.Task), cancellationToken);
-            if (!step.Request.TrySetCanceled(cancellationToken))
+            await WithinAsync(Task.WhenAny(step.Opened.Task, step.Confirmed.Task), cancellationToken);
+            if (!step.Opened.TrySetCanceled(cancellationToken))
             {
-                return await step.Request.Task;
+                return step;
             }
 
             await RequireConfirmedAsync(step, cancellationToken);
             return null;
         }
-        catch (Exception)
+        catch (Exception exception)
         {
-            step.Served.TrySetResult();
+            step.Break(exception.Message);
             throw;
         }
     }
@@ -160,31 +157,99 @@ internal sealed class BackupTransfer(bool isUpload, TimeProvider time) : IRaftBa
         }
         catch (TimeoutException)
         {
+            task.Ignore();
             throw new IOException("The caller that has the backup's directory no longer answers.");
         }
     }
 
-    private sealed record Step(string Action, string Backup, string File)
+    private sealed record Step(int Number, string Action, string Backup, string File)
     {
         private const TaskCreationOptions Later = TaskCreationOptions.RunContinuationsAsynchronously;
 
-        public TaskCompletionSource<HttpContext> Request { get; } = new(Later);
+        private volatile bool _isReceived;
 
-        /// <summary>Completes when the job no longer uses the request.</summary>
-        public TaskCompletionSource Served { get; } = new(Later);
+        public TransferReply Reply => new(Action, Number, Backup, File);
+
+        /// <summary>Whether the caller's request was given the end of the file.</summary>
+        public bool IsReceived => _isReceived;
+
+        public Channel<byte[]> Chunks { get; } = Channel.CreateBounded<byte[]>(2);
+
+        public TaskCompletionSource Opened { get; } = new(Later);
 
         /// <summary>Null if the caller has done the step, or why it could not.</summary>
         public TaskCompletionSource<string?> Confirmed { get; } = new(Later);
+
+        /// <summary>Fails the file, unless it has ended.</summary>
+        public void Break(string failure) => Close(failure);
+
+        public TransferReply Close(string? failure)
+        {
+            Chunks.Writer.TryComplete(failure is null ? null : new IOException(failure));
+            Chunks.Reader.Completion.Ignore();
+            return new(TransferReply.End);
+        }
+
+        public async Task<TransferReply> PullAsync(CancellationToken poll)
+        {
+            try
+            {
+                _isReceived = !await Chunks.Reader.WaitToReadAsync(poll);
+                return _isReceived ? new(TransferReply.End)
+                    : Chunks.Reader.TryRead(out var chunk) ? new(TransferReply.Chunk, Data: chunk)
+                    : new(TransferReply.Wait);
+            }
+            catch (IOException)
+            {
+                return new(TransferReply.Broken);
+            }
+        }
+
+        public async Task<TransferReply> PushAsync(byte[] chunk, CancellationToken poll)
+        {
+            try
+            {
+                return !await Chunks.Writer.WaitToWriteAsync(poll) ? new(TransferReply.End)
+                    : Chunks.Writer.TryWrite(chunk) ? new(TransferReply.Chunk)
+                    : new(TransferReply.Wait);
+            }
+            catch (IOException)
+            {
+                return new(TransferReply.Broken);
+            }
+        }
     }
 
-    private sealed class Upload(Stream body, Step step) : ForwardStream
+    private sealed class Upload(BackupTransfer transfer, Step step) : ForwardStream
     {
-        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
-            body.ReadAsync(buffer, cancellationToken);
+        private ReadOnlyMemory<byte> _rest;
+
+        public override async ValueTask<int> ReadAsync(
+            Memory<byte> buffer,
+            CancellationToken cancellationToken = default
+        )
+        {
+            while (_rest.IsEmpty)
+            {
+                var waiting = step.Chunks.Reader.WaitToReadAsync(cancellationToken).AsTask();
+                await transfer.WithinAsync(waiting, cancellationToken);
+                if (!await waiting)
+                {
+                    return 0;
+                }
+
+                _rest = step.Chunks.Reader.TryRead(out var chunk) ? chunk : default;
+            }
+
+            var length = Math.Min(buffer.Length, _rest.Length);
+            _rest[..length].CopyTo(buffer);
+            _rest = _rest[length..];
+            return length;
+        }
 
         protected override void Dispose(bool disposing)
         {
-            step.Served.TrySetResult();
+            step.Close(failure: null);
             base.Dispose(disposing);
         }
     }

@@ -54,6 +54,8 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
     // Only the job's own work writes it.
     private volatile JobView _view = view;
 
+    private object? _state;
+
     public JobView View => _view;
 
     /// <summary>Cancelled by a caller, by the job's timeout, or when the silo stops.</summary>
@@ -74,6 +76,12 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
 
     public void SetResult(object result) =>
         _view = _view with { Result = JsonSerializer.SerializeToElement(result, AdminJson.Options) };
+
+    /// <summary>Keeps a result that shows a state. It is not in the view, which needs only the right to view.</summary>
+    public void KeepState(object state) => Volatile.Write(ref _state, state);
+
+    /// <summary>Hands that result out once, so that ended jobs do not hold states in memory.</summary>
+    public object? TakeState() => Interlocked.Exchange(ref _state, null);
 
     /// <summary>Waits until nothing is left to do, and reports the progress meanwhile.</summary>
     /// <param name="countLeft">Returns how many steps are left, and what they are waiting for.</param>

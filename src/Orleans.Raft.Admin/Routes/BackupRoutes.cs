@@ -21,6 +21,8 @@ internal sealed class BackupRoutes : IAdminRoutes
             new("POST", "backups/{name}/download", WithStates, DownloadAsync),
             new("POST", "backups/{name}/delete", WithStates, DeleteAsync),
             new("POST", "backups/{name}/restore", WithStates, Restore),
+            new("POST", "backups/{name}/state", WithStates, ReadState),
+            new("POST", "jobs/{id}/state", WithStates, TakeStateAsync),
             new("POST", "jobs/{id}/transfer/next", WithStates, NextAsync),
             new("POST", "jobs/{id}/transfer/file", WithStates, ServeAsync) { StreamsBody = true },
         ];
@@ -60,6 +62,7 @@ internal sealed class BackupRoutes : IAdminRoutes
             Included = silo.Families.Select(family => family.Name),
             LeftOut = families.Except(silo.Families.Select(family => family.Name)).Order(StringComparer.Ordinal),
             notes.LastGood,
+            IsLastGoodListed = places.Any(place => place.Backups.Any(backup => backup.Id == notes.LastGood?.Id)),
             AgeSeconds = service.Condition?.Age?.TotalSeconds,
             service.Condition?.IsOverdue,
             service.Condition?.Description,
@@ -158,12 +161,41 @@ internal sealed class BackupRoutes : IAdminRoutes
         });
     }
 
+    // The job's title and messages name no key, because callers without the right to read states see them.
+    private static Task<object?> ReadState(AdminCall call)
+    {
+        var (service, name, id) = (ServiceOf(call), NameOf(call), IdOf(call));
+        var (transfer, choice) = (TransferOf(call, isUpload: true), StateChoice.Of(call, "stateId", "stateName"));
+        var search = new BackedUpStates(call.Silo.Services, choice);
+        return Start(call, "backup-state", $"Read a state from the backup {name}", transfer, "", async job =>
+        {
+            var source = transfer ?? await service.Peers.FindAsync(name, id, job.Token);
+            var backup = await source.GetCompleteAsync(name, job.Token);
+            job.KeepState(await search.FindAsync(source, backup, job, job.Token));
+            return (backup, $"The backup {name} has been searched.");
+        });
+    }
+
+    private static async Task<object?> TakeStateAsync(AdminCall call)
+    {
+        var job = await JobRoutes.FindAsync(call);
+        return await call.Silo.AskAsync<JsonObject>(job.Silo, SiloTopic.TakeJobState, job.Id) switch
+        {
+            null => throw new AdminException(409, "The job has not read a state, or has already handed it out."),
+            var found when found["problem"] is { } problem => throw new AdminException(
+                (int)problem["status"]!,
+                $"{problem["detail"]}"
+            ),
+            var found => found,
+        };
+    }
+
     private static async Task<object?> NextAsync(AdminCall call) =>
-        await TransferOfJob(call).NextAsync(call.Optional("failure"), call.Aborted);
+        await (await RelayOfAsync(call)).NextAsync(call.Optional("failure"));
 
     private static async Task<object?> ServeAsync(AdminCall call)
     {
-        await TransferOfJob(call).ServeAsync(call.Context);
+        await (await RelayOfAsync(call)).ServeAsync(call.Context);
         return Results.Empty;
     }
 
@@ -214,13 +246,8 @@ internal sealed class BackupRoutes : IAdminRoutes
             _ => throw new AdminException(400, "The argument 'transfer' must be true or false."),
         };
 
-    private static BackupTransfer TransferOfJob(AdminCall call) =>
-        call.Silo.Jobs.Find(call.Required("id"))?.Transfer
-        ?? throw new AdminException(
-            404,
-            $"The silo {call.Silo.Host.Silo} has no such job that transfers files. All requests of a transfer must reach "
-                + "the same silo, so use one silo's address instead of a load balancer's."
-        );
+    private static async Task<TransferRelay> RelayOfAsync(AdminCall call) =>
+        new(call.Silo, await JobRoutes.FindAsync(call));
 
     private static string Contents(RaftBackup backup) =>
         string.Join(

@@ -6,9 +6,14 @@ internal sealed class JobRoutes : IAdminRoutes
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("jobs", ListAsync),
-            AdminRoute.Get("jobs/{id}", call => AskAsync(call, SiloTopic.Job, job => job.View)),
-            AdminRoute.Post("jobs/{id}/cancel", call => AskAsync(call, SiloTopic.CancelJob, job => job.Cancel())),
+            AdminRoute.Get("jobs/{id}", async call => await FindAsync(call)),
+            AdminRoute.Post("jobs/{id}/cancel", async call =>
+                await AskAsync(call, SiloTopic.CancelJob, job => job.Cancel())
+            ),
         ];
+
+    /// <summary>The job that a request names, whichever silo runs it.</summary>
+    public static Task<JobView> FindAsync(AdminCall call) => AskAsync(call, SiloTopic.Job, job => job.View);
 
     private static async Task<object?> ListAsync(AdminCall call)
     {
@@ -16,7 +21,7 @@ internal sealed class JobRoutes : IAdminRoutes
         return new { Jobs = silos.Values.SelectMany(jobs => jobs).OrderByDescending(job => job.Started) };
     }
 
-    private static async Task<object?> AskAsync(AdminCall call, SiloTopic topic, Func<Job, JobView> locally)
+    private static async Task<JobView> AskAsync(AdminCall call, SiloTopic topic, Func<Job, JobView> locally)
     {
         var id = call.Required("id");
         return call.Silo.Jobs.Find(id) is { } job

@@ -1,4 +1,7 @@
 using System.Text.Json.Nodes;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -55,6 +58,21 @@ internal sealed class AdminScene : IAsyncDisposable
         await Silos.StartAsync(silos);
         await Silos.BecomeWholeAsync("shop");
         await Silos.BecomeWholeAsync("orleans-reminders");
+    }
+
+    /// <summary>The worst load balancer: a job is started on the first silo, and all requests about it reach the second.</summary>
+    public async Task<WebApplication> StartBalancerAsync()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        builder.Services.AddRoutingCore().AddHttpContextAccessor();
+        var app = builder.Build();
+        var requests = app.Services.GetRequiredService<IHttpContextAccessor>();
+        app.MapRaftAdmin("/", () =>
+            Silos[requests.HttpContext!.Request.Path.StartsWithSegments("/api/v1/jobs") ? 1 : 0]
+        );
+        await app.StartAsync();
+        return app;
     }
 
     /// <summary>Runs the tool against the first silo, unless the arguments name another.</summary>

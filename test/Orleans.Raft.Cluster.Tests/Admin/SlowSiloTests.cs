@@ -32,9 +32,9 @@ public sealed class SlowSiloTests
 
     private sealed class Held(Task released) : ISiloExtension
     {
-        public string? Answer(string question)
+        public async Task<string?> AnswerAsync(string question)
         {
-            released.Wait();
+            await released;
             return null;
         }
     }

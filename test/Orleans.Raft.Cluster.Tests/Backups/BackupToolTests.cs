@@ -20,14 +20,22 @@ public sealed class BackupToolTests
             await old.StartAsync(0, 1);
             await FillAsync(old);
             await UseTheSilosDirectoriesAsync(old, laptop);
-            await old.ExpectAsync($"backup create --name direct --to {laptop}", 0, "12 states");
-            await old.ExpectAsync($"backup create --name direct --to {laptop}", 1, "exists already");
+            await using var balancer = await old.StartBalancerAsync();
+            var create = $"backup create --name direct --to {laptop} --url {balancer.Urls.Single()}";
+            await old.ExpectAsync(create, 0, "12 states");
+            await old.ExpectAsync(create, 1, "exists already");
+            var listing = await old.ExpectAsync("backup list", 0, "No running silo stores a backup");
+            Assert.Contains("'direct' is not listed here", listing.Errors, StringComparison.Ordinal);
+            await old.ExpectAsync($"backup list --from {laptop}", 0, "direct");
+            AssertPrivate([laptop, .. Directory.GetFileSystemEntries(laptop, "*", SearchOption.AllDirectories)]);
             await old.ExpectAsync($"restore {laptop}/direct --yes", 1, "empty cluster");
             await old.ExpectAsync("status --wait 60");
         }
 
-        await using var fresh = new AdminScene(silos: 1, founders: 1, groups: 3);
-        await fresh.StartAsync(0);
+        await using var fresh = new AdminScene(silos: 2, founders: 2, groups: 3);
+        await fresh.StartAsync(0, 1);
+        await using var front = await fresh.StartBalancerAsync();
+        var through = $"--url {front.Urls.Single()}";
         await fresh.ExpectAsync("backup create", 1, "--to DIRECTORY");
         await fresh.ExpectAsync("restore direct --yes", 1, "--from DIRECTORY");
         await fresh.ExpectAsync($"restore direct --from {laptop}", 1, "another service", input: "no\n");
@@ -42,11 +50,11 @@ public sealed class BackupToolTests
         await fresh.ExpectAsync($"backup verify {laptop}/nightly", 0, "intact");
         await File.AppendAllTextAsync(Path.Combine(laptop, "nightly", "2-shop.bak"), "?");
         await fresh.ExpectAsync($"backup verify nightly --from {laptop}", 1, "damaged");
-        await fresh.ExpectAsync($"restore nightly --from {laptop} --yes", 1, "damaged");
+        await fresh.ExpectAsync($"restore nightly --from {laptop} --yes {through}", 1, "damaged");
 
         // This grain has read that it has no state, and must not remember that.
         Assert.Equal(0, await fresh.Grains.GetGrain<IBasketGrain>("0").CountAsync());
-        var job = (await fresh.ExpectAsync($"restore direct --from {laptop} --yes --json")).Json;
+        var job = (await fresh.ExpectAsync($"restore direct --from {laptop} --yes --json {through}")).Json;
         Assert.Equal(("succeeded", "direct"), (job.Text("state"), job["result"]!.Text("name")));
         Assert.Equal(1, await fresh.Grains.GetGrain<IBasketGrain>("0").CountAsync());
         await fresh.ExpectAsync("status --wait 60");
@@ -54,6 +62,11 @@ public sealed class BackupToolTests
         void WithOwnDirectory(ISiloBuilder orleans, int silo) =>
             orleans.ConfigureRaftBackups(options => options.Directory = Path.Combine(directory.Path, $"s{silo + 1}"));
     }
+
+    internal static void AssertPrivate(params string[] paths) =>
+        Assert.All(paths, path =>
+            Assert.True(OperatingSystem.IsWindows() || ((int)File.GetUnixFileMode(path) & 0b111_111) == 0, path)
+        );
 
     // More than a web server accepts in one request by default.
     private static async Task FillAsync(AdminScene scene)

@@ -7,5 +7,5 @@ namespace Orleans.Raft.Hosting;
 internal interface ISiloExtension
 {
     /// <summary>Answers another silo's question; null if the question is not known.</summary>
-    string? Answer(string question);
+    Task<string?> AnswerAsync(string question);
 }

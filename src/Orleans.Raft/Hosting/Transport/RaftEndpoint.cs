@@ -49,7 +49,7 @@ internal sealed class RaftEndpoint(
         if (question.ForExtension is { } text)
         {
             // On the thread pool, so that the extension never delays this silo's batches.
-            var reply = _host.Extension is { } extension ? await Task.Run(() => extension.Answer(text)) : null;
+            var reply = _host.Extension is { } extension ? await Task.Run(() => extension.AnswerAsync(text)) : null;
             return new EndpointAnswer(_host.Silo, []) { FromExtension = reply };
         }
 
