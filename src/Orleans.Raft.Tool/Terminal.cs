@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using Spectre.Console;
 
 namespace Orleans.Raft.Tool;
@@ -11,6 +12,20 @@ internal sealed record Terminal(TextReader Input, TextWriter Output, TextWriter 
         ReferenceEquals(output, Console.Out) && !Console.IsOutputRedirected && AnsiConsole.Profile.Capabilities.Ansi
             ? AnsiConsole.Console
             : null;
+
+    /// <summary>All of the input. That of the process is not decoded, because it may be in any encoding.</summary>
+    public async Task<byte[]> ReadBytesAsync(CancellationToken interrupted)
+    {
+        if (!ReferenceEquals(Input, Console.In))
+        {
+            return Encoding.UTF8.GetBytes(await Input.ReadToEndAsync(interrupted));
+        }
+
+        await using var input = Console.OpenStandardInput();
+        using var bytes = new MemoryStream();
+        await input.CopyToAsync(bytes, interrupted).WaitAsync(interrupted);
+        return bytes.ToArray();
+    }
 
     /// <summary>Escapes the characters with which a grain key could control a terminal, or fake a line.</summary>
     public static string Printable(string text) =>

@@ -103,6 +103,12 @@ public sealed class OperatingTests : IAsyncLifetime
             Enumerable.Range(0, 1200).Select(static n => $"j/{n:d4} 3 json"),
             json!["journals"]!.AsArray().Select(static one => $"{one!["id"]} {one["bytes"]} {one["format"]}")
         );
+        var meter = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IMeterGrain>(42).GetGrainId();
+        await other.CreateStorage(JournalId.FromGrainId(meter)).CreateIfNotExistsAsync();
+        Assert.Matches(
+            @"format +program key\s+meter/2A .* 42\s*$",
+            await Child.RunAsync("Tool", "journal", "list", "--storage", "other", "--program-key", "42", "--url", url)
+        );
         var text = await Child.RunAsync("Tool", "journal", "list", "--storage", "other", "--url", url);
         Assert.Contains("[2Jelse", text, StringComparison.Ordinal);
         Assert.DoesNotContain('\u001b', text);
@@ -172,3 +178,7 @@ public sealed class OperatingTests : IAsyncLifetime
         return silo;
     }
 }
+
+public interface IMeterGrain : IGrainWithIntegerKey;
+
+public sealed class MeterGrain : Grain, IMeterGrain;

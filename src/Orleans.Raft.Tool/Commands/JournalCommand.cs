@@ -11,6 +11,7 @@ internal sealed class JournalCommand : IRemoteCommand
         "The name of the storage. Default: that of the grains."
     );
     private readonly Option<string> _prefix = Text("--prefix", "Only journals whose id starts with this text.");
+    private readonly Option<string> _programKey = StateCommand.ProgramKeyOption();
     private readonly Option<ushort> _limit = StateCommand.LimitOption();
 
     public int Order => 52;
@@ -18,7 +19,7 @@ internal sealed class JournalCommand : IRemoteCommand
     public Command Create(RemoteCommands commands) =>
         new("journal", "Lists journals of durable grains and jobs.")
         {
-            commands.Make("list", "Lists journals.", [_storage, _prefix, _limit], ListAsync),
+            commands.Make("list", "Lists journals.", [_storage, _prefix, _programKey, _limit], ListAsync),
         };
 
     private Task<int> ListAsync(Session session) =>
@@ -32,9 +33,11 @@ internal sealed class JournalCommand : IRemoteCommand
                     ("id", journal => journal.Text("id")),
                     ("bytes", journal => journal.Text("bytes")),
                     ("appends", journal => journal.Text("appends")),
-                    ("format", journal => journal.Text("format"))
+                    ("format", journal => journal.Text("format")),
+                    ("program key", journal => journal.ProgramKey())
                 ),
             ("storage", session.Get(_storage)),
-            ("prefix", session.Get(_prefix))
+            ("prefix", session.Get(_prefix)),
+            ("programKey", session.Get(_programKey))
         );
 }

@@ -8,6 +8,7 @@ internal sealed class ReminderCommand : IRemoteCommand
 {
     private readonly Argument<string> _type = Word("type", "The grain type. Default: all.", isOptional: true);
     private readonly Option<string> _prefix = StateCommand.PrefixOption();
+    private readonly Option<string> _programKey = StateCommand.ProgramKeyOption();
     private readonly Option<ushort> _limit = StateCommand.LimitOption();
 
     public int Order => 50;
@@ -15,7 +16,7 @@ internal sealed class ReminderCommand : IRemoteCommand
     public Command Create(RemoteCommands commands) =>
         new("reminder", "Lists reminders.")
         {
-            commands.Make("list", "Lists reminders.", [_type, _prefix, _limit], ListAsync),
+            commands.Make("list", "Lists reminders.", [_type, _prefix, _programKey, _limit], ListAsync),
         };
 
     private Task<int> ListAsync(Session session) =>
@@ -30,9 +31,11 @@ internal sealed class ReminderCommand : IRemoteCommand
                     ("key", reminder => reminder.Text("key")),
                     ("reminder", reminder => reminder.Text("name")),
                     ("period", reminder => reminder.Text("period")),
-                    ("next due", reminder => reminder.Time("nextDue"))
+                    ("next due", reminder => reminder.Time("nextDue")),
+                    ("program key", reminder => reminder.ProgramKey())
                 ),
             ("type", session.Get(_type)),
-            ("prefix", session.Get(_prefix))
+            ("prefix", session.Get(_prefix)),
+            ("programKey", session.Get(_programKey))
         );
 }

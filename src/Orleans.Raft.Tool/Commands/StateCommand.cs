@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text;
 using System.Text.Json.Nodes;
 using static Orleans.Raft.Tool.RemoteCommands;
 
@@ -7,6 +8,10 @@ namespace Orleans.Raft.Tool;
 /// <summary><c>orleans-raft state</c>: grain states, without activating their grains.</summary>
 internal sealed class StateCommand : IRemoteCommand
 {
+    private const string SerializerId = "serializerId";
+    private const string BackupHelp =
+        "A backup: its name on the silos, or the path of its folder on this machine, such as ./backups/NAME.";
+
     private readonly Argument<string> _type = Word(
         "type",
         "The grain type, as 'state types' lists it.",
@@ -14,7 +19,7 @@ internal sealed class StateCommand : IRemoteCommand
     );
     private readonly Argument<string> _key = Word(
         "key",
-        "The grain's key, as 'state list' shows it.",
+        "The grain's key, as 'state list' shows it: an integer is hexadecimal. See --program-key.",
         isOptional: true
     );
     private readonly Option<string> _id = Text("--id", "Instead of type and key: the id from 'state list --json'.");
@@ -22,27 +27,70 @@ internal sealed class StateCommand : IRemoteCommand
     private readonly Option<string> _name = Text("--name", "The state's name, as in [PersistentState]. Default: any.");
     private readonly Option<string> _prefix = PrefixOption();
     private readonly Option<ushort> _limit = LimitOption();
+    private readonly Option<string> _programKey = ProgramKeyOption();
+    private readonly Option<string> _from = Text("--from", BackupHelp);
+    private readonly Option<string> _source = Text("--from", BackupHelp, isRequired: true);
+    private readonly Option<string> _backupId = Text("--backup-id", "The backup's id, if several have the same name.");
+    private readonly Option<string> _file = Text("--file", "The file with the JSON. Default: standard input.");
+    private readonly Option<string> _to = Text("--to", "A new file that only you can read. Default: standard output.");
+    private readonly Option<string> _etag = Text(
+        "--etag",
+        "The ETag that 'state get' has shown, or 'none' if the state must not exist.",
+        isRequired: true
+    );
 
     public int Order => 40;
 
-    public static Option<string> PrefixOption() => Text("--prefix", "Only grains whose key starts with this text.");
+    public static Option<string> PrefixOption() =>
+        Text("--prefix", "Only grains whose key, in its stored form, starts with this text.");
+
+    public static Option<string> ProgramKeyOption() =>
+        Text("--program-key", "The grain's key as the program writes it: 42, a GUID, or 42+text for a compound key.");
 
     public static Option<ushort> LimitOption() =>
         new("--limit") { Description = "The most rows to print; 0 for all.", DefaultValueFactory = _ => 100 };
 
-    public Command Create(RemoteCommands commands) =>
-        new("state", "Lists, shows and clears grain states.")
+    public Command Create(RemoteCommands commands)
+    {
+        Symbol[] one = [_type, _key, _programKey, _name, _provider, _id];
+        Symbol[] many = [_type, _prefix, _programKey, _name, _provider];
+        return new("state", "Lists, shows, exports, writes, restores and clears grain states.")
         {
             commands.Make("types", "Lists the grain types that have states.", [_provider], TypesAsync),
-            commands.Make("list", "Lists states.", [_type, _prefix, _name, _provider, _limit], ListAsync),
-            commands.Make("get", "Prints a state as JSON.", [_type, _key, _name, _provider, _id], async session =>
-                session.Show(await FindAsync(session), found => Print(session, found))
+            commands.Make("list", "Lists states.", [.. many, _limit], ListAsync),
+            commands.Make("get", "Prints a state as JSON.", [.. one, _from, _backupId], GetAsync),
+            commands.Make("export", "Prints states with their values, as JSON Lines.", [.. many, _to], ExportAsync),
+            commands.Make("put", "Writes a state from JSON.", [.. one, _etag, _file, commands.Yes], session =>
+                PutAsync(session, commands)
             ),
-            commands.Make("clear", "Deletes a state.", [_type, _key, _name, _provider, _id, commands.Yes], ClearAsync),
+            commands.Make(
+                "restore",
+                "Puts one state back as a backup has it.",
+                [.. one, _source, _backupId, commands.Yes],
+                RestoreAsync
+            ),
+            commands.Make("clear", "Deletes a state.", [.. one, commands.Yes], ClearAsync),
         };
+    }
+
+    // A silo of release 0.2.0 does not describe the grain.
+    private static string NameOf(JsonNode state) =>
+        $"'{state["name"]}' of {state.Text("grain", $"{state["type"]}/{state["key"]}")}";
 
     private static string Describe(JsonNode state) =>
-        $"'{state["name"]}' of {state["type"]}/{state["key"]} ({state["bytes"]} bytes in {state["group"]}, ETag {state["etag"]})";
+        state["group"] is null
+            ? $"{NameOf(state)} ({state["bytes"]} bytes in the backup)"
+            : $"{NameOf(state)} ({state["bytes"]} bytes in {state["group"]}, ETag {state["etag"]})";
+
+    private static JsonNode Warn(Session session, JsonNode found)
+    {
+        if (found["ambiguity"] is { } ambiguity)
+        {
+            session.Note($"{ambiguity}");
+        }
+
+        return found;
+    }
 
     private static void Print(Session session, JsonNode found)
     {
@@ -56,6 +104,35 @@ internal sealed class StateCommand : IRemoteCommand
         {
             session.Terminal.Output.WriteLine(found["value"]?.Print() ?? "null");
         }
+    }
+
+    // Lets the silo check the write, asks, and writes if the state is still the one that was described.
+    private static async Task<int> WriteAsync(
+        Session session,
+        string route,
+        byte[] body,
+        string source,
+        (string Name, string? Value)[] arguments
+    )
+    {
+        var plan = Warn(session, await session.Client.PostAsync(route, body, [.. arguments, ("dryRun", "true")]));
+        var state = plan["state"]!;
+        await session.ConfirmAsync(
+            plan.Is("exists")
+                ? $"The state {NameOf(state)} ({state["bytes"]} bytes, ETag {state["etag"]}) will be overwritten with {source}."
+                : $"The state {NameOf(state)} does not exist, and will be created from {source}.",
+            "If the grain is active, it is deactivated, so that it reads the new state."
+        );
+        var done = await session.Client.PostAsync(
+            route,
+            body,
+            [
+                .. arguments.Where(one => one.Name == SerializerId),
+                ("id", state.Text("id")),
+                ("etag", state.Text("etag")),
+            ]
+        );
+        return session.Show(done, _ => session.Line(done.Text("message")));
     }
 
     private async Task<int> TypesAsync(Session session) =>
@@ -81,27 +158,167 @@ internal sealed class StateCommand : IRemoteCommand
                     ("key", state => state.Text("key")),
                     ("state", state => state.Text("name")),
                     ("group", state => state.Text("group")),
-                    ("bytes", state => Figure.Of(state.Number("bytes")))
+                    ("bytes", state => Figure.Of(state.Number("bytes"))),
+                    ("program key", state => state.ProgramKey())
                 ),
             [.. Filters(session), ("prefix", session.Get(_prefix))]
         );
 
-    private (string, string?)[] Filters(Session session) =>
-        [("type", session.Get(_type)), ("name", session.Get(_name)), ("provider", session.Get(_provider))];
+    private (string, string?)[] Filters(Session session, string name = "name") =>
+        [
+            ("type", session.Get(_type)),
+            (name, session.Get(_name)),
+            ("provider", session.Get(_provider)),
+            ("programKey", session.Get(_programKey)),
+        ];
 
-    private Task<JsonNode> FindAsync(Session session) =>
-        (session.Get(_key) is null) == (session.Get(_id) is null)
-            ? throw new CommandException(ExitCode.Misused, "give a grain type and a key, or else --id.")
-            : session.Client.GetAsync(
-                "state",
-                [.. Filters(session), ("key", session.Get(_key)), ("id", session.Get(_id))]
+    private (string, string?)[] Choice(Session session, string id = "id", string name = "name") =>
+        new[] { session.Get(_key), session.Get(_programKey), session.Get(_id) }.Count(one => one is not null) != 1
+        || (session.Get(_type) ?? session.Get(_id)) is null
+            ? throw new CommandException(
+                ExitCode.Misused,
+                "give a grain type and a key, or a grain type and --program-key, or else --id."
+            )
+            : [.. Filters(session, name), ("key", session.Get(_key)), (id, session.Get(_id))];
+
+    private async Task<JsonNode> FindAsync(Session session) =>
+        Warn(session, await session.Client.GetAsync("state", Choice(session)));
+
+    private async Task<JsonNode> FindAsync(Session session, string backup)
+    {
+        var (name, directory) = BackupChoice.Parse(backup);
+        if (directory is null && name is "" or "." or "..")
+        {
+            throw new CommandException(ExitCode.Misused, $"'{name}' is not the name of a backup.");
+        }
+
+        if (directory is not null && !File.Exists(Path.Combine($"{directory}", name, BackupCommand.Manifest)))
+        {
+            throw new CommandException(
+                ExitCode.Failed,
+                $"{backup} has no {BackupCommand.Manifest}. Give the folder of one backup, such as ./backups/NAME."
             );
+        }
+
+        var job = await session.Client.PostAsync(
+            $"backups/{Uri.EscapeDataString(name)}/state",
+            [
+                .. Choice(session, "stateId", "stateName"),
+                ("id", session.Get(_backupId)),
+                ("transfer", directory is null ? null : "true"),
+            ]
+        );
+        await (
+            directory is null
+                ? new JobWatch(session, job) { IsStep = true }.RunAsync(showResult: null)
+                : new FileTransfer(session, directory, upload: name) { IsStep = true }.RunAsync(job)
+        );
+        return Warn(session, await session.Client.PostAsync($"jobs/{job.Text("id")}/state"));
+    }
+
+    private async Task<int> GetAsync(Session session) =>
+        session.Show(
+            session.Get(_from) is { } backup ? await FindAsync(session, backup) : await FindAsync(session),
+            found => Print(session, found)
+        );
+
+    private async Task<int> RestoreAsync(Session session)
+    {
+        var found = await FindAsync(session, session.Get(_source)!);
+        var backup = found["backup"]!;
+        return await WriteAsync(
+            session,
+            "state/restore",
+            Convert.FromBase64String(found.Text("payload")),
+            $"the {found["state"]!["bytes"]} bytes that the backup {backup["name"]} has as of {backup.Time("time")}",
+            [("id", found["state"]!.Text("id")), (SerializerId, found.Text(SerializerId))]
+        );
+    }
+
+    private async Task<int> PutAsync(Session session, RemoteCommands commands)
+    {
+        (string, string?)[] arguments = [.. Choice(session), ("etag", session.Get(_etag))];
+        var path = session.Get(_file) is null or "-" ? null : OutputFile.RequireLocal(session.Get(_file)!);
+        if (path is null && !session.Get(commands.Yes))
+        {
+            throw new CommandException(
+                ExitCode.Misused,
+                "give --file, or add --yes to read the JSON from standard input."
+            );
+        }
+
+        try
+        {
+            var json = path is null
+                ? await session.Terminal.ReadBytesAsync(session.Interrupted)
+                : await File.ReadAllBytesAsync(path, session.Interrupted);
+            return await WriteAsync(session, "state/put", json, $"the JSON of {path ?? "standard input"}", arguments);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandException(ExitCode.Failed, $"The JSON cannot be read: {exception.Message}");
+        }
+    }
+
+    private async Task<int> ExportAsync(Session session)
+    {
+        var (count, withoutJson) = (0L, 0L);
+        var path = session.Get(_to);
+        await (path is null ? WriteLinesAsync(session.Terminal.Output) : OutputFile.WriteAsync(path, async file =>
+                {
+                    await using var writer = new StreamWriter(file, new UTF8Encoding(), leaveOpen: true);
+                    await WriteLinesAsync(writer);
+                }));
+        var message =
+            $"States exported: {Figure.Of(count)}."
+            + (
+                withoutJson > 0
+                    ? $" Of these, {Figure.Of(withoutJson)} have only a 'payload', and a 'note' on why."
+                    : ""
+            );
+        session.Note(message);
+        return path is null
+            ? ExitCode.Done
+            : session.Show(new JsonObject { ["file"] = path, ["states"] = count }, _ => session.Line(path));
+
+        async Task WriteLinesAsync(TextWriter lines)
+        {
+            string? next = null;
+            do
+            {
+                var page = await session.Client.GetAsync(
+                    "states/export",
+                    [.. Filters(session), ("prefix", session.Get(_prefix)), ("limit", "1000"), ("after", next)]
+                );
+                foreach (var found in page.Items("states"))
+                {
+                    await lines.WriteAsync($"{LineOf(found).PrintLine()}\n");
+                    (count, withoutJson) = (count + 1, withoutJson + (found["note"] is null ? 0 : 1));
+                }
+
+                next = page["next"]?.ToString();
+            } while (next is not null);
+        }
+    }
+
+    // One flat object, which tools for tables can take.
+    private static JsonObject LineOf(JsonNode found) =>
+        new(
+            found["state"]!
+                .AsObject()
+                .Concat(found.AsObject().Where(field => field.Key != "state"))
+                .Where(field =>
+                    field.Key is not ("grain" or "group") && (field.Value is not null || field.Key == "value")
+                )
+                .Select(field => KeyValuePair.Create(field.Key, field.Value?.DeepClone()))
+        );
 
     private async Task<int> ClearAsync(Session session)
     {
         var state = (await FindAsync(session))["state"]!;
         await session.ConfirmAsync(
-            $"The state {Describe(state)} will be deleted on all replicas. Only a backup can bring it back.",
+            $"The state {Describe(state)} will be deleted on all replicas. Only a backup can bring it back, with "
+                + "'orleans-raft state restore'.",
             "If the grain is active, it keeps its copy in memory, and its next write fails with a conflict."
         );
         return session.Show(

@@ -46,18 +46,25 @@ internal sealed class AdminClient : IDisposable
             token.Length == 0 ? null : new AuthenticationHeaderValue("Bearer", token);
     }
 
+    public string? Token => _http.DefaultRequestHeaders.Authorization?.Parameter;
+
     /// <summary>Reads a route below <c>api/v1/</c>; arguments that are null are left out.</summary>
-    public Task<JsonNode> GetAsync(string route, params (string Name, string? Value)[] arguments)
-    {
-        var query = arguments
-            .Where(one => one.Value is not null)
-            .Select(one => $"{one.Name}={Uri.EscapeDataString(one.Value!)}");
-        return SendAsync(HttpMethod.Get, $"{route}?{string.Join('&', query)}".TrimEnd('?'), body: null);
-    }
+    public Task<JsonNode> GetAsync(string route, params (string Name, string? Value)[] arguments) =>
+        SendAsync(HttpMethod.Get, WithQuery(route, arguments), body: null);
 
     /// <summary>Requests a change; arguments that are null are left out.</summary>
     public Task<JsonNode> PostAsync(string route, params (string Name, string? Value)[] arguments) =>
-        SendAsync(HttpMethod.Post, route, arguments.Where(one => one.Value is not null).ToDictionary());
+        SendAsync(HttpMethod.Post, route, () =>
+            JsonContent.Create(arguments.Where(one => one.Value is not null).ToDictionary())
+        );
+
+    /// <summary>Requests a change whose body is a state.</summary>
+    public Task<JsonNode> PostAsync(string route, byte[] body, params (string Name, string? Value)[] arguments) =>
+        SendAsync(HttpMethod.Post, WithQuery(route, arguments), () => new ByteArrayContent(body));
+
+    /// <summary>A new client for each of the addresses.</summary>
+    public AdminClient[] Split() =>
+        Array.ConvertAll(_consoles, console => new AdminClient(console.AbsoluteUri, Token, _interrupted));
 
     /// <summary>Sends or receives a file, without a time limit, at the silo that has answered last.</summary>
     /// <exception cref="HttpRequestException">It has failed.</exception>
@@ -72,6 +79,14 @@ internal sealed class AdminClient : IDisposable
 
     public void Dispose() => _http.Dispose();
 
+    private static string WithQuery(string route, (string Name, string? Value)[] arguments)
+    {
+        var query = arguments
+            .Where(one => one.Value is not null)
+            .Select(one => $"{one.Name}={Uri.EscapeDataString(one.Value!)}");
+        return $"{route}?{string.Join('&', query)}".TrimEnd('?');
+    }
+
     private static Uri Parse(string url) =>
         Uri.TryCreate(url.Split('#')[0].TrimEnd('/') + "/", UriKind.Absolute, out var console)
         && console.Scheme is "http" or "https"
@@ -81,7 +96,7 @@ internal sealed class AdminClient : IDisposable
                 $"'{url}' is not an address such as http://localhost:8080/admin."
             );
 
-    private async Task<JsonNode> SendAsync(HttpMethod method, string route, object? body)
+    private async Task<JsonNode> SendAsync(HttpMethod method, string route, Func<HttpContent>? body)
     {
         var (failures, isChange) = (new List<string>(), body is not null);
 
@@ -93,7 +108,7 @@ internal sealed class AdminClient : IDisposable
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_interrupted);
             limit.CancelAfter(isChange ? ChangeTimeout : ReadTimeout);
             using var request = new HttpRequestMessage(method, new Uri(console, $"api/v1/{route}"));
-            request.Content = isChange ? JsonContent.Create(body) : null;
+            request.Content = body?.Invoke();
             try
             {
                 using var response = await _http.SendAsync(request, limit.Token);

@@ -16,13 +16,18 @@ internal sealed class FileTransfer(Session session, RaftBackupDirectory director
     private string? _folder;
     private string? _failure;
 
+    /// <inheritdoc cref="JobWatch.IsStep"/>
+    public bool IsStep { get; init; }
+
     /// <summary>Follows a job to its end, and serves its steps meanwhile.</summary>
     /// <returns>The exit code.</returns>
     public async Task<int> RunAsync(JsonNode job)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
         var serving = ServeAsync($"jobs/{job.Text("id")}/transfer", stop.Token);
-        var watching = new JobWatch(session, job) { EndsWithCommand = true }.RunAsync(showResult: null);
+        var watching = new JobWatch(session, job) { EndsWithCommand = true, IsStep = IsStep }.RunAsync(
+            showResult: null
+        );
         try
         {
             await await Task.WhenAny(serving, watching);

@@ -17,6 +17,9 @@ internal sealed class JobWatch(Session session, JsonNode first)
     /// <summary>True for a job that cannot continue without this process.</summary>
     public bool EndsWithCommand { get; init; }
 
+    /// <summary>True for a job that is only a step of its command, and so is not printed as the result.</summary>
+    public bool IsStep { get; init; }
+
     /// <returns>The exit code.</returns>
     public async Task<int> RunAsync(Action<JsonNode>? showResult)
     {
@@ -33,18 +36,22 @@ internal sealed class JobWatch(Session session, JsonNode first)
         }
 
         var state = job.Text("state");
-        session.Show(job, _ =>
+        if (!IsStep)
         {
-            if (job["result"] is { } result)
+            session.Show(job, _ =>
             {
-                showResult?.Invoke(result);
-            }
+                if (job["result"] is { } result)
+                {
+                    showResult?.Invoke(result);
+                }
 
-            if (state == "succeeded")
-            {
-                session.Line(job.Text("message"));
-            }
-        });
+                if (state == "succeeded")
+                {
+                    session.Line(job.Text("message"));
+                }
+            });
+        }
+
         return state == "succeeded"
             ? ExitCode.Done
             : throw new CommandException(state == "failed" ? ExitCode.Failed : ExitCode.Unknown, job.Text("message"));

@@ -17,6 +17,8 @@ internal static class JsonFields
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
     };
 
+    private static readonly JsonSerializerOptions Compact = new(Indented) { WriteIndented = false };
+
     public static string Text(this JsonNode node, string name, string otherwise = "") =>
         node[name]?.ToString() ?? otherwise;
 
@@ -37,6 +39,15 @@ internal static class JsonFields
         )
             ? time.UtcDateTime.ToString("s", CultureInfo.InvariantCulture) + "Z"
             : "-";
+
+    /// <summary>A grain's key as the program wrote it, with a question mark if the silo can only guess.</summary>
+    public static string ProgramKey(this JsonNode node) =>
+        node["programKey"] is not { } key ? "-"
+        : node.Text("keyKind") == "unknown" ? $"{key}?"
+        : $"{key}";
+
+    /// <summary>JSON on one line, in which control and format characters are escaped.</summary>
+    public static string PrintLine(this JsonNode node) => Terminal.Printable(node.ToJsonString(Compact));
 
     /// <summary>Indented JSON, in which control and format characters are escaped.</summary>
     public static string Print(this JsonNode node) =>

@@ -76,6 +76,10 @@ internal sealed class RemoteCommands(Terminal terminal)
                 .Select(command => command.Create(this)),
         ];
 
+    /// <summary>The consoles' addresses; null if none is given.</summary>
+    public string? UrlOf(ParseResult parsed) =>
+        parsed.GetValue(_url) ?? Environment.GetEnvironmentVariable(UrlVariable);
+
     /// <summary>Lets the shared options stand anywhere in a command line.</summary>
     public void AddOptionsTo(Command root) => Array.ForEach<Option>([_url, _token, _json], root.Options.Add);
 
@@ -112,7 +116,7 @@ internal sealed class RemoteCommands(Terminal terminal)
             using var client = isLocal
                 ? null
                 : new AdminClient(
-                    parsed.GetValue(_url) ?? Environment.GetEnvironmentVariable(UrlVariable),
+                    UrlOf(parsed),
                     parsed.GetValue(_token) ?? Environment.GetEnvironmentVariable(TokenVariable),
                     interrupted
                 );

@@ -19,6 +19,8 @@ internal sealed class Session(
 {
     public AdminClient Client => client ?? throw new InvalidOperationException("This command runs without a cluster.");
 
+    public bool HasCluster => client is not null;
+
     public Terminal Terminal => terminal;
 
     public bool IsJson => isJson;

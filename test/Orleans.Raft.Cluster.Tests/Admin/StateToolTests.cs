@@ -1,0 +1,170 @@
+using System.IO.Compression;
+using System.Text;
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Backups;
+using Orleans.Raft.Tool;
+using Orleans.Runtime;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+/// <summary>An operator finds, restores, edits and exports single states, and then reports a bug.</summary>
+[Trait("Pace", "Light")]
+public sealed class StateToolTests : IDisposable
+{
+    private const string Customer = "customer-4711";
+    private const string Item = "earl-grey";
+
+    private readonly TemporaryDirectory _directory = new();
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public async Task One_state_is_found_by_the_programs_key_restored_edited_and_exported_through_any_silo()
+    {
+        await using var scene = new AdminScene(silos: 2, founders: 2, groups: 2, (orleans, silo) =>
+            orleans.ConfigureRaftBackups(options => options.Directory = PathOf($"s{silo + 1}"))
+        );
+        await scene.StartAsync(0, 1);
+        await using var balancer = await scene.StartBalancerAsync();
+        await scene.Grains.GetGrain<IBasketGrain>(Customer).AddAsync(Item);
+        foreach (var key in (long[])[42, 66, 672, -1])
+        {
+            await scene.Grains.GetGrain<ITillGrain>(key).SetAsync(1000 + key);
+        }
+
+        await FindByEitherKeyAsync(scene);
+        await RestoreAsync(scene, $"--url {balancer.Urls.Single()}");
+        await PutAsync(scene);
+        await ExportAsync(scene);
+        await ReportWithoutAMajorityAsync(scene);
+    }
+
+    private static async Task FindByEitherKeyAsync(AdminScene scene)
+    {
+        var stored = await scene.ExpectAsync("state get till 42", 0, "till/42 (key 66 in the program)");
+        Assert.Equal("1066", stored.Output.Trim());
+        Assert.Contains("write --program-key 42", stored.Errors, StringComparison.Ordinal);
+        Assert.Equal("1042", (await scene.ExpectAsync("state get till --program-key 42")).Output.Trim());
+        Assert.Equal("999", (await scene.ExpectAsync("state get till --program-key -1")).Output.Trim());
+        await scene.ExpectAsync("state get till --program-key 2A", 1, "have integer keys");
+        await scene.ExpectAsync("state clear till 42", 1, "two readings", input: "no\n");
+        var listed = Assert.Single(
+            (await scene.ExpectAsync("state list --program-key 42 --json")).Json.Items("states")
+        );
+        Assert.Equal(("2A", "42", "integer"), (listed.Text("key"), listed.Text("programKey"), listed.Text("keyKind")));
+        await scene.ExpectAsync("state list till", 0, "672");
+
+        var reminder = new ReminderEntry
+        {
+            GrainId = scene.Grains.GetGrain<ITillGrain>(42).GetGrainId(),
+            ReminderName = "close",
+            StartAt = new DateTime(2100, 1, 1, 0, 0, 0, DateTimeKind.Utc),
+            Period = TimeSpan.FromHours(2),
+        };
+        await scene.Silos[0].GetRequiredService<IReminderTable>().UpsertRow(reminder);
+        await scene.ExpectAsync("reminder list --program-key 42", 0, "2100-01-01T00:00:00Z  42");
+        await scene.ExpectAsync("reminder list --program-key 66", 0, "No reminder matches");
+    }
+
+    private async Task RestoreAsync(AdminScene scene, string through)
+    {
+        await scene.ExpectAsync($"backup create --name before --url {scene.Url(1)}");
+        await scene.ExpectAsync($"backup download before --to {PathOf("laptop")} {through}");
+        BackupToolTests.AssertPrivate(Directory.GetFiles(PathOf("s2/before")));
+        await scene.Grains.GetGrain<ITillGrain>(66).SetAsync(5);
+        var others = (await scene.ExpectAsync("state export till")).Output;
+
+        var basket = scene.Grains.GetGrain<IBasketGrain>(Customer);
+        var original = (await scene.ExpectAsync($"state get basket {Customer} --json")).Json.Text("payload");
+        await scene.ExpectAsync($"state clear basket {Customer} --yes", 0, "'orleans-raft state restore'");
+        await scene.ExpectAsync($"state get basket {Customer} --from before {through}", 0, Item);
+        await scene.ExpectAsync($"state restore basket {Customer} --from before", 1, "will be created", input: "no\n");
+        await scene.ExpectAsync($"state get basket {Customer} --name contents", 1, "has no such state");
+        await scene.ExpectAsync($"state restore basket {Customer} --from before --yes {through}", 0, "was restored");
+        Assert.Equal(original, (await scene.ExpectAsync($"state get basket {Customer} --json")).Json.Text("payload"));
+        await basket.AddAsync("milk");
+        Assert.Equal(2, await basket.CountAsync());
+
+        var local = $"--from {PathOf("laptop/before")} {through}";
+        await scene.ExpectAsync($"state restore basket {Customer} {local} --yes", 0, "will be overwritten");
+        Assert.Equal(1, await basket.CountAsync());
+        Assert.Equal(others, (await scene.ExpectAsync("state export till")).Output);
+        var old = (await scene.ExpectAsync($"state get till 42 {local} --json")).Json;
+        Assert.Equal((1066, true), (old.Number("value"), old["ambiguity"] is not null));
+        await scene.ExpectAsync($"state get till 672 {local}", 1, "--program-key 672");
+        await scene.ExpectAsync($"state get till --program-key 672 {local}", 0, "1672");
+        await scene.ExpectAsync("state get till 42 --from nothing", 1, "No running silo has a backup");
+        await File.AppendAllTextAsync(PathOf("laptop/before/2-shop.bak"), "?");
+        await scene.ExpectAsync($"state restore till 42 {local} --yes", 1, "damaged");
+    }
+
+    private async Task PutAsync(AdminScene scene)
+    {
+        var found = (await scene.ExpectAsync($"state get basket {Customer} --json")).Json;
+        found["value"]!["Items"]!.AsArray().Add("Grüntee");
+        await File.WriteAllTextAsync(
+            PathOf("edited.json"),
+            found["value"]!.Print().ReplaceLineEndings("\r\n"),
+            Encoding.Unicode
+        );
+        var put = $"state put basket {Customer} --file {PathOf("edited.json")} --yes --etag";
+        await scene.ExpectAsync($"{put} none", 1, "Read it again");
+        await scene.ExpectAsync($"{put} {found["state"]!["etag"]}", 0, "was written");
+        await scene.ExpectAsync($"{put} {found["state"]!["etag"]}", 1, "Read it again");
+        Assert.True(
+            JsonNode.DeepEquals(found["value"], (await scene.ExpectAsync($"state get basket {Customer}")).Json)
+        );
+        Assert.Equal(2, await scene.Grains.GetGrain<IBasketGrain>(Customer).CountAsync());
+
+        await scene.ExpectAsync("state put till --program-key 10 --etag 1 --yes", 1, "the ETag 'none'", input: "7");
+        await scene.ExpectAsync("state put till --program-key 10 --etag none --yes", 0, "till/A (key 10", input: "7");
+        await scene.ExpectAsync("state put till 0a --etag none --yes", 1, "has no such state", input: "7");
+        await scene.ExpectAsync("state put nothing 1 --etag none --yes", 1, "cannot be checked", input: "7");
+        await scene.ExpectAsync($"state put till B --etag none --yes --token {AdminScene.ViewToken}", 3, input: "7");
+    }
+
+    private async Task ExportAsync(AdminScene scene)
+    {
+        await Task.WhenAll(
+            Enumerable.Range(1000, 1000).Select(key => scene.Grains.GetGrain<ITillGrain>(key).SetAsync(key))
+        );
+        await scene.ExpectAsync($"state export --to {PathOf("all.jsonl")}", 0, "1,006");
+        await scene.ExpectAsync($"state export --to {PathOf("all.jsonl")}", 1, "exists already");
+        BackupToolTests.AssertPrivate(PathOf("all.jsonl"));
+        var lines = (await File.ReadAllLinesAsync(PathOf("all.jsonl"))).ToDictionary(
+            line => JsonNode.Parse(line)!.Text("programKey"),
+            line => JsonNode.Parse(line)!["value"]!
+        );
+        Assert.Equal((1006, 1999, "Grüntee"), (lines.Count, (int)lines["1999"], $"{lines[Customer]["Items"]![1]}"));
+    }
+
+    private async Task ReportWithoutAMajorityAsync(AdminScene scene)
+    {
+        await scene.Silos.StopAsync(1);
+        await Until.AsyncTrue(() => scene.RunAsync(["status"]), run => run.Code == 2);
+        var both = $"--url {scene.Url(1)},{scene.Url(0)} --directory {scene.DirectoryOf(1)}";
+        await scene.ExpectAsync($"debug zip {PathOf("report.zip")} {both}", 0, "parts are missing");
+        BackupToolTests.AssertPrivate(PathOf("report.zip"));
+        await ZipFile.ExtractToDirectoryAsync(PathOf("report.zip"), PathOf("report"));
+        var texts = Directory
+            .GetFiles(PathOf("report"), "*", SearchOption.AllDirectories)
+            .ToDictionary(path => Path.GetRelativePath(PathOf("report"), path).Replace('\\', '/'), File.ReadAllText);
+        Assert.Equal("unavailable", JsonNode.Parse(texts["console-2/status.json"])!.Text("verdict"));
+        var options = JsonNode.Parse(texts["console-2/diagnostics.json"])!["silos"]!["s1"]!["options"]!;
+        Assert.Equal(
+            ("2", "(set)"),
+            (options["RaftGrainStorageOptions shop"]!.Text("Groups"), options["RaftAdminOptions"]!.Text("ViewToken"))
+        );
+        Assert.Contains("Read a state", texts["console-2/jobs.json"], StringComparison.Ordinal);
+        Assert.Contains("shop/1", texts["directory-1/inspect.txt"], StringComparison.Ordinal);
+        Assert.Contains("does not answer", texts["console-1/status.failed.txt"], StringComparison.Ordinal);
+        Assert.All([Customer, Item, AdminScene.Token, AdminScene.ViewToken], (string secret) =>
+            Assert.DoesNotContain(secret, string.Concat(texts.Values), StringComparison.Ordinal)
+        );
+    }
+
+    private string PathOf(string name) => Path.Combine(_directory.Path, name);
+}

@@ -1,0 +1,69 @@
+using Orleans.Raft.Tool;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+/// <summary>What the tool says before it reaches a cluster. The address is that of a closed port of this machine.</summary>
+[Trait("Suite", "Quick")]
+[Trait("Pace", "Light")]
+public sealed class ToolErrorTests
+{
+    [Theory]
+    [InlineData("backup create --to s3://user:secret@bucket/shop")]
+    [InlineData("backup download b --to gs://bucket")]
+    [InlineData("backup list --from file:///backups")]
+    [InlineData("backup verify s3://bucket/b")]
+    [InlineData("restore b --from nas:/backups")]
+    [InlineData("state get till 1 --from s3://bucket/b")]
+    [InlineData("state put till 1 --etag none --file s3://bucket/b")]
+    [InlineData("state export --to s3://bucket/all.jsonl")]
+    [InlineData("debug zip s3://bucket/report.zip")]
+    public async Task A_url_is_rejected_wherever_a_path_is_taken(string line)
+    {
+        var run = await RunAsync(line);
+        Assert.True(
+            run.Code == ExitCode.Misused && run.Errors.Contains("is a URL", StringComparison.Ordinal),
+            $"{run}"
+        );
+        Assert.DoesNotContain("secret", run.Errors, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_url_is_no_backup_directory() =>
+        Assert.Throws<ArgumentException>(() => new RaftBackupDirectory("s3://bucket/shop"));
+
+    [Theory]
+    [InlineData("stauts", 64, "there is no command")]
+    [InlineData("state", 64, "say what to do")]
+    [InlineData("state list --limit many", 64, "many")]
+    [InlineData("state get till", 64, "give a grain type and a key")]
+    [InlineData("inspect status", 64, "needs the data directory")]
+    [InlineData("inspect dump no-such-directory shop/0", 3, "no-such-directory")]
+    [InlineData("recover --no-such-option", 64, "recover")]
+    [InlineData("backup verify ./no-such/backup", 1, "There is no backup")]
+    [InlineData("status", 3, "does not answer")]
+    public async Task Under_json_every_error_is_json(string line, int code, string text)
+    {
+        var run = await RunAsync($"{line} --json");
+        Assert.Equal((code, code, "failed"), (run.Code, run.Json.Number("exitCode"), run.Json.Text("outcome")));
+        Assert.Contains(text, run.Json.Text("error"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(
+        "in https://me:pw@files.example/b?sv=1&sig=abc today",
+        "in https://(hidden)@files.example/b?(hidden) today"
+    )]
+    [InlineData("AccountName=a;AccountKey=ab/c==;x", "AccountName=a;AccountKey=(hidden);x")]
+    [InlineData("the-token-itself", "(hidden)")]
+    public void A_report_hides_credentials(string text, string expected) =>
+        Assert.Equal(expected, DebugCommand.Scrub(text, "the-token-itself"));
+
+    private static async Task<ToolRun> RunAsync(string line)
+    {
+        using var output = new StringWriter();
+        using var errors = new StringWriter();
+        string[] arguments = [.. line.Split(' '), "--url", $"http://127.0.0.1:{SiloSet.FreePorts(1)[0]}"];
+        return new(await CommandLine.RunAsync(arguments, TextReader.Null, output, errors), $"{output}", $"{errors}");
+    }
+}
