@@ -73,7 +73,7 @@ public static class RaftAdminHostingExtensions
     /// </summary>
     /// <example>
     /// <code>
-    /// siloBuilder.AddRaftAdmin(admin =&gt; admin.Url = "http://localhost:8080");
+    /// siloBuilder.AddRaftAdmin(admin =&gt; admin.Url = "http://localhost:8080/admin");
     /// </code>
     /// </example>
     /// <param name="builder">The silo.</param>

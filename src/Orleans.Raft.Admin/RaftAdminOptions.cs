@@ -10,9 +10,9 @@ namespace Orleans.Configuration;
 public sealed class RaftAdminOptions
 {
     /// <summary>
-    /// The address at which <c>AddRaftAdmin</c> opens a port of its own, such as <c>http://localhost:8080</c>. The host
-    /// must be <c>localhost</c>, an IP address or <c>*</c>, and any but a loopback address requires a token. The console
-    /// is served at the URL's path. The default, null, opens no port.
+    /// The address at which <c>AddRaftAdmin</c> opens a port of its own, such as <c>http://localhost:8080/admin</c>.
+    /// The host must be <c>localhost</c>, an IP address or <c>*</c>, and any but a loopback address requires a token. The
+    /// console is served at the URL's path. The default, null, opens no port.
     /// </summary>
     public string? Url { get; set; }
 
