@@ -25,7 +25,7 @@ internal sealed class NextRelease : IDisposable
     // File below src, text that occurs once, and what stands there in the later release.
     private static readonly (string File, string Old, string New)[] Changes =
     [
-        ("Orleans.Raft/Wire/FeatureLevels.cs", "Known = Audits;", "Known = Audits + 1;"),
+        ("Orleans.Raft/Wire/FeatureLevels.cs", "const int Known = ", "const int Known = 1 + "),
         ("Orleans.Raft.Storage/Provider/Format/CommandParts.cs", "FirstNeeded = 128;", "FirstNeeded = 129;"),
         (
             "Orleans.Raft.Storage/Provider/Format/GrainCommand.cs",
