@@ -23,7 +23,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         Action<RaftGrainStorageOptions> configureOptions
     ) => services.AddRaftGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configureOptions);
 
-    /// <summary>Adds Raft grain storage under a name.</summary>
+    /// <summary>Adds Raft grain storage under a name. May be called more than once; the options add up.</summary>
     public static IServiceCollection AddRaftGrainStorage(
         this IServiceCollection services,
         string name,
@@ -36,7 +36,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         Action<OptionsBuilder<RaftGrainStorageOptions>>? configureOptions = null
     ) => services.AddRaftGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configureOptions);
 
-    /// <summary>Adds Raft grain storage under a name.</summary>
+    /// <summary>Adds Raft grain storage under a name. May be called more than once; the options add up.</summary>
     public static IServiceCollection AddRaftGrainStorage(
         this IServiceCollection services,
         string name,
@@ -46,11 +46,13 @@ public static class RaftGrainStorageServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(name);
         configureOptions?.Invoke(services.AddOptions<RaftGrainStorageOptions>(name));
-        if (services.FirstOrDefault(service => new Implied(name).Equals(service.ImplementationInstance)) is { } implied)
+        var added = new Added(name);
+        if (services.Any(service => !service.IsKeyedService && added.Equals(service.ImplementationInstance)))
         {
-            services.Remove(implied);
             return services;
         }
+
+        services.AddSingleton(added);
 
         // Runs before the groups' validator, whose errors would name options that the user has not set.
         services.Insert(
@@ -75,10 +77,6 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));
         return services.AddGrainStorage(name, RaftGrainStorageFactory.Create);
     }
-
-    /// <summary>Adds a storage that another feature needs. The application may still add it, to set its options.</summary>
-    internal static void AddImpliedRaftGrainStorage(this IServiceCollection services, string name) =>
-        services.AddRaftGrainStorage(name).AddSingleton(new Implied(name));
 
     /// <summary>
     /// The provider's groups. Their number is an option that is known only when the silo starts, so the family is built
@@ -133,5 +131,5 @@ public static class RaftGrainStorageServiceCollectionExtensions
         });
     }
 
-    private sealed record Implied(string Name);
+    private sealed record Added(string Name);
 }

@@ -13,7 +13,7 @@ public static class RaftGrainStorageSiloBuilderExtensions
         Action<RaftGrainStorageOptions> configureOptions
     ) => builder.AddRaftGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configureOptions);
 
-    /// <summary>Adds Raft grain storage under a name.</summary>
+    /// <summary>Adds Raft grain storage under a name. May be called more than once; the options add up.</summary>
     /// <example>
     /// <code>
     /// siloBuilder.AddRaftGrainStorage("raft", options =&gt; options.Groups = 32);
@@ -42,7 +42,7 @@ public static class RaftGrainStorageSiloBuilderExtensions
         Action<OptionsBuilder<RaftGrainStorageOptions>>? configureOptions = null
     ) => builder.AddRaftGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configureOptions);
 
-    /// <summary>Adds Raft grain storage under a name.</summary>
+    /// <summary>Adds Raft grain storage under a name. May be called more than once; the options add up.</summary>
     /// <example>
     /// <code>
     /// // Used by [PersistentState("cart", "raft")].

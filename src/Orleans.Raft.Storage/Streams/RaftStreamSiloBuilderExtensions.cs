@@ -53,7 +53,7 @@ public static class RaftStreamSiloBuilderExtensions
             services.AddOutboxTarget(name);
             if (!HasStorage(builder, name) && !HasStorage(builder, ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME))
             {
-                services.AddImpliedRaftGrainStorage(ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME);
+                services.AddRaftGrainStorage(ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME);
             }
         }
 
