@@ -5,6 +5,12 @@ namespace Orleans.Raft.Storage.Engine;
 
 internal sealed partial class RocksStateStore
 {
+    // A snapshot keeps only the rows that it can see. An iterator also keeps every file and memtable that existed when it
+    // was created, even after compactions have replaced them. So a long scan continues with a new iterator on the same
+    // snapshot after this many bytes, or this long.
+    private const int IteratorBytes = 4 << 20;
+    private static readonly TimeSpan IteratorAge = TimeSpan.FromSeconds(5);
+
     /// <summary>A generation at one moment. Holds the database open until it is disposed.</summary>
     /// <param name="store">The store.</param>
     /// <param name="generation">The generation.</param>
@@ -50,17 +56,28 @@ internal sealed partial class RocksStateStore
                 .SetSnapshot(snapshot)
                 .SetIterateUpperBound(to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to))
                 .SetFillCache(!from.IsEmpty);
-            using var iterator = store._database.NewIterator(null, reading);
-            var began = Stopwatch.GetTimestamp();
-            iterator.Seek(RowKey(from));
-            store._speed.OnRead(began);
-            for (; iterator.Valid(); iterator.Next())
+            for (var next = RowKey(from); next is not null; )
             {
-                store._reclaimer.OnRead();
-                yield return new StateRow(iterator.GetKeySpan()[StateKeys.PrefixSize..].ToArray(), iterator.Value());
-            }
+                using var iterator = store._database.NewIterator(null, reading);
+                var (began, bytes) = (Stopwatch.GetTimestamp(), 0L);
+                iterator.Seek(next);
+                store._speed.OnRead(began);
+                for (next = null; iterator.Valid(); iterator.Next())
+                {
+                    if (bytes >= IteratorBytes || (bytes > 0 && Stopwatch.GetElapsedTime(began) >= IteratorAge))
+                    {
+                        next = iterator.Key();
+                        break;
+                    }
 
-            store.ThrowIfDamaged(iterator);
+                    store._reclaimer.OnRead();
+                    var (key, value) = (iterator.GetKeySpan()[StateKeys.PrefixSize..].ToArray(), iterator.Value());
+                    bytes += StateKeys.PrefixSize + key.Length + value.Length;
+                    yield return new StateRow(key, value);
+                }
+
+                store.ThrowIfDamaged(iterator);
+            }
 
             // The options own the bound's native copy.
             GC.KeepAlive(reading);
