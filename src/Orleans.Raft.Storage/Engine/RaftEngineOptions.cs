@@ -6,7 +6,8 @@ namespace Orleans.Configuration;
 /// <remarks>
 /// Sizes that you do not set are reduced on a small volume, and in a process with little memory; the state store
 /// gets more where there is much memory. The properties show the defaults for 2 to 4 GiB of available memory and a
-/// volume of at least 4 GiB. A value that you set is used as it is.
+/// volume of at least 4 GiB. A value that you set is used as it is. A silo reads these options from the configuration
+/// section <c>Orleans:Raft:Engine</c>, and values that are set in code take precedence.
 /// </remarks>
 public sealed class RaftEngineOptions
 {
@@ -136,7 +137,7 @@ public sealed class RaftEngineOptions
     /// compactions fall behind, callers are slowed down.
     /// </summary>
     /// <value>
-    /// Defaults to null: 64 MiB for each processor, which all silos of the process share. At least 64 KiB.
+    /// Defaults to null: 64 MiB for each processor, up to 256 MiB, which all silos of the process share. At least 64 KiB.
     /// </value>
     public long? StateCompactionBytesPerSecond { get; set; }
 

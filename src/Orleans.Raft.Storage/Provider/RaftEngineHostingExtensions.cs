@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
@@ -12,6 +13,8 @@ namespace Orleans.Hosting;
 /// </summary>
 public static class RaftEngineHostingExtensions
 {
+    private const string Section = "Orleans:Raft:Engine";
+
     /// <summary>
     /// Keeps the silo's Raft groups on disk, in <see cref="RaftOptions.DataDirectory"/>. May be called more than once;
     /// the options add up.
@@ -40,6 +43,21 @@ public static class RaftEngineHostingExtensions
         if (!services.Any(service => service.ServiceType == typeof(StorageEngine)))
         {
             services.AddErrorsOf(typeof(LogStoreException).Assembly).AddErrorsOf(typeof(StorageEngine).Assembly);
+
+            // First, so that what is set in code takes precedence.
+            services.Insert(
+                0,
+                ServiceDescriptor.Singleton<IConfigureOptions<RaftEngineOptions>>(
+                    static provider => new ConfigureOptions<RaftEngineOptions>(options =>
+                        SectionOf(provider)?.Bind(options)
+                    )
+                )
+            );
+            services.AddTransient<IConfigurationValidator>(static provider => new RaftSectionValidator(
+                provider,
+                SectionOf(provider),
+                typeof(RaftEngineOptions)
+            ));
         }
 
         services.TryAddSingleton(static provider => new StorageEngine(
@@ -53,4 +71,7 @@ public static class RaftEngineHostingExtensions
         services.TryAddSingleton<IStateStoreFactory>(static provider => provider.GetRequiredService<StorageEngine>());
         return services;
     }
+
+    private static IConfigurationSection? SectionOf(IServiceProvider services) =>
+        services.GetService<IConfiguration>()?.GetSection(Section);
 }

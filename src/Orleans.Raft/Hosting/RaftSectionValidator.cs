@@ -32,7 +32,8 @@ internal sealed partial class RaftSectionValidator(
             services.GetService<IConfiguration>()?.GetSection(RaftSection),
             typeof(RaftOptions),
             "Admin",
-            "Backup"
+            "Backup",
+            "Engine"
         );
 
     /// <summary>Adds the check of a provider's section, which has Orleans' own keys beside the options.</summary>
