@@ -96,7 +96,7 @@ internal sealed partial class GroupClient
         if (target.IsNone || !_routes.TrySend(target, ChannelItemKind.Propose, 0, Encode_NeedsGate(batch.Commands)))
         {
             PutBack_NeedsGate(batch.Commands);
-            ForgetLeader_NeedsGate();
+            OnUnreachable_NeedsGate(target, now);
             return false;
         }
 
@@ -107,10 +107,7 @@ internal sealed partial class GroupClient
         }
 
         batch.Open = batch.Commands.Count;
-
-        // The delay doubles for a known leader, since repeats would make a slow one slower. It does not for a guessed
-        // leader, which may be down.
-        batch.ResendAt = now + (_settings.ResendAfter * (1 << (_leader.IsNone ? 0 : Math.Min(attempts, 4))));
+        (batch.SentAt, batch.ResendAt) = (now, now + ResendPauseOf(bytes, attempts));
         Tasks.Batches.Add(batch);
         return true;
     }
@@ -395,6 +392,8 @@ internal sealed partial class GroupClient
 
         /// <summary>Commands without an answer.</summary>
         public int Open { get; set; }
+
+        public TimeSpan SentAt { get; set; }
 
         public TimeSpan ResendAt { get; set; }
     }

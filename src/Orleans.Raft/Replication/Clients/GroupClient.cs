@@ -129,15 +129,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             var now = _clock.Now;
             ExpireCommands_NeedsGate(now);
             MeasureCommands_NeedsGate(now);
-            for (var i = Tasks.Batches.Count - 1; i >= 0; i--)
-            {
-                if (now - ResendGrace >= Tasks.Batches[i].ResendAt)
-                {
-                    Requeue_NeedsGate(Tasks.Batches[i]);
-                    ForgetLeader_NeedsGate();
-                }
-            }
-
+            WatchBatches_NeedsGate(now);
             OnReadTick_NeedsGate(now);
             if (Tasks.IsEmpty)
             {
@@ -231,7 +223,7 @@ internal sealed partial class GroupClient : IGroupClientPort
                 // A busy replica still leads. A client that only guessed its target learns that here.
                 SetLeader_NeedsGate(leader, term);
                 _isProbing = true;
-                _notBefore = _clock.Now + _settings.RetryAfter;
+                _notBefore = _clock.Now + BusyPause_NeedsGate();
                 return;
             }
 
@@ -370,6 +362,11 @@ internal sealed partial class GroupClient : IGroupClientPort
 
     private void SetLeader_NeedsGate(ReplicaId leader, long term)
     {
+        if (term >= _leaderTerm && !leader.IsNone)
+        {
+            _unconfirmedSince = null;
+        }
+
         if (term < _leaderTerm || (term == _leaderTerm && leader == _leader))
         {
             return;

@@ -1,0 +1,85 @@
+using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <content>
+/// What the client does while the leader is silent. The leader may be down, or only slow, or behind a slow link. Sending
+/// the commands elsewhere would tell which, but costs their whole size each time, and makes a slow link slower. So the
+/// client asks the other replicas with an empty batch, which they refuse with the name of their leader. If they name a new
+/// one, the commands go there at once. If they confirm the old one, the client keeps it, and repeats the commands less and
+/// less often (docs/safety.md#resending).
+/// </content>
+internal sealed partial class GroupClient
+{
+    // The pause before a repeat grows by its usual length for each of these amounts that would be sent again.
+    private const int BytesPerResendPause = 2 << 20;
+    private const int BytesPerBusyPause = 256 << 10;
+
+    private static readonly byte[] Question = CommandCodec.Encode([]);
+
+    // When the replicas were last asked, and since when no replica has confirmed the leader that they were asked about.
+    private TimeSpan _askedAt;
+    private TimeSpan? _unconfirmedSince;
+
+    private TimeSpan AskAfter => _settings.ResendAfter / 2;
+
+    private TimeSpan ResendPauseOf(int bytes, int openAttempts) =>
+        _settings.ResendAfter * Math.Min(1 + (bytes / BytesPerResendPause), 4) * (1 << Math.Min(openAttempts, 4));
+
+    // The first command in the queue is the one that probes a busy leader.
+    private TimeSpan BusyPause_NeedsGate() =>
+        _settings.RetryAfter * Math.Min(1 + ((_tasks?.Queue.First?.Value.Data.Length ?? 0) / BytesPerBusyPause), 20);
+
+    private void WatchBatches_NeedsGate(TimeSpan now)
+    {
+        for (var i = Tasks.Batches.Count - 1; i >= 0; i--)
+        {
+            var batch = Tasks.Batches[i];
+            if (now - ResendGrace >= batch.ResendAt)
+            {
+                Requeue_NeedsGate(batch);
+                Pause_NeedsGate(now);
+            }
+            else if (now - ResendGrace - batch.SentAt >= AskAfter && now - _askedAt >= AskAfter)
+            {
+                AskOthers_NeedsGate(batch.To, now);
+            }
+        }
+    }
+
+    // The channel is full, or the silo is down.
+    private void OnUnreachable_NeedsGate(ReplicaId target, TimeSpan now)
+    {
+        if (!_leader.IsNone)
+        {
+            AskOthers_NeedsGate(target, now);
+        }
+
+        Pause_NeedsGate(now);
+    }
+
+    private void AskOthers_NeedsGate(ReplicaId silent, TimeSpan now)
+    {
+        _askedAt = now;
+        _unconfirmedSince ??= now;
+
+        // The silo's own replica reports a new leader without being asked.
+        foreach (var replica in _routes.Replicas.Where(replica => replica != silent && replica != _routes.Local))
+        {
+            _routes.TrySend(replica, ChannelItemKind.Propose, 0, Question);
+        }
+    }
+
+    private void Pause_NeedsGate(TimeSpan now)
+    {
+        if (_leader.IsNone || now - _unconfirmedSince >= AskAfter / 2)
+        {
+            ForgetLeader_NeedsGate();
+            return;
+        }
+
+        _isProbing = true;
+        _notBefore = now + _settings.RetryAfter;
+    }
+}
