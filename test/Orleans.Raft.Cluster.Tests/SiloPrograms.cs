@@ -12,6 +12,8 @@ internal static class SiloPrograms
 
     public static string Backed { get; } = PathOf("BackedSilo");
 
+    public static string Application { get; } = PathOf("ReleaseSilo");
+
     private static string PathOf(string program) =>
         typeof(SiloPrograms)
             .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()

@@ -1,4 +1,5 @@
 using System.Formats.Tar;
+using System.Security.Cryptography;
 using Orleans.Raft.Testing;
 using Xunit;
 
@@ -12,17 +13,33 @@ internal sealed record Release(string Commit, int FeatureLevel)
     /// <summary>The oldest release whose silos run beside those of this build.</summary>
     public static Release FirstRolling { get; } = new("0c3bbdcc53908cd96818648a31b0b0da92d09e4b", FeatureLevel: 5);
 
+    /// <summary>Release 0.2.0, the first with streams, the outbox, journals and splits.</summary>
+    public static Release FirstWithEvents { get; } = new("2d4a6584449898de5550de67acc1ca85591e2dfd", FeatureLevel: 8);
+
     /// <summary>
     /// Returns the path of the release's silo, for <c>ProviderSilo.Assembly</c>. It is built once, and kept in the
     /// folder <c>orleans-raft-releases</c> of the temporary directory.
     /// </summary>
-    public async Task<string> BuildAsync()
+    public Task<string> BuildAsync() => BuildAsync(SiloBuild.Clustering, [], Commit);
+
+    /// <summary>The same for this working copy's <c>test/ReleaseSilo</c>, built against the release.</summary>
+    public Task<string> BuildApplicationAsync()
+    {
+        var sources = Directory
+            .GetFiles(Path.Combine(SiloBuild.Repository, "test/ReleaseSilo"), "*.cs*")
+            .Order()
+            .ToArray();
+        var hash = SHA256.HashData([.. sources.SelectMany(File.ReadAllBytes)]);
+        return BuildAsync("ReleaseSilo", sources, $"{Commit}-{Convert.ToHexStringLower(hash)[..12]}");
+    }
+
+    private async Task<string> BuildAsync(string program, string[] sources, string name)
     {
         var releases = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "orleans-raft-releases")).FullName;
-        var folder = Path.Combine(releases, Commit);
-        if (File.Exists(SiloBuild.AssemblyIn(folder)))
+        var folder = Path.Combine(releases, name);
+        if (File.Exists(SiloBuild.AssemblyIn(folder, program)))
         {
-            return SiloBuild.AssemblyIn(folder);
+            return SiloBuild.AssemblyIn(folder, program);
         }
 
         var git = Requires.Command("git", "git");
@@ -41,8 +58,12 @@ internal sealed record Release(string Commit, int FeatureLevel)
             );
             Assert.True(code == 0, output);
             await TarFile.ExtractToDirectoryAsync(archive, building, overwriteFiles: false);
-            await SiloBuild.BuildAsync(building);
-            if (!File.Exists(SiloBuild.AssemblyIn(folder)))
+            var project = Directory.CreateDirectory(Path.Combine(building, "test", program)).FullName;
+            Array.ForEach(sources, file =>
+                File.Copy(file, Path.Combine(project, Path.GetFileName(file)), overwrite: true)
+            );
+            await SiloBuild.BuildAsync(building, program);
+            if (!File.Exists(SiloBuild.AssemblyIn(folder, program)))
             {
                 // A cleaner of the temporary directory may have left empty folders.
                 Delete(folder);
@@ -54,7 +75,7 @@ internal sealed record Release(string Commit, int FeatureLevel)
             Delete(building);
         }
 
-        return SiloBuild.AssemblyIn(folder);
+        return SiloBuild.AssemblyIn(folder, program);
     }
 
     private static void Delete(string folder)

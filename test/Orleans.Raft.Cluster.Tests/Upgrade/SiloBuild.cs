@@ -4,12 +4,14 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
 
-/// <summary>Builds <c>test/ClusteringSilo</c> in another copy of the source.</summary>
+/// <summary>Builds a silo program of the tests in another copy of the source.</summary>
 internal static class SiloBuild
 {
+    public const string Clustering = "ClusteringSilo";
+
     // Only the behaviour of the build is judged, so no analyzer runs.
     private const string Arguments =
-        "build test/ClusteringSilo -c Release --nologo -v q -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false "
+        "-c Release --nologo -v q -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false "
         + "-p:TreatWarningsAsErrors=false -p:GenerateDocumentationFile=false";
 
     /// <summary>The root of the clone from which the tests were built.</summary>
@@ -20,12 +22,12 @@ internal static class SiloBuild
             .Value!;
 
     /// <summary>Path of the silo's assembly in a copy of the source.</summary>
-    public static string AssemblyIn(string folder) =>
-        Path.Combine(folder, "test/ClusteringSilo/bin/Release/net10.0/ClusteringSilo.dll");
+    public static string AssemblyIn(string folder, string program = Clustering) =>
+        Path.Combine(folder, $"test/{program}/bin/Release/net10.0/{program}.dll");
 
-    public static async Task BuildAsync(string folder)
+    public static async Task BuildAsync(string folder, string program = Clustering)
     {
-        var (code, output) = await RunAsync(folder, "dotnet", Arguments);
+        var (code, output) = await RunAsync(folder, "dotnet", $"build test/{program} {Arguments}");
         Assert.True(code == 0, output);
     }
 

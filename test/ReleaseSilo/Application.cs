@@ -1,0 +1,128 @@
+using System.Globalization;
+using System.Net;
+using System.Text.Json.Serialization.Metadata;
+using ClusteringSilo;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Journaling.Json;
+using Orleans.Raft;
+using Orleans.Storage;
+
+namespace ReleaseSilo;
+
+/// <summary>A silo with states, reminders, streams, the outbox and journals, and the verbs that it answers.</summary>
+internal static class Application
+{
+    /// <summary>The bytes of one queue, which about 30 events fill.</summary>
+    private const int QueueBytes = 64 << 10;
+
+    public static IHost Build(SiloArguments silo)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder
+            .Logging.SetMinimumLevel(LogLevel.Error)
+            .AddFilter("Orleans.Raft", LogLevel.Warning)
+            .AddSimpleConsole(static console =>
+                (console.SingleLine, console.TimestampFormat) = (true, "HH:mm:ss.fff ")
+            );
+        builder.Services.AddHealthChecks().AddRaftClustering();
+        builder.UseOrleans(orleans =>
+            orleans
+                .Configure<SiloOptions>(options => options.SiloName = silo.Name)
+                .Configure<ClusterOptions>(static options =>
+                    (options.ClusterId, options.ServiceId) = ("release", "release")
+                )
+                .Configure<RaftEngineOptions>(static engine => engine.SegmentBytes = 256 << 10)
+                .ConfigureEndpoints(IPAddress.Loopback, silo.SiloPort, silo.GatewayPort)
+                .UseRaftClustering(clustering => clustering.Voters = new Dictionary<string, string>(silo.Voters))
+                .AddRaft(raft =>
+                    (raft.DataDirectory, raft.CompactionEntries, raft.CompactionTailEntries) = (silo.Data, 100, 10)
+                )
+                .AddRaftGrainStorage("raft", static options => (options.Groups, options.DeleteStateOnClear) = (2, true))
+                .AddRaftGrainStorage("PubSubStore", static options => options.Groups = 1)
+                .UseRaftReminderService(static options => options.Groups = 1)
+                .AddRaftStreams(Chain.Provider, static options =>
+                    (options.Groups, options.MaxQueueBytes) = (2, QueueBytes)
+                )
+                .AddRaftJournalStorage(static options => options.Groups = 1)
+                .UseJsonJournalFormat(new DefaultJsonTypeInfoResolver())
+        );
+        return builder.Build();
+    }
+
+    /// <summary>
+    /// Answers a verb. Those of states and reminders are as in <c>ClusteringSilo</c>, and so are <c>whole</c>, <c>votes</c> and
+    /// <c>level</c>. <c>send</c> and <c>chain</c> use a <see cref="Chain"/>, and <c>restore</c> the backup in a directory.
+    /// </summary>
+    public static async Task<ProviderAnswer> DoAsync(
+        IServiceProvider services,
+        string verb,
+        string key,
+        string? etag,
+        string? text
+    )
+    {
+        if (verb is "read" or "write" or "clear")
+        {
+            return await StorageCaller.DoAsync(
+                services.GetRequiredKeyedService<IGrainStorage>("raft"),
+                verb,
+                key,
+                etag,
+                text
+            );
+        }
+
+        if (verb.EndsWith("-reminder", StringComparison.Ordinal))
+        {
+            return await ReminderCaller.DoAsync(services.GetRequiredService<IReminderTable>(), verb, key, etag, text);
+        }
+
+        try
+        {
+            return await AskAsync(services, verb, key, text) is { } answer
+                ? new("done", null, answer)
+                : new("failed", null, null);
+        }
+        catch (Exception exception)
+        {
+            // A grain call may fail while silos come and go. The caller asks again, and shows the last answer.
+            return new(
+                "failed",
+                null,
+                $"{exception.GetType().Name}:{exception.Message.ReplaceLineEndings(" ").Replace(' ', '_')}"
+            );
+        }
+    }
+
+    private static async Task<string?> AskAsync(IServiceProvider services, string verb, string key, string? text)
+    {
+        var grains = services.GetRequiredService<IGrainFactory>();
+        switch (verb)
+        {
+            case "send":
+                await Chain.SendAsync(grains, key, int.Parse(text!, CultureInfo.InvariantCulture));
+                return text;
+            case "chain":
+                return await Chain.DescribeAsync(grains, key);
+            case "restore":
+                await services.GetRequiredService<IRaftBackups>().RestoreAsync(key, new RaftBackupDirectory(text!));
+                return key;
+            case "whole":
+                var groups = await grains.GetGrain<IRaftManagementGrain>(0).GetGroupsAsync();
+                return groups.All(static group => group.IsWhole) ? $"{groups.Length}" : null;
+            case "votes":
+                var report = await services.GetRequiredService<HealthCheckService>().CheckHealthAsync();
+                return report.Status is HealthStatus.Healthy ? "yes" : null;
+            case "level":
+                // The public API does not tell the feature level.
+                var factory = services.GetRequiredService<IRaftGroupFactory>();
+                return $"{factory.GetType().GetInterface("IFamilyCatalog")!.GetProperty("FeatureLevel")!.GetValue(factory)}";
+            default:
+                throw new ArgumentException($"There is no verb {verb}.", nameof(verb));
+        }
+    }
+}

@@ -1,0 +1,26 @@
+using ClusteringSilo;
+using Microsoft.Extensions.Hosting;
+using ReleaseSilo;
+
+// "golden DIRECTORY" writes golden data. "provider ..." runs one silo until its input ends, and answers each line of the input
+// as the program ClusteringSilo does.
+if (args[0] == "golden")
+{
+    await GoldenEvents.WriteAsync(args[1]);
+    return;
+}
+
+using var host = Application.Build(SiloArguments.Parse(args[1..]));
+await host.StartAsync();
+Console.WriteLine("> active");
+while (await Console.In.ReadLineAsync() is { } line)
+{
+    var words = line.Split(' ').Select(static word => word == "-" ? null : word).ToArray();
+    _ = Task.Run(async () =>
+    {
+        var answer = await Application.DoAsync(host.Services, words[1]!, words[2] ?? "", words[3], words[4]);
+        Console.WriteLine($"> {words[0]} {answer.Outcome} {answer.ETag ?? "-"} {answer.Text ?? "-"}");
+    });
+}
+
+await host.StopAsync();
