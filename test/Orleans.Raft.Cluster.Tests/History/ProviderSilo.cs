@@ -30,6 +30,9 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     /// <summary>Options that all its processes get.</summary>
     public string Options { get; init; } = "";
 
+    /// <summary>Environment variables that all its processes get.</summary>
+    public Dictionary<string, string> Variables { get; } = [];
+
     /// <summary>What its next process runs.</summary>
     public string Assembly { get; set; } = SiloPrograms.Clustering;
 
@@ -57,6 +60,11 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
                 RedirectStandardError = true,
             },
         };
+        foreach (var (name, value) in Variables)
+        {
+            process.StartInfo.Environment[name] = value;
+        }
+
         process.OutputDataReceived += (_, line) => OnLine(open, line.Data);
         process.ErrorDataReceived += (_, line) => OnLine(open, line.Data);
         process.EnableRaisingEvents = true;

@@ -19,7 +19,15 @@ internal sealed class Ballast(IFileSystem files, string directory)
     private bool? _exists;
 
     /// <summary>Deletes the file if the volume is almost full. Needs no lock on the directory.</summary>
-    public void ReleaseIfNeeded() => Adjust(mayCreate: false);
+    public void ReleaseIfNeeded()
+    {
+        if (files.FileExists(_path))
+        {
+            files.LookForQuota(directory);
+        }
+
+        Adjust(mayCreate: false);
+    }
 
     /// <summary>Deletes or creates the file, according to the volume's free space.</summary>
     public void Adjust() => Adjust(mayCreate: true);

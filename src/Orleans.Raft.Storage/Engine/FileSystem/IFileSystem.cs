@@ -36,6 +36,9 @@ internal interface IFileSystem
     /// <summary>Bytes that may still be written to the volume of a directory, and its size.</summary>
     (long Free, long Total) GetRoom(string directory);
 
+    /// <summary>Finds out whether a data directory's quota is used up. <see cref="GetRoom"/> then reports what is left.</summary>
+    void LookForQuota(string directory) { }
+
     /// <summary>
     /// Takes a lock that lasts until the result is disposed or the process ends; throws if the lock is already held.
     /// </summary>

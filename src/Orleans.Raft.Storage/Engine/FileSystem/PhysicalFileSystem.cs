@@ -67,7 +67,7 @@ internal sealed class PhysicalFileSystem : IFileSystem
             // Some file systems, such as ramfs, report no size at all.
             return volume.TotalSize == 0
                 ? (long.MaxValue, long.MaxValue)
-                : (volume.AvailableFreeSpace, volume.TotalSize);
+                : (Quota.RoomOf(path) ?? volume.AvailableFreeSpace, volume.TotalSize);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
@@ -75,6 +75,8 @@ internal sealed class PhysicalFileSystem : IFileSystem
             return (long.MaxValue, long.MaxValue);
         }
     }
+
+    public void LookForQuota(string directory) => Quota.Test(directory, GetRoom(directory).Free);
 
     public IDisposable Lock(string path, bool isOptional)
     {

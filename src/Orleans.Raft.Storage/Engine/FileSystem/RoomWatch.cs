@@ -31,6 +31,7 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
     public void OnRefused(NoRoomException refusal)
     {
         _refusal = refusal.Message;
+        files.LookForQuota(directory);
         Look();
     }
 
@@ -48,6 +49,7 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
         var least = IsShort ? kept + (kept / 8) : kept;
         _shortage =
             _refusal is { } refusal ? $"the volume of {directory} has no room for a file that the log needs ({refusal})"
+            : free < least && Quota.RoomOf(directory) is not null ? $"the disk quota for {directory} is used up"
             : free < least
                 ? string.Create(
                     CultureInfo.InvariantCulture,

@@ -19,7 +19,7 @@ internal static class StateInspection
             return [];
         }
 
-        using var handles = new RocksHandles(new RaftEngineOptions());
+        using var handles = new RocksHandles(path, new RaftEngineOptions());
         try
         {
             using var database = RocksDb.OpenReadOnly(handles.Options, path, false);

@@ -38,7 +38,7 @@ internal sealed class RocksHandles : IDisposable
     private readonly Cache _cache;
     private IntPtr _bufferManager;
 
-    public RocksHandles(RaftEngineOptions options)
+    public RocksHandles(string path, RaftEngineOptions options)
     {
         RocksLibrary.EnsureLoaded();
         _fileBytes = options.StateFileBytes;
@@ -94,12 +94,20 @@ internal sealed class RocksHandles : IDisposable
         // Otherwise a flush waits for compaction, which never finishes on a full disk.
         FlushOptions = new FlushOptions().SetWaitForFlush(true);
         Native.Instance.rocksdb_flushoptions_set_allow_write_stall(FlushOptions.Handle, 1);
+        FlushLaterOptions = new FlushOptions().SetWaitForFlush(false);
+        Native.Instance.rocksdb_flushoptions_set_allow_write_stall(FlushLaterOptions.Handle, 1);
+        Quota = new QuotaListener(Options, path);
         RocksThreads.OnOpening();
     }
 
     public DbOptions Options { get; }
 
     public FlushOptions FlushOptions { get; }
+
+    /// <summary>Options of a flush that the caller does not wait for.</summary>
+    public FlushOptions FlushLaterOptions { get; }
+
+    public QuotaListener Quota { get; }
 
     /// <summary>The database's debt, from 0 to 1 (<see cref="IStateDebt"/>).</summary>
     /// <param name="level0">Files in level 0.</param>
@@ -116,6 +124,7 @@ internal sealed class RocksHandles : IDisposable
         if (manager != IntPtr.Zero)
         {
             Native.Instance.rocksdb_write_buffer_manager_destroy(manager);
+            Quota.Dispose();
             RocksThreads.OnClosed();
         }
     }

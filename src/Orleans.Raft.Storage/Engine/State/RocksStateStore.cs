@@ -115,12 +115,13 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
     {
         var tables = CheckFiles(path);
         PhysicalFileSystem.Instance.CreateDirectory(path);
-        var handles = new RocksHandles(options);
+        var handles = new RocksHandles(path, options);
         RocksDb? database = null;
         try
         {
             database = RocksDb.Open(handles.Options, path);
             var store = new RocksStateStore(path, handles, database, options);
+            handles.Quota.Start(store.FlushLater);
             store.Claim(storeId, tables);
             DeleteUnfinishedLoads(path);
             store._writer.Start();
@@ -211,6 +212,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
             return;
         }
 
+        _handles.Quota.IsWaiting = false;
         _reclaimer.Stop();
         LogStoreException? unflushed = null;
         try
@@ -334,6 +336,26 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
         }
     }
 
+    private void FlushLater()
+    {
+        using var use = _gate.TryEnter();
+        try
+        {
+            if (use is not null)
+            {
+                _database.Flush(_handles.FlushLaterOptions);
+            }
+        }
+        catch (RocksDbException e)
+        {
+            // RocksDB recovers from a full disk by itself.
+            if (!MayGetRoom(e))
+            {
+                Fail(e);
+            }
+        }
+    }
+
     /// <summary>
     /// Throws if RocksDB would create a new database over existing data, or would never finish opening. Returns the
     /// number of SST files.
@@ -398,8 +420,11 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
 
         if (_database.Get(StateKeys.Owner) is null)
         {
+            // A start without room fails, as it does on a full disk.
+            _handles.Quota.IsWaiting = false;
             _database.Put(StateKeys.Owner, storeId.ToByteArray(), null, _writeOptions);
             _database.Flush(_handles.FlushOptions);
+            _handles.Quota.IsWaiting = true;
         }
     }
 
@@ -525,11 +550,15 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
     }
 
     /// <summary>
-    /// True if the error is a full disk and the store is still open. After a flush fails for lack of space, RocksDB
-    /// refuses writes, checks for space every few seconds, and then flushes its memory to new files.
+    /// True if the error is a full disk or quota, and the store is still open. After a flush fails for lack of space,
+    /// RocksDB refuses writes, checks for space every few seconds, and then flushes its memory to new files. For a quota,
+    /// see <see cref="QuotaListener"/>.
     /// </summary>
     private bool MayGetRoom(RocksDbException refusal) =>
-        refusal.Message.Contains("No space left on device", StringComparison.Ordinal) && !_overlay.IsClosed;
+        (
+            refusal.Message.Contains("No space left on device", StringComparison.Ordinal)
+            || Quota.IsNamedBy(refusal.Message)
+        ) && !_overlay.IsClosed;
 
     /// <summary>How often flushing or merging files has failed.</summary>
     private long CountBackgroundErrors() => ReadNumber("rocksdb.background-errors");

@@ -1,0 +1,113 @@
+using System.Runtime.InteropServices;
+using RocksDbSharp;
+
+namespace Orleans.Raft.Storage.Engine;
+
+/// <summary>
+/// Makes a database wait out an exceeded disk quota. RocksDB does that by itself for a full disk (ENOSPC), but takes
+/// EDQUOT in a flush or a compaction for a fatal error, after which it accepts no write until it is reopened. So this
+/// listener clears such errors. The rows of a failed flush stay in memory, and writes stall once that is full. RocksDB
+/// repeats a failed compaction by itself, and the listener repeats the flush.
+/// </summary>
+internal sealed class QuotaListener : IDisposable
+{
+    private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
+
+    private readonly string _dataDirectory;
+    private readonly Timer _retry;
+
+    // RocksDB calls it, so it must live until the database is closed.
+    private readonly on_background_error_cb _onError;
+    private GCHandle _keptAlive;
+
+    private volatile Action? _flush;
+    private volatile bool _isWaiting = true;
+    private int _isRetryDue;
+
+    /// <param name="options">Options of a database that is about to open.</param>
+    /// <param name="path">The database's directory, which lies in a data directory.</param>
+    public QuotaListener(DbOptions options, string path)
+    {
+        _dataDirectory = Path.GetDirectoryName(Path.GetFullPath(path))!;
+        _retry = new Timer(_ => Retry());
+        _onError = (_, _, status) => OnError(status);
+        if (OperatingSystem.IsWindows())
+        {
+            return;
+        }
+
+        // RocksDB calls all callbacks of a listener. A native function without effects keeps its threads out of .NET.
+        var nothing = NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid");
+        _keptAlive = GCHandle.Alloc(_onError);
+        var listener = Native.Instance.rocksdb_eventlistener_create(
+            IntPtr.Zero,
+            nothing,
+            Marshal.GetDelegateForFunctionPointer<on_flush_begin_cb>(nothing),
+            Marshal.GetDelegateForFunctionPointer<on_flush_completed_cb>(nothing),
+            Marshal.GetDelegateForFunctionPointer<on_compaction_begin_cb>(nothing),
+            Marshal.GetDelegateForFunctionPointer<on_compaction_completed_cb>(nothing),
+            Marshal.GetDelegateForFunctionPointer<on_subcompaction_begin_cb>(nothing),
+            Marshal.GetDelegateForFunctionPointer<on_subcompaction_completed_cb>(nothing),
+            Marshal.GetDelegateForFunctionPointer<on_external_file_ingested_cb>(nothing),
+            _onError,
+            Marshal.GetDelegateForFunctionPointer<on_stall_conditions_changed_cb>(nothing),
+            Marshal.GetDelegateForFunctionPointer<on_memtable_sealed_cb>(nothing)
+        );
+
+        // The options own the listener from here on.
+        Native.Instance.rocksdb_options_add_eventlistener(options.Handle, listener);
+    }
+
+    /// <summary>Whether the database waits for room. Otherwise an exceeded quota stops it, and fails those who wait.</summary>
+    public bool IsWaiting
+    {
+        get => _isWaiting;
+        set => _isWaiting = value;
+    }
+
+    /// <summary>The database is open, and a flush can be started like this.</summary>
+    public void Start(Action flush) => _flush = flush;
+
+    /// <summary>Must be called after the database was closed.</summary>
+    public void Dispose()
+    {
+        _retry.Dispose();
+        if (_keptAlive.IsAllocated)
+        {
+            _keptAlive.Free();
+        }
+    }
+
+    private void OnError(IntPtr status)
+    {
+        try
+        {
+            // The status can be read only as an exception.
+            Native.Instance.rocksdb_status_ptr_get_error(status);
+        }
+        catch (RocksDbException error)
+        {
+            if (_isWaiting && Quota.IsNamedBy(error.Message))
+            {
+                Native.Instance.rocksdb_reset_status(status);
+                Quota.OnRefused(_dataDirectory);
+                ScheduleRetry();
+            }
+        }
+    }
+
+    // Compactions that keep failing must not postpone the flush.
+    private void ScheduleRetry()
+    {
+        if (Interlocked.Exchange(ref _isRetryDue, 1) == 0)
+        {
+            _retry.Change(RetryPause, Timeout.InfiniteTimeSpan);
+        }
+    }
+
+    private void Retry()
+    {
+        Volatile.Write(ref _isRetryDue, 0);
+        _flush?.Invoke();
+    }
+}
