@@ -78,7 +78,8 @@ public static class RaftJournalingHostingExtensions
 
     /// <summary>
     /// Gives the silo durable jobs that are stored in Raft groups, and adds the default storage of journals if it is
-    /// missing. Five of Orleans' defaults change, so that no job is lost in an outage:
+    /// missing. Six of Orleans' defaults change, so that no job is lost in an outage, and restarts are quick:
+    /// <see cref="DurableJobsOptions.ShardDuration"/> is one day,
     /// <see cref="DurableJobsOptions.ShardCheckInterval"/> is 30 s,
     /// <see cref="DurableJobsOptions.ShardLoadLookaheadPeriod"/> is 100 years,
     /// <see cref="DurableJobsOptions.ShardClaimRampUpDuration"/> is zero,
@@ -99,6 +100,7 @@ public static class RaftJournalingHostingExtensions
     )
     {
         builder.AddRaftJournalStorage().UseJournaledDurableJobs(configure);
+        AdoptingJobManager.AddTo(builder.Services);
 
         // First, so that whatever the application sets takes precedence.
         builder.Services.Insert(

@@ -99,6 +99,40 @@ public sealed class JobTests
     }
 
     [Fact]
+    public async Task Jobs_of_many_hours_share_a_journal_for_each_day_and_are_cancelled_before_anything_has_adopted_those()
+    {
+        using var folder = new Folder();
+        var sink = new RaftBackupDirectory(folder.Path);
+        var (source, target) = (NewSilo(), NewSilo(checkInterval: TimeSpan.FromHours(1)));
+        await Task.WhenAll(source.InitializeAsync(), target.InitializeAsync());
+        try
+        {
+            var first = new DateTimeOffset(TimeProvider.System.GetUtcNow().Date, TimeSpan.Zero).AddDays(2);
+            var jobs = await Task.WhenAll(
+                from hour in Enumerable.Range(0, 240)
+                let request = new ScheduleJobRequest
+                {
+                    Target = GrainId.Create("ledger", "a"),
+                    JobName = "1",
+                    DueTime = first.AddHours(hour),
+                }
+                select JobsOf(source).ScheduleJobAsync(request, None)
+            );
+            Assert.Equal(10, jobs.DistinctBy(static job => job.ShardId).Count());
+
+            // The restored journals name an owner that the new cluster does not have.
+            await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
+            await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
+            Assert.All(await Task.WhenAll(jobs.Select(job => JobsOf(target).CancelAsync(job, None))), Assert.True);
+            Assert.False(await JobsOf(target).CancelAsync(jobs[0], None));
+        }
+        finally
+        {
+            await Task.WhenAll(source.DisposeAsync(), target.DisposeAsync());
+        }
+    }
+
+    [Fact]
     public void A_job_is_never_given_up_because_of_an_outage()
     {
         var options = new DurableJobsOptions();
@@ -113,13 +147,15 @@ public sealed class JobTests
         Assert.Null(options.ShouldRetry(new Attempt(5), new OperationCanceledException()));
     }
 
-    private static JournalSilo NewSilo() =>
+    private static JournalSilo NewSilo(TimeSpan? checkInterval = null) =>
         new()
         {
             Groups = 1,
-            More = static silo =>
+            More = silo =>
                 silo.UseJsonJournalFormat(LedgerJson.Default)
-                    .UseRaftDurableJobs(static jobs => jobs.ShardCheckInterval = TimeSpan.FromMilliseconds(200)),
+                    .UseRaftDurableJobs(jobs =>
+                        jobs.ShardCheckInterval = checkInterval ?? TimeSpan.FromMilliseconds(200)
+                    ),
         };
 
     private static ILocalDurableJobManager JobsOf(JournalSilo silo) =>

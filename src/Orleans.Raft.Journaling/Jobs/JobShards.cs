@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans.Journaling;
 using Orleans.Runtime;
 using Orleans.Storage;
 
@@ -10,9 +11,9 @@ namespace Orleans.Raft.Journaling;
 /// <summary>What the journals of durable jobs need beyond other journals, so that jobs outlive outages and restores.</summary>
 /// <remarks>
 /// <para>
-/// Orleans keeps the jobs that one silo has scheduled for one hour in a journal, which it calls a <b>shard</b>. After a
+/// Orleans keeps the jobs that one silo has scheduled for one day in a journal, which it calls a <b>shard</b>. After a
 /// failed write it never writes to that journal again. A grain then gets a new activation, but a shard stays as it is,
-/// and its silo can neither schedule nor cancel a job of that hour. So writes to shards are repeated until they have a
+/// and its silo can neither schedule nor cancel a job of that day. So writes to shards are repeated until they have a
 /// result.
 /// </para>
 /// <para>
@@ -28,6 +29,7 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
 {
     private const string Prefix = "jobs/shards/";
     private const string OwnerProperty = "DurableJobsOwner";
+    private const string PoisonedProperty = "DurableJobsPoisoned";
     private const string VersionProperty = "DurableJobsMembershipVersion";
 
     // A creation that has failed leaves a shard that only a listing can find and clean up.
@@ -42,6 +44,18 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     /// <summary>Whether a journal is a shard.</summary>
     public static bool Contains(string id) => id.StartsWith(Prefix, StringComparison.Ordinal);
 
+    /// <summary>The journal of a shard.</summary>
+    public static JournalId IdOf(string shard) => JournalId.Create("jobs", "shards", shard);
+
+    /// <summary>The silo that owns a shard; null if none does.</summary>
+    public static SiloAddress? OwnerOf(IJournalMetadata shard) =>
+        shard.Properties.GetValueOrDefault(OwnerProperty) is { Length: > 0 } owner
+            ? SiloAddress.FromParsableString(owner)
+            : null;
+
+    /// <summary>Whether Orleans has given up on a shard.</summary>
+    public static bool IsPoisoned(IJournalMetadata shard) => shard.Properties.ContainsKey(PoisonedProperty);
+
     /// <summary>Whether these properties give a shard an owner.</summary>
     public static bool SetsOwner(string id, IReadOnlyDictionary<string, string>? properties) =>
         Contains(id) && properties?.ContainsKey(OwnerProperty) is true;
@@ -50,6 +64,9 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     public static void SetDefaults(Orleans.Hosting.DurableJobsOptions jobs, TimeProvider time)
     {
         jobs.ShardCheckInterval = TimeSpan.FromSeconds(30);
+
+        // Orleans releases and adopts shards one after the other, so their number determines how long a restart takes.
+        jobs.ShardDuration = TimeSpan.FromDays(1);
 
         // A job can be cancelled only while its shard has an owner. A shard far ahead then outlives many owners.
         jobs.ShardLoadLookaheadPeriod = TimeSpan.FromDays(36_500);

@@ -1,0 +1,128 @@
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.DurableJobs;
+using Orleans.Hosting;
+using Orleans.Journaling;
+
+namespace Orleans.Raft.Journaling;
+
+/// <summary>
+/// The job manager that applications get. Orleans can cancel a job only on the silo that owns its shard, and answers
+/// "false" while the shard has no owner, just as for a job that has run. After a restart, shards are adopted one after the
+/// other. So a cancellation that finds its shard without an owner asks this silo to adopt shards now, and waits for that.
+/// </summary>
+internal sealed class AdoptingJobManager : ILocalDurableJobManager
+{
+    /// <summary>The key of Orleans' own manager among the services.</summary>
+    public const string InnerKey = "orleans-raft-inner";
+
+    // Below Orleans' response timeout, so that a grain that cancels a job can still answer its caller.
+    private static readonly TimeSpan AdoptionLimit = TimeSpan.FromSeconds(20);
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
+
+    // A new owner refuses cancellations until it has read the shard.
+    private static readonly TimeSpan OpeningTime = TimeSpan.FromSeconds(2);
+
+    private readonly ILocalDurableJobManager _inner;
+    private readonly SemaphoreSlim _check;
+    private readonly RaftJournalStorage? _storage;
+    private readonly IClusterMembershipService _membership;
+    private readonly TimeProvider _time;
+    private long _checkedAt;
+
+    public AdoptingJobManager(IServiceProvider services)
+    {
+        _inner = services.GetRequiredKeyedService<ILocalDurableJobManager>(InnerKey);
+        _check =
+            _inner
+                .GetType()
+                .GetField("_shardCheckSignal", BindingFlags.Instance | BindingFlags.NonPublic)
+                ?.GetValue(_inner) as SemaphoreSlim
+            ?? throw JobManagerAddress.WrongVersion();
+        var storage = services.GetRequiredService<IOptions<DurableJobsOptions>>().Value.ActiveProviderName;
+        _storage = services.GetKeyedService<RaftJournalStorage>(storage);
+        _membership = services.GetRequiredService<IClusterMembershipService>();
+        _time = services.GetRequiredService<TimeProvider>();
+    }
+
+    /// <summary>Puts this class in front of Orleans' manager, once.</summary>
+    public static void AddTo(IServiceCollection services)
+    {
+        if (services.Any(static service => InnerKey.Equals(service.ServiceKey)))
+        {
+            return;
+        }
+
+        var inner = services.Last(static one =>
+            one.ServiceType == typeof(ILocalDurableJobManager) && !one.IsKeyedService
+        );
+        var create = inner.ImplementationFactory ?? throw JobManagerAddress.WrongVersion();
+        services.Remove(inner);
+        services.AddKeyedSingleton(InnerKey, (provider, _) => (ILocalDurableJobManager)create(provider));
+        services.AddSingleton<AdoptingJobManager>();
+        services.AddSingleton<ILocalDurableJobManager>(static provider =>
+            provider.GetRequiredService<AdoptingJobManager>()
+        );
+    }
+
+    /// <summary>Orleans' own manager.</summary>
+    public ILocalDurableJobManager Inner => _inner;
+
+    /// <inheritdoc/>
+    public Task<DurableJob> ScheduleJobAsync(ScheduleJobRequest request, CancellationToken cancellationToken) =>
+        _inner.ScheduleJobAsync(request, cancellationToken);
+
+    /// <inheritdoc/>
+    public async Task<bool> CancelAsync(DurableJob job, CancellationToken cancellationToken)
+    {
+        var began = _time.GetTimestamp();
+
+        // The first refusal may come from an owner that has just claimed the shard. A job that is due has probably run.
+        var retryUntil = job?.DueTime > _time.GetUtcNow() ? 2 * Pause : TimeSpan.Zero;
+        while (!await _inner.CancelAsync(job!, cancellationToken))
+        {
+            var metadata = _storage is null
+                ? null
+                : await _storage.CreateStorage(JobShards.IdOf(job!.ShardId)).GetMetadataAsync(cancellationToken);
+            var elapsed = _time.GetElapsedTime(began);
+            if (metadata is null || JobShards.IsPoisoned(metadata) || elapsed >= AdoptionLimit)
+            {
+                return false;
+            }
+
+            if (
+                JobShards.OwnerOf(metadata) is not { } owner
+                || _membership.CurrentSnapshot.GetSiloStatus(owner) != SiloStatus.Active
+            )
+            {
+                retryUntil = elapsed + OpeningTime;
+                CheckShardsSoon();
+            }
+            else if (elapsed >= retryUntil)
+            {
+                return false;
+            }
+
+            await Task.Delay(Pause, _time, cancellationToken);
+        }
+
+        return true;
+    }
+
+    // Each check lists all shards, so waiting cancellations share one.
+    private void CheckShardsSoon()
+    {
+        var last = Volatile.Read(ref _checkedAt);
+        if (
+            _time.GetElapsedTime(last) >= CheckInterval
+            && Interlocked.CompareExchange(ref _checkedAt, _time.GetTimestamp(), last) == last
+            && _check.CurrentCount == 0
+        )
+        {
+            _check.Release();
+        }
+    }
+}
