@@ -192,7 +192,7 @@ public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
     [Fact]
     public async Task A_token_that_the_queue_has_never_given_out_is_an_error()
     {
-        var inbox = await silo.SubscribeAsync("events/foreign/1", new EventSequenceTokenV2(1_000_000));
+        var inbox = await silo.SubscribeAsync("events/foreign/1", new EventSequenceTokenV2(long.MaxValue / 2));
         await Wait.UntilAsync(() => !inbox.Errors.IsEmpty, inbox.ToString);
         await silo.PublishAsync("foreign", ["0"]);
         await inbox.ExpectAsync("0");

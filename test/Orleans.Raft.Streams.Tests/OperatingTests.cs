@@ -101,6 +101,7 @@ public sealed class OperatingTests : IAsyncLifetime
         var unfit = (await StartAsync(Queues(2))).Services.GetRequiredService<IRaftBackups>();
         var error = await Assert.ThrowsAsync<RaftException>(() => unfit.RestoreAsync("b", sink));
         Assert.Contains("Groups = 1", error.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("--skip", error.Message, StringComparison.Ordinal);
 
         var target = await StartAsync(Queues(1));
         await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
@@ -254,7 +255,9 @@ public sealed class OperatingTests : IAsyncLifetime
         await lagging.ExpectAsync("0", "1");
         var rows = silo.Queues(Events).Found[0].Local;
         await Wait.UntilAsync(
-            () => QueueCheckpoint.Decode(rows.ReadCheckpoint()) is { Position: 13, Open: [{ Oldest: 10 }] },
+            () =>
+                QueueCheckpoint.Decode(rows.ReadCheckpoint()) is { Open: [var open] } checkpoint
+                && (checkpoint.Position - rows.ReadHead().First, checkpoint.Position - open.Oldest) == (12, 3),
             () => $"The checkpoint stays at {QueueCheckpoint.Decode(rows.ReadCheckpoint())}"
         );
         return (done, lagging);

@@ -129,8 +129,9 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
         }
 
         var rows = (await provider.FindAsync(None))[0].Local;
-        await Wait.UntilAsync(() => rows.ReadHead().Next == 8, () => $"{rows.ReadHead()}");
-        Assert.Equal([3, 3, 3, 4, 5, 3, 3], streams.Select(stream => rows.ReadLastDeleted(stream).Number));
+        await Wait.UntilAsync(() => rows.ReadHead().Dropped == 5, () => $"{rows.ReadHead()}");
+        var zero = rows.ReadHead().Next - 8;
+        Assert.Equal([3, 3, 3, 4, 5, 3, 3], streams.Select(stream => rows.ReadLastDeleted(stream).Number - zero));
         Assert.Equal(2, rows.ReadHead().DeletedStreams);
         await own.DisposeAsync();
     }
@@ -145,21 +146,22 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
         var cache = new QueueCache(rows, silo.Services.GetRequiredService<Serializer>(), false, error => throw error);
         Assert.Empty(cache.Read(rows.ReadHead()));
 
+        var next = rows.ReadHead().Next;
         cache.OnJoining(stream, subscription, timestamp: 5);
         await silo.PublishAsync("s", ["1"]);
         await Wait.UntilAsync(() => cache.Read(rows.ReadHead()).Count > 0, () => "The entry is not read.");
-        Assert.Equal([new OpenStream(stream, 2)], cache.TakeCheckpoint([], joinedAfter: 0).Open);
+        Assert.Equal([new OpenStream(stream, next)], cache.TakeCheckpoint([], joinedAfter: 0).Open);
         cache.OnLeft(stream, subscription);
-        Assert.Equal(3, cache.TakeCheckpoint([], joinedAfter: 0).Undelivered);
+        Assert.Equal(next + 1, cache.TakeCheckpoint([], joinedAfter: 0).Undelivered);
 
         // The agent finds subscribers, but an unsubscribe has made it forget the stream, so it adds none of them.
-        using (cache.GetCacheCursor(stream, new StreamNotice(stream, 2).SequenceToken))
+        using (cache.GetCacheCursor(stream, new StreamNotice(stream, next).SequenceToken))
         {
             cache.OnLookedUp(stream);
         }
 
-        Assert.Equal([new OpenStream(stream, 2)], cache.TakeCheckpoint([], joinedAfter: 0).Open);
-        Assert.Equal(2, Assert.Single(cache.Read(rows.ReadHead())).SequenceToken.SequenceNumber);
+        Assert.Equal([new OpenStream(stream, next)], cache.TakeCheckpoint([], joinedAfter: 0).Open);
+        Assert.Equal(next, Assert.Single(cache.Read(rows.ReadHead())).SequenceToken.SequenceNumber);
     }
 
     // On a slow machine, a checkpoint can take longer than a producer waits for it.

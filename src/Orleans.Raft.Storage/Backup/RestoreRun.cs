@@ -97,6 +97,11 @@ internal sealed class RestoreRun(
                 ?? throw Refused(
                     $"The backup has {part.Records} {part.Kind} of '{part.Name}', which the silo {silo.Name} does not "
                         + $"have. On every silo, call {RegistrationOf(part)}, or restore without them: --skip {part.Name}."
+                        + (
+                            part.Name.StartsWith($"{FamilySettings.Streams}-", StringComparison.Ordinal)
+                                ? " That gives up all events that were not delivered yet."
+                                : ""
+                        )
                 );
             if (family.WhyUnfit(part) is { } reason)
             {

@@ -57,9 +57,9 @@ internal sealed record QueueReport(string Provider, int Queue, string Group)
                     : default;
             return report with
             {
-                Entries = head.Next - head.First,
+                Entries = head.Entries,
                 Bytes = head.Bytes,
-                Lag = head.Next - head.Undelivered,
+                Lag = head.Lag,
                 LagSeconds = oldest.IsEmpty
                     ? 0
                     : Math.Round(AgeOf(QueueEntry.Decode(oldest), provider.Time).TotalSeconds, 1),

@@ -49,7 +49,7 @@ internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : 
                 throw new RaftException(
                     $"Nothing was restored. The backup has {had} queues in '{Name}', and this cluster has {queues}. Start "
                         + $"an empty cluster with {nameof(RaftStreamOptions)}.{nameof(RaftStreamOptions.Groups)} = {had}, "
-                        + $"or restore without the streams: --skip {Name}."
+                        + "and restore the backup there."
                 );
             }
         }

@@ -14,7 +14,7 @@ internal sealed class StreamMetrics
         var meter = meters.Create(RaftMetrics.Name);
         meter.CreateObservableGauge(
             "orleans-raft-stream-lag",
-            () => Observe(static (_, head) => head.Next - head.Undelivered),
+            () => Observe(static (_, head) => head.Lag),
             "{entry}",
             "Entries of a queue from its oldest undelivered one on."
         );

@@ -1,6 +1,7 @@
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Streams;
 
@@ -46,6 +47,14 @@ internal sealed class StreamQueue
     )
     {
         await _family.RequireOpenAsync(cancellationToken);
+        if (
+            kind is QueueCommandKind.Append or QueueCommandKind.Relay
+            && _host.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.RisingTokens
+        )
+        {
+            argument = QueueCommand.WithGaps;
+        }
+
         var command = new QueueCommand(kind, _limits, argument, content).For(Keys);
         return (await _family.ProposeAsync(command, cancellationToken)).Verdict is RowVerdict.Done;
     }

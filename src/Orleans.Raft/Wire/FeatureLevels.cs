@@ -55,6 +55,12 @@ internal static class FeatureLevels
     /// <summary>Commands for grain states carry events, and queues take those events.</summary>
     public const int Outbox = 8;
 
+    /// <summary>The numbers of a queue jump to the clock in each term, so that no token is given out twice.</summary>
+    public const int RisingTokens = 9;
+
+    /// <summary>A write that an outbox rejects stores the lanes that it has counted.</summary>
+    public const int CountedLanes = 9;
+
     /// <summary>Queues give back the room behind an event that cannot be delivered, and can skip or park it.</summary>
     public const int StuckEvents = 9;
 

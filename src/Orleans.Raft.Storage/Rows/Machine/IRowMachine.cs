@@ -38,6 +38,9 @@ internal readonly struct SlotRows(IScannedRows rows, ReadOnlyMemory<byte> own, R
     /// <summary>A value that no other command of the family gets, not even in another cluster.</summary>
     public RecordVersion Version => version;
 
+    /// <summary>The term of the command's entry. A recovery always begins a new one.</summary>
+    public long Term { get; init; }
+
     /// <summary>A row's value, which must not be changed; null if there is none.</summary>
     public byte[]? Get(ReadOnlySpan<byte> key) => rows.Get(Checked(key));
 

@@ -77,7 +77,10 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
             incarnation = facts.Incarnation;
         }
 
-        var own = new SlotRows(rows, command.Key, new RecordVersion(incarnation, position.Index, position.Offset));
+        var own = new SlotRows(rows, command.Key, new RecordVersion(incarnation, position.Index, position.Offset))
+        {
+            Term = position.Term,
+        };
         return command.Kind == RowCommand.Restore ? RowBackupFamily.Restore(own, command) : machine.Apply(own, command);
     }
 

@@ -288,6 +288,10 @@ internal sealed class QueueCache(
     private void ReadEntries(QueueHead head, List<IBatchContainer> notices)
     {
         var (entries, from, bytes) = (new List<(StreamId, bool)>(), Math.Max(Position, head.First), 0L);
+        var isAfterLoss = from > Position;
+
+        // A read ends at a gap, and the next one begins after it.
+        from = head.Unused > 0 && from < head.Next && rows.ReadEntry(from) is null ? rows.ReadFollowing(from) : from;
         while (
             from + entries.Count < head.Next
             && entries.Count < MaxRead
@@ -299,10 +303,10 @@ internal sealed class QueueCache(
             bytes += entry.Payload.Length;
         }
 
-        if (from > Position)
+        Position = from;
+        if (isAfterLoss)
         {
-            // Undelivered entries were dropped. Each cursor finds out whether they were its stream's.
-            Position = from;
+            // Undelivered entries may have been dropped. Each cursor finds out whether they were its stream's.
             foreach (var stream in _streams.Values)
             {
                 stream.ForgetBefore(from);

@@ -112,7 +112,7 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
     private List<IBatchContainer> Read()
     {
         var head = queue.Local.ReadHead();
-        var undelivered = (double)head.Bytes * (head.Next - head.Undelivered) / Math.Max(1, head.Next - head.First);
+        var undelivered = (double)head.Bytes * head.Lag / Math.Max(1, head.Entries);
         queue.IsNearlyFull = undelivered > provider.Options.MaxQueueBytes * NearlyFull;
         var isUrgent = undelivered > provider.Options.MaxQueueBytes / 4.0 && _openStreams <= MaxOpenIfUrgent;
         _interval = isUrgent ? UrgentInterval : CheckpointInterval;

@@ -17,6 +17,12 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
     /// <summary>An entry; null if it was deleted, or has not been applied here.</summary>
     public QueueEntry? ReadEntry(long number) => Get(keys.Entry(number)) is { } row ? QueueEntry.Decode(row) : null;
 
+    /// <summary>The number itself, or the end of the gap in which it is (<see cref="QueueGaps"/>).</summary>
+    public long ReadFollowing(long number) =>
+        Read((number, range: keys.GapsAfter(number)), static (rows, asked) =>
+            QueueGaps.Following(asked.number, rows.Scan(asked.range.From, asked.range.To))
+        );
+
     /// <summary>An entry after which a stream has lost none to retention, and the most events that it had.</summary>
     public (long Number, long Events) ReadLastDeleted(StreamId stream) =>
         Get(keys.Deleted(stream.FullKey.Span)) is { } row

@@ -32,6 +32,14 @@ internal readonly record struct QueueCommand(
     ReadOnlyMemory<byte> Content
 )
 {
+    /// <summary>
+    /// The argument with which a command that adds entries says that all replicas know <see cref="QueueGaps"/>.
+    /// </summary>
+    public const ulong WithGaps = 1;
+
+    /// <summary>Whether the queue may begin to leave gaps. Once it has, it goes on whatever commands say.</summary>
+    public bool AllowsGaps => Kind is QueueCommandKind.Append or QueueCommandKind.Relay && Argument == WithGaps;
+
     public static QueueCommand Decode(in RowCommand command)
     {
         var reader = new ByteReader(command.Content);

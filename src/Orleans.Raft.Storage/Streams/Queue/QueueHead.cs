@@ -22,20 +22,54 @@ internal record struct QueueHead(
     long Forgotten
 )
 {
+    /// <summary>
+    /// Identifies the era of the latest entry (<see cref="QueueGaps"/>). While it is 0, the row ends before it.
+    /// </summary>
+    public long Era { get; init; }
+
+    /// <summary>How many numbers from <see cref="First"/> on are in gaps.</summary>
+    public long Unused { get; init; }
+
+    /// <summary>How many from <see cref="Undelivered"/> on are.</summary>
+    public long UnusedAhead { get; init; }
+
+    /// <summary>How many entries there are.</summary>
+    public readonly long Entries => Next - First - Unused;
+
+    /// <summary>How many there are from the oldest undelivered one on.</summary>
+    public readonly long Lag => Next - Undelivered - UnusedAhead;
+
     /// <summary>Decodes the row. A queue without one has never had an entry.</summary>
     public static QueueHead Decode(ReadOnlyMemory<byte> row)
     {
         var reader = new ByteReader(row);
         return row.IsEmpty
             ? new QueueHead(0, 1, 1, 1, 0, 0, 0, 0)
-            : new QueueHead(Read(), Read(), Read(), Read(), Read(), Read(), Read(), Read());
+            : new QueueHead(Read(), Read(), Read(), Read(), Read(), Read(), Read(), Read())
+            {
+                Era = Read(),
+                Unused = Read(),
+                UnusedAhead = Read(),
+            };
 
         long Read() => (long)reader.UInt64();
     }
 
     public readonly byte[] Encode()
     {
-        ReadOnlySpan<long> values = [Queues, First, Next, Undelivered, Bytes, Dropped, DeletedStreams, Forgotten];
+        ReadOnlySpan<long> later = Era == 0 ? [] : [Era, Unused, UnusedAhead];
+        ReadOnlySpan<long> values =
+        [
+            Queues,
+            First,
+            Next,
+            Undelivered,
+            Bytes,
+            Dropped,
+            DeletedStreams,
+            Forgotten,
+            .. later,
+        ];
         var bytes = new byte[values.Length * sizeof(long)];
         var writer = new ByteWriter(bytes);
         foreach (var value in values)

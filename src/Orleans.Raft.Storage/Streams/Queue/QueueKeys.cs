@@ -15,6 +15,7 @@ internal readonly struct QueueKeys(uint hash)
     private const byte IndexTable = 5;
     private const byte DeletedTable = 7;
     private const byte DeletedOrderTable = 9;
+    private const byte GapTable = 83;
 
     /// <summary>The <see cref="QueueHead"/>. Commands name this row.</summary>
     public byte[] Head { get; } = RowKey.Create(OwnTable, hash, [1]);
@@ -46,6 +47,12 @@ internal readonly struct QueueKeys(uint hash)
 
     /// <summary>A <see cref="QueueEntry"/>.</summary>
     public byte[] Entry(long number) => RowKey.Create(EntryTable, hash, BytesOf(number));
+
+    /// <summary>The gap that ends before a number (<see cref="QueueGaps"/>).</summary>
+    public byte[] Gap(long end) => RowKey.Create(GapTable, hash, BytesOf(end));
+
+    /// <summary>The gap in which a number is, if any, and all later ones.</summary>
+    public KeyRange GapsAfter(long number) => new(Gap(number + 1), Gap(long.MaxValue));
 
     /// <summary>An empty row which says that an entry has events of a stream.</summary>
     public byte[] Index(ReadOnlySpan<byte> stream, long number) =>

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Streams;
 /// <remarks>
 /// <para>
 /// A provider spreads its streams over a fixed number of <b>queues</b>, and each queue is one Raft group. A queue is a
-/// sequence of <b>entries</b>, numbered without gaps. An entry holds the events of one call to publish. An event's
+/// sequence of <b>entries</b>, with rising numbers (<see cref="QueueGaps"/>). An entry holds the events of one call to publish. An event's
 /// token is the entry's number and the event's place in it, so it never changes. An index finds a stream's entries.
 /// </para>
 /// <para>
@@ -30,7 +30,10 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
     public RowAnswer Apply(in SlotRows rows, in RowCommand command)
     {
         var decoded = QueueCommand.Decode(command);
-        var queue = new Queue(rows, new QueueKeys(RowKey.HashOf(command.Key.Span)), decoded.Limits, maxDeletedStreams);
+        var queue = new Queue(rows, new QueueKeys(RowKey.HashOf(command.Key.Span)), decoded.Limits, maxDeletedStreams)
+        {
+            AllowsGaps = decoded.AllowsGaps,
+        };
         var isDone = decoded.Kind switch
         {
             QueueCommandKind.Append => queue.TryAppend(decoded.Content),
@@ -53,6 +56,10 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
     {
         private QueueHead _head = QueueHead.Decode(rows.Get(keys.Head));
 
+        public bool AllowsGaps { get; init; }
+
+        private QueueGaps Gaps => new(rows, keys);
+
         public void Save()
         {
             // A queue that has never had an entry has no rows, so that a backup can be restored into it.
@@ -69,6 +76,11 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
             if (!entry.IsMark && !TryMakeRoom(bytes.Length))
             {
                 return false;
+            }
+
+            if (AllowsGaps || _head.Era != 0)
+            {
+                _head = Gaps.Begin(_head, entry.Time);
             }
 
             rows.Put(keys.Entry(_head.Next), bytes.ToArray());
@@ -91,19 +103,19 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
             }
 
             rows.Put(keys.Checkpoint, content.ToArray());
-            _head.Undelivered = Math.Max(checkpoint.Undelivered, _head.First);
+            _head = Gaps.WithUndelivered(_head, Math.Max(checkpoint.Undelivered, _head.First));
             return true;
         }
 
         public bool TryExpire(long before)
         {
-            var (first, bytes) = (_head.First, _head.Bytes);
+            var (entries, bytes) = (_head.Entries, _head.Bytes);
             DeleteOldest(_head.Undelivered, entry =>
                 (entry.Time < before || _head.Bytes > limits.MaxBytes)
-                && _head.First - first < DeletedEntries
+                && entries - _head.Entries < DeletedEntries
                 && bytes - _head.Bytes < DeletedBytes
             );
-            return _head.First > first;
+            return _head.Entries < entries;
         }
 
         private bool TryMakeRoom(int size)
@@ -117,13 +129,13 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
             }
 
             // Some more is deleted where that costs no subscriber anything, so that not every command has to delete.
-            var (first, spare) = (_head.First, Math.Min(limits.MaxBytes / 64, DeletedBytes));
+            var (entries, spare) = (_head.Entries, Math.Min(limits.MaxBytes / 64, DeletedBytes));
             DeleteOldest(limits.MayDrop ? _head.Next : _head.Undelivered, _ =>
                 _head.Bytes > most
                 || (
                     _head.Bytes > most - spare
                     && _head.First < _head.Undelivered
-                    && _head.First - first < DeletedEntries
+                    && entries - _head.Entries < DeletedEntries
                 )
             );
             return _head.Bytes <= most;
@@ -133,10 +145,17 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
         private void DeleteOldest(long end, Func<QueueEntry, bool> isDue)
         {
             var last = new Dictionary<StreamId, (long Number, int Events)>();
-            for (; _head.First < end; _head.First++)
+            while (_head.First < end)
             {
                 var key = keys.Entry(_head.First);
-                var value = rows.Get(key) ?? [];
+                var value = rows.Get(key);
+                if (value is null && _head.Unused > 0)
+                {
+                    _head = Gaps.WithoutFirst(_head);
+                    continue;
+                }
+
+                value ??= [];
                 var entry = QueueEntry.Decode(value);
                 if (!isDue(entry))
                 {
@@ -150,10 +169,16 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
                     rows.Delete(keys.Index(entry.Stream.Span, _head.First));
                     last[entry.StreamId] = (_head.First, EventPayload.Decode(entry.Payload).Count);
                 }
+
+                _head.Dropped += _head.First >= _head.Undelivered ? 1 : 0;
+                _head.First++;
             }
 
-            _head.Dropped += Math.Max(0, _head.First - _head.Undelivered);
-            _head.Undelivered = Math.Max(_head.Undelivered, _head.First);
+            if (_head.First > _head.Undelivered)
+            {
+                _head = Gaps.WithUndelivered(_head, _head.First);
+            }
+
             foreach (var (stream, (number, events)) in last)
             {
                 NoteDeleted(stream.FullKey.Span, number, events);
