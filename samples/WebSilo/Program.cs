@@ -11,6 +11,7 @@ builder.Services.AddHealthChecks().AddRaft().AddRaftClustering();
 
 var app = builder.Build();
 app.MapHealthChecks("/live", new HealthCheckOptions { Predicate = check => check.Tags.Contains("live") });
+app.MapHealthChecks("/traffic", new HealthCheckOptions { Predicate = check => check.Tags.Contains("traffic") });
 app.MapHealthChecks(
     "/ready",
     new HealthCheckOptions

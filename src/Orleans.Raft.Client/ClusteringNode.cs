@@ -93,6 +93,9 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
     /// <summary>The table as this process's voter has applied it, or else as it was last read.</summary>
     public TableView? Table => _voter?.Table ?? _last;
 
+    /// <summary>Where the silo keeps its replicas, and whether that belongs to a cluster; null without Raft storage.</summary>
+    public SiloData? Data { get; set; }
+
     public bool IsStopping => _stopping.IsCancellationRequested;
 
     /// <summary>Opens the voter, listens, and begins to dial. Does not wait for other voters.</summary>
@@ -229,8 +232,9 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
         {
             own +=
                 $"These voters have lost their folder clustering: {string.Join(", ", emptied)}. If the others are "
-                + "not a majority, stop all silos, empty the folder clustering of every silo, and start "
-                + "the voters together. That folder holds no grain state. ";
+                + "not a majority and only that folder is lost, stop all silos, empty the folder clustering of every "
+                + "silo, and start the voters together. That folder holds no grain state. If their other data is lost "
+                + "too, 'orleans-raft status' names the command that recovers the cluster. ";
         }
 
         var away = links.FindAll(static link => link.Peer is null);
@@ -375,4 +379,9 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
 
         return servers;
     }
+
+    /// <summary>The data directory of a silo's replicas.</summary>
+    /// <param name="Directory">Its path.</param>
+    /// <param name="HasData">Whether it belongs to a cluster.</param>
+    internal sealed record SiloData(string Directory, Func<bool> HasData);
 }

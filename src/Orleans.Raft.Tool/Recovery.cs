@@ -12,27 +12,30 @@ namespace Orleans.Raft.Tool;
 internal static class Recovery
 {
     public const string Help = """
-        orleans-raft recover --service SERVICE_ID --from-survivor DIR --silo NAME [--from-survivor DIR --silo NAME ...]
+        orleans-raft recover --from-survivor DIR [--from-survivor DIR ...]
 
         Starts a new cluster from the data directories of the silos that are left, when a majority of the replicas of
         $meta/0 is lost for good. Each group continues from its best replica. Acknowledged writes that this replica had
-        not received are lost.
+        not received are lost. The silos' copies of the membership table are discarded.
 
-          --service SERVICE_ID    ClusterOptions.ServiceId of the cluster
           --from-survivor DIR     a silo's data directory, for instance raft-data/s3
-          --silo NAME             SiloOptions.SiloName of that silo
           --allow-missing-groups  accepts a single silo that has no replica of some groups
+          --service SERVICE_ID    fails unless the directories belong to this ClusterOptions.ServiceId
+          --silo NAME             fails unless the directory belongs to this silo; one for each directory, or none
 
         It shows what the directories hold and asks for a phrase; with anything else it recovers nothing. If you can get
         a majority of the original directories back, do that instead. Otherwise:
 
           1. Stop all silos, and make a copy of each surviving directory.
           2. Run this command with all surviving directories, and type the phrase.
-          3. With UseRaftClustering, empty the folder 'clustering' in each surviving directory.
-          4. Move the data directories of all other silos aside, and start all silos.
+          3. Start all silos, the others with empty data directories.
 
         It exits with 0 when the new cluster was made, 1 when not, 64 when the command line is wrong.
         """;
+
+    private const string NextSteps =
+        "With UseRaftClustering, that start creates a new membership table and needs every silo in Voters, so take those "
+        + "out that you cannot start. Then 'orleans-raft status' says what is left to do.";
 
     private const string Directory = "--from-survivor";
     private const string Service = "--service";
@@ -90,7 +93,10 @@ internal static class Recovery
         }
 
         var survivors = given[Directory]
-            .Zip(given[Silo], (directory, silo) => new LogStoreSettings(directory, given[Service].Single(), silo))
+            .Select(
+                (directory, place) =>
+                    new Survivor(directory, given[Service].SingleOrDefault(), given[Silo].ElementAtOrDefault(place))
+            )
             .ToArray();
         return await RunAsync(survivors, survivors.Length == 1 && !allowsMissing, input, output, errors);
     }
@@ -102,11 +108,12 @@ internal static class Recovery
         TextReader input,
         TextWriter output,
         TextWriter errors
-    ) => RunAsync([settings], isSole: true, input, output, errors);
+    ) =>
+        RunAsync([new(settings.Directory, settings.ServiceId, settings.SiloName)], isSole: true, input, output, errors);
 
     // A sole survivor must have all groups, and becomes the only member of each.
     private static async Task<int> RunAsync(
-        LogStoreSettings[] survivors,
+        Survivor[] named,
         bool isSole,
         TextReader input,
         TextWriter output,
@@ -114,7 +121,7 @@ internal static class Recovery
     )
     {
         if (
-            survivors.Select(static silo => WhyNoSiloDirectory(silo.Directory)).OfType<string>().FirstOrDefault() is
+            named.Select(static silo => WhyNoSiloDirectory(silo.Directory)).OfType<string>().FirstOrDefault() is
             { } reason
         )
         {
@@ -125,23 +132,42 @@ internal static class Recovery
         var (engine, none) = (new StorageEngine(new RaftEngineOptions()), CancellationToken.None);
         try
         {
+            var survivors = Array.ConvertAll(named, Identify);
             await output.WriteLineAsync(
                 isSole
                     ? await RaftRecovery.DescribeAsync(engine, engine, survivors[0], none)
                     : await RaftRecovery.DescribeSurvivorsAsync(engine, engine, survivors, none)
             );
             var typed = (await input.ReadLineAsync() ?? "").Trim();
-            await output.WriteLineAsync(
-                isSole
-                    ? await RaftRecovery.FromSurvivorAsync(engine, engine, survivors[0], typed, none)
-                    : await RaftRecovery.FromSurvivorsAsync(engine, engine, survivors, typed, none)
-            );
+            var done = isSole
+                ? await RaftRecovery.FromSurvivorAsync(engine, engine, survivors[0], typed, none)
+                : await RaftRecovery.FromSurvivorsAsync(engine, engine, survivors, typed, none);
+            Array.ForEach(survivors, static silo => ResetMembership(silo.Directory));
+            await output.WriteLineAsync(done);
+            await output.WriteLineAsync(NextSteps);
             return ExitCode.Done;
         }
         catch (Exception exception) when (exception is RaftException or IOException or UnauthorizedAccessException)
         {
             await errors.WriteLineAsync(exception.Message);
             return ExitCode.Failed;
+        }
+    }
+
+    private static LogStoreSettings Identify(Survivor survivor)
+    {
+        var owner = IdentityFile.Read(PhysicalFileSystem.Instance, Path.Combine(survivor.Directory, IdentityFile.Name));
+        return new(survivor.Directory, survivor.Service ?? owner.ServiceId, survivor.Silo ?? owner.SiloName);
+    }
+
+    // A silo that keeps the folder elsewhere empties it at its next start.
+    private static void ResetMembership(string directory)
+    {
+        MembershipReset.Ask(directory);
+        var folder = Path.Combine(directory, Inspection.VoterFolder);
+        if (File.Exists(Path.Combine(folder, IdentityFile.Name)))
+        {
+            MembershipReset.CarryOut(directory, folder);
         }
     }
 
@@ -183,11 +209,13 @@ internal static class Recovery
 
         var (directories, silos) = (given[Directory].Count(), given[Silo].Count());
         var most = Math.Max(directories, silos);
-        string[] missing = [.. new[] { Directory, Service, Silo }.Where(option => !given.Contains(option))];
         return given[Service].Count() > 1 ? $"{Service} is given twice."
-            : directories != silos && most > 1
-                ? $"{(silos > directories ? Silo : Directory)} is given {(most > 2 ? $"{most} times" : "twice")}. Each {Directory} needs one {Silo}."
-            : missing is [] ? null
-            : $"{string.Join(" and ", missing)} must be given.";
+            : silos > 0 && directories != silos && most > 1
+                ? $"{(silos > directories ? Silo : Directory)} is given {(most > 2 ? $"{most} times" : "twice")}. Give one {Silo} for each {Directory}, or none."
+            : directories == 0 ? $"{Directory} must be given."
+            : null;
     }
+
+    // The names that are null are read from the directory.
+    private sealed record Survivor(string Directory, string? Service, string? Silo);
 }

@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Admin;
@@ -31,14 +32,8 @@ internal sealed class BackupRoutes : IAdminRoutes
     public static Finding[] Diagnose(AdminSilo admin) =>
         admin.Services.GetService<BackupService>() switch
         {
-            { Silo.Ledger.WhyClosed: { } reason } =>
-            [
-                new(Verdict.Unavailable, reason, "See 'orleans-raft job list' and 'orleans-raft restore --help'."),
-            ],
-            { Condition: { IsOverdue: true } late } =>
-            [
-                new(Verdict.Degraded, late.Description, "See the silos' logs, and try 'orleans-raft backup create'."),
-            ],
+            { Silo.Ledger.Closure: var (reason, remedy) } => [Finding.Unavailable(reason, remedy)],
+            { Condition: { IsOverdue: true } late } => [Finding.Degraded(late.Description, Remedies.BackupOverdue())],
             _ => [],
         };
 

@@ -10,6 +10,7 @@ internal sealed class RepairRoutes : IAdminRoutes
             AdminRoute.Post("verify", call => VerifyAsync(call, ([.. call.Silo.Status.Known], "all groups"))),
             AdminRoute.Get("recovery-plans", ListPlansAsync),
             AdminRoute.Post($"{GroupRoutes.Group}/recover", RecoverAsync),
+            AdminRoute.Post($"{GroupRoutes.Group}/rebuild", ReplicaRebuild.StartAsync),
             AdminRoute.Post($"{GroupRoutes.Group}/skip-command", SkipAsync),
         ];
 
@@ -53,8 +54,10 @@ internal sealed class RepairRoutes : IAdminRoutes
         }
     }
 
-    private static async Task<object?> ListPlansAsync(AdminCall call) =>
-        new
+    private static async Task<object?> ListPlansAsync(AdminCall call)
+    {
+        await call.Silo.Status.RequireCatalogAsync(call.Aborted);
+        return new
         {
             Plans = (await call.Silo.Management.GetRecoveryPlansAsync()).Select(plan => new
             {
@@ -64,6 +67,7 @@ internal sealed class RepairRoutes : IAdminRoutes
                 plan.Confirmation,
             }),
         };
+    }
 
     private static async Task<object?> RecoverAsync(AdminCall call)
     {

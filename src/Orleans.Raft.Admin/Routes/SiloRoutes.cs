@@ -1,3 +1,6 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Wire;
+
 namespace Orleans.Raft.Admin;
 
 /// <summary>Lists, adds, drains and removes silos.</summary>
@@ -11,6 +14,7 @@ internal sealed class SiloRoutes : IAdminRoutes
             AdminRoute.Get("silos", async call => new { (await call.Silo.Status.ReadStatusAsync(call.Aborted)).Silos }),
             AdminRoute.Get("silos/{silo}", async call => await ReadAsync(call)),
             AdminRoute.Get("silos/{silo}/checks", CheckAsync),
+            AdminRoute.Get("silos/{silo}/removal", PreviewRemovalAsync),
             AdminRoute.Post("silos/{silo}/add", AddAsync),
             AdminRoute.Post("silos/{silo}/drain", DrainAsync),
             AdminRoute.Post("silos/{silo}/remove", RemoveAsync),
@@ -29,6 +33,7 @@ internal sealed class SiloRoutes : IAdminRoutes
     private static async Task<object?> AddAsync(AdminCall call)
     {
         var (admin, silo) = (call.Silo, await ReadAsync(call));
+        await admin.Status.RequireCatalogAsync(call.Aborted);
         admin.Jobs.RequireRoom();
         var expected = (silo.Replicas ?? 0) + await admin.Management.AddSiloAsync(silo.Name);
         var began = admin.Time.GetTimestamp();
@@ -56,6 +61,7 @@ internal sealed class SiloRoutes : IAdminRoutes
     private static async Task<object?> DrainAsync(AdminCall call)
     {
         var (admin, silo) = (call.Silo, await ReadAsync(call));
+        await RequireMovableAsync(call, silo);
         admin.Jobs.RequireRoom();
         await admin.Management.RemoveSiloAsync(silo.Name);
         return call.StartJob("silo-drain", $"Drain the silo {silo.Name}", async job =>
@@ -65,24 +71,55 @@ internal sealed class SiloRoutes : IAdminRoutes
         });
     }
 
-    private static async Task<object?> RemoveAsync(AdminCall call)
+    // Replicas move only while their groups have a majority. A silo of release 0.1.0 must be taken out of service before
+    // its groups can be recovered, however.
+    private static async Task RequireMovableAsync(AdminCall call, SiloView silo)
     {
-        var (admin, silo) = (call.Silo, await ReadAsync(call));
-        var (successor, address) = (call.Optional("successor"), call.Optional("address"));
+        var raft = call.Silo.Host.Opened;
+        await call.Silo.Status.RequireCatalogAsync(call.Aborted);
+        var lost = (await call.Silo.Status.ReadGroupsAsync(call.Aborted))
+            .Where(group => group.Health is GroupHealth.Unavailable && group.On(silo.Name) is not null)
+            .Select(group => group.Id)
+            .ToArray();
+        if (lost.Length > 0 && raft.Catalog.Current?.FeatureLevel >= FeatureLevels.Holders)
+        {
+            throw new AdminException(
+                409,
+                $"The replicas of {silo.Name} cannot move while there is no majority in {Words.List(lost)}. Nothing was "
+                    + $"changed. {Outages.Of(raft.Survey.Judge(), call.Silo.Host.GetHealth().Voters).FirstOrDefault()}"
+            );
+        }
+    }
+
+    // Checks all that a removal needs, and changes nothing. The successor is null unless the silo is a voter.
+    private static async Task<(SiloView Silo, string? Successor)> PlanRemovalAsync(AdminCall call)
+    {
+        var silo = await ReadAsync(call);
+        await RequireMovableAsync(call, silo);
 
         // Read anew, because the silo's view falls back on older answers.
-        var voters = await VoterRoutes.ReadAsync(admin);
-        var isVoter = voters.Any(voter => VoterRoutes.IsNamed(voter, silo.Name));
-        if (isVoter && successor is null)
-        {
-            (successor, address) = (VoterRoutes.ChooseSpare(silo.Name, await admin.Status.ReadSparesAsync()), null);
-        }
-        else if (isVoter)
-        {
-            VoterRoutes.RequireAddress(address);
-            VoterRoutes.RequireSuccessor(await admin.Status.ReadSiloAsync(successor!, call.Aborted), voters);
-        }
+        var voters = await VoterRoutes.ReadAsync(call.Silo);
+        var successor = voters.Any(voter => VoterRoutes.IsNamed(voter, silo.Name))
+            ? await VoterRoutes.ChooseSuccessorAsync(call, silo.Name, voters)
+            : null;
+        await call.Silo.Host.Opened.Requests.CheckRetireAsync(silo.Name, call.Aborted);
+        return (silo, successor);
+    }
 
+    private static async Task<object?> PreviewRemovalAsync(AdminCall call)
+    {
+        var (silo, successor) = await PlanRemovalAsync(call);
+        return new
+        {
+            Effect = silo.DrainEffect + (successor is null ? "" : $" Its vote will pass to {successor}."),
+            Successor = successor,
+        };
+    }
+
+    private static async Task<object?> RemoveAsync(AdminCall call)
+    {
+        var (admin, (silo, successor)) = (call.Silo, await PlanRemovalAsync(call));
+        var isVoter = successor is not null;
         admin.Jobs.RequireRoom();
         if (silo.IsHolder || silo.Replicas is not 0)
         {
@@ -99,7 +136,7 @@ internal sealed class SiloRoutes : IAdminRoutes
                 && (await admin.Voters!.GetVotersAsync(job.Token)).Any(one => VoterRoutes.IsNamed(one, silo.Name))
             )
             {
-                await VoterRoutes.ReplaceAsync(admin, silo.Name, successor!, address, job);
+                await VoterRoutes.ReplaceAsync(admin, silo.Name, successor!, address: null, job);
             }
 
             // The job's message permits deleting the silo's data, so it rests on the cluster's own check.
@@ -113,7 +150,7 @@ internal sealed class SiloRoutes : IAdminRoutes
                 $"{silo.Name} has no replicas and no vote, and can be shut down for good."
                     + (
                         isVoter
-                            ? " Take it out of the Voters of all silos and clients, and list its successor there."
+                            ? $" At their next restart, take it out of the Voters of all silos and clients, and list {successor} there."
                             : ""
                     )
             );

@@ -5,19 +5,21 @@ namespace Orleans.Raft.Admin;
 /// <summary>Lists the voters of the membership table and their spares, and replaces voters.</summary>
 internal sealed class VoterRoutes : IAdminRoutes
 {
+    // The leading voter notices a new spare within this time.
+    private static readonly TimeSpan SpareDelay = TimeSpan.FromSeconds(3);
+
     public IEnumerable<AdminRoute> Routes =>
         [AdminRoute.Get("voters", ListAsync), AdminRoute.Post("voters/{voter}/replace", ReplaceAsync)];
 
     /// <summary>The voters; empty if the cluster does not use Raft clustering.</summary>
     /// <exception cref="AdminException">The membership table does not answer.</exception>
     public static async Task<IReadOnlyList<RaftClusteringVoter>> ReadAsync(AdminSilo admin) =>
-        await admin.Status.TryReadVotersAsync()
-        ?? throw new AdminException(503, "The membership table does not answer. Start a majority of the voters.");
+        await admin.Status.TryReadVotersAsync() ?? throw Silent();
 
     public static bool IsNamed(RaftClusteringVoter voter, string name) =>
         voter.Name.Equals(name, StringComparison.OrdinalIgnoreCase);
 
-    public static void RequireAddress(string? address)
+    private static void RequireAddress(string? address)
     {
         if (address is not null && !VoterAddress.TryParse(address, out _, out _))
         {
@@ -25,7 +27,59 @@ internal sealed class VoterRoutes : IAdminRoutes
         }
     }
 
-    /// <exception cref="AdminException">The silo cannot take the vote of another one.</exception>
+    /// <summary>The spare that is to take a voter's vote.</summary>
+    /// <param name="call">The request, which may name a successor.</param>
+    /// <param name="voter">The voter.</param>
+    /// <param name="voters">All voters.</param>
+    /// <exception cref="AdminException">The successor cannot take the vote, or no spare runs.</exception>
+    public static async Task<string> ChooseSuccessorAsync(
+        AdminCall call,
+        string voter,
+        IReadOnlyList<RaftClusteringVoter> voters
+    )
+    {
+        var (admin, successor) = (call.Silo, call.Optional("successor"));
+        RequireAddress(call.Optional("address"));
+        if (successor is not null)
+        {
+            RequireSuccessor(await admin.Status.ReadSiloAsync(successor, call.Aborted), voters);
+        }
+
+        var began = admin.Time.GetTimestamp();
+        while (true)
+        {
+            var spares = await admin.Status.TryReadSparesAsync() ?? throw Silent();
+            var running = spares.Where(spare => spare.IsRunning).Select(spare => spare.Name).ToArray();
+            if (
+                running.FirstOrDefault(name => successor?.Equals(name, StringComparison.OrdinalIgnoreCase) ?? true) is
+                { } found
+            )
+            {
+                return found;
+            }
+
+            if (admin.Time.GetElapsedTime(began) >= SpareDelay)
+            {
+                throw await RefuseAsync(call, voter, successor, running);
+            }
+
+            await Task.Delay(SpareDelay / 10, admin.Time, call.Aborted);
+        }
+    }
+
+    public static Task ReplaceAsync(AdminSilo admin, string name, string successor, string? address, Job job)
+    {
+        job.Conclude($"Waiting for {successor} to run as a voter and to take the vote of {name}.");
+        return admin.Voters!.ReplaceVoterAsync(name, successor, address, job.Token);
+    }
+
+    private static AdminException Silent() =>
+        new(
+            503,
+            "The membership table does not answer, so nothing was changed. 'orleans-raft status' says what to do."
+        );
+
+    /// <exception cref="AdminException">The silo is a voter already, or does not run.</exception>
     public static void RequireSuccessor(SiloView silo, IReadOnlyList<RaftClusteringVoter> voters)
     {
         if (voters.Any(voter => IsNamed(voter, silo.Name)))
@@ -46,28 +100,30 @@ internal sealed class VoterRoutes : IAdminRoutes
         }
     }
 
-    /// <summary>The spare that is to take a voter's vote.</summary>
-    /// <exception cref="AdminException">No spare runs.</exception>
-    public static string ChooseSpare(string voter, IEnumerable<RaftClusteringSpare> spares) =>
-        spares.FirstOrDefault(spare => spare.IsRunning)?.Name
-        ?? throw new AdminException(
-            409,
-            $"{voter} is a voter of the membership table, and no spare runs that could take its vote. Start a silo "
-                + "whose Voters setting lists itself, or lower VoterCount. To move only the replicas, drain the silo. "
-                + "Nothing was changed."
-        );
-
-    public static Task ReplaceAsync(AdminSilo admin, string name, string successor, string? address, Job job)
+    private static async Task<AdminException> RefuseAsync(
+        AdminCall call,
+        string voter,
+        string? successor,
+        string[] spares
+    )
     {
-        job.Conclude($"Waiting for {successor} to run as a voter and to take the vote of {name}.");
-        return admin.Voters!.ReplaceVoterAsync(name, successor, address, job.Token);
+        var silos = (await call.Silo.Status.ReadStatusAsync(call.Aborted)).Silos;
+        var cause = successor is null
+            ? $"{voter} is a voter of the membership table, and no spare runs that could take its vote."
+            : $"{successor} is not a spare, because its own Voters setting does not list it or it has only just started.";
+        var remedy =
+            spares.Length > 0 ? $"The spares are {string.Join(", ", spares)}."
+            : silos.Any(silo => silo.Name == voter && silo.State is SiloState.Dead or SiloState.Suspect)
+                ? Diagnosis.AdviseSpare(voter, silos.OrderBy(silo => silo.Name != successor)).Text
+            : "Start a silo whose Voters setting also lists itself, or lower VoterCount. To move only the replicas, drain the silo.";
+        return new(409, $"{cause} Nothing was changed. {remedy}");
     }
 
     private static async Task<object?> ListAsync(AdminCall call) =>
         new
         {
             Voters = (await ReadAsync(call.Silo)).OrderBy(voter => voter.Name, StringComparer.Ordinal),
-            Spares = await call.Silo.Status.ReadSparesAsync(),
+            Spares = await call.Silo.Status.TryReadSparesAsync() ?? [],
         };
 
     private static async Task<object?> ReplaceAsync(AdminCall call)
@@ -88,7 +144,8 @@ internal sealed class VoterRoutes : IAdminRoutes
         // A voter that has lost its directory succeeds itself, and may be unable to join until it has.
         if (!successor.Equals(name, StringComparison.OrdinalIgnoreCase))
         {
-            RequireSuccessor(await admin.Status.ReadSiloAsync(successor, call.Aborted), voters);
+            // The leading voter is connected to a spare, so it needs no address.
+            (successor, address) = (await ChooseSuccessorAsync(call, name, voters), null);
         }
 
         admin.Jobs.RequireRoom();

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Clustering;
 
 namespace Orleans.Raft.Admin;
 
@@ -20,11 +22,12 @@ internal sealed class ClusterReader(AdminSilo silo)
         var serviceId = silo.Services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         try
         {
-            return await ReadStartedAsync(serviceId, cancellationToken);
+            var status = await ReadStartedAsync(serviceId, cancellationToken);
+            return status with { Silos = [.. status.Silos.Where(one => !HasLeft(one))] };
         }
         catch (RaftUnavailableException exception)
         {
-            Finding starting = new(Verdict.Unavailable, exception.Message, "Start the silos that it waits for.");
+            var starting = DescribeStart(exception.Message);
             return new(serviceId, silo.Host.Silo, silo.Time.GetUtcNow(), [starting], GroupCounts.Of([]), [], [])
             {
                 IsStarting = true,
@@ -32,20 +35,22 @@ internal sealed class ClusterReader(AdminSilo silo)
         }
     }
 
-    public async Task<GroupView[]> ReadGroupsAsync(CancellationToken cancellationToken)
-    {
-        var survey = silo.Host.Opened.Survey;
-        var surveying = survey.JudgeAnewAsync(cancellationToken);
-        var groups = await silo.Management.GetGroupsAsync();
-        var findings = await surveying;
-        if (!groups.All(group => group.IsWhole))
-        {
-            // The first look did not wait for the silos that have now turned out to be silent.
-            findings = await survey.JudgeAnewAsync(cancellationToken);
-        }
+    public async Task<GroupView[]> ReadGroupsAsync(CancellationToken cancellationToken) =>
+        (await SurveyAsync(cancellationToken)).Groups;
 
-        var stopped = findings.WithoutMajority.ToHashSet();
-        return [.. groups.Select(group => ToView(group, stopped))];
+    /// <summary>Fails at once where a request for the catalog would only time out.</summary>
+    /// <exception cref="AdminException">The catalog has no majority.</exception>
+    public async Task RequireCatalogAsync(CancellationToken cancellationToken)
+    {
+        var findings = await silo.Host.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
+        var voters = silo.Host.GetHealth().Voters;
+        if (findings.IsCatalogStopped || Outages.OfCatalog(findings, voters) is not null)
+        {
+            throw new AdminException(
+                503,
+                $"The catalog has no majority, so nothing was changed. {Outages.OfControl(findings, voters)}"
+            );
+        }
     }
 
     /// <exception cref="AdminException">There is no such group.</exception>
@@ -82,18 +87,19 @@ internal sealed class ClusterReader(AdminSilo silo)
         }
     }
 
-    /// <summary>The spares, best first; empty if the membership table does not answer, and without Raft clustering.</summary>
-    public async Task<IReadOnlyList<RaftClusteringSpare>> ReadSparesAsync()
+    /// <summary>The spares, best first; null if the membership table does not answer, and empty without Raft clustering.</summary>
+    public async Task<IReadOnlyList<RaftClusteringSpare>?> TryReadSparesAsync()
     {
         // A new leader of the voters needs a second to ask the candidates.
         using var limit = new CancellationTokenSource(VoterTimeout * 2, silo.Time);
         try
         {
-            return silo.Voters is { } voters ? await voters.GetSparesAsync(limit.Token) : [];
+            var spares = silo.Voters is { } voters ? await voters.GetSparesAsync(limit.Token) : [];
+            return [.. spares.Where(spare => spare.IsRunning || !WasRemoved(spare.Name))];
         }
         catch (Exception exception) when (exception is OperationCanceledException or OrleansException)
         {
-            return [];
+            return null;
         }
     }
 
@@ -133,13 +139,77 @@ internal sealed class ClusterReader(AdminSilo silo)
         return GroupView.Of(group, leaving, stopped.Contains(id)) with { CanSplit = silo.Host.HasSlots(id.Name) };
     }
 
+    private bool WasRemoved(string name) =>
+        silo.Host.Opened.Catalog.Current?.Silos.Any(one =>
+            one is { IsRetired: true, IsGone: false } && one.Silo.Equals(name, StringComparison.OrdinalIgnoreCase)
+        )
+            is true;
+
+    // The catalog remembers a removed silo, so that it is no holder if it returns.
+    private bool HasLeft(SiloView one) =>
+        one is { State: SiloState.Dead or SiloState.Suspect, Replicas: 0, IsVoter: false } && WasRemoved(one.Name);
+
+    private Finding DescribeStart(string reason)
+    {
+        var (name, voters) = (silo.Host.Silo, silo.Host.GetHealth().Voters);
+        if (Outages.OfControl(CopyFindings.None, voters) is { } remedy)
+        {
+            (string Trouble, Func<SurveyedCandidate, bool> Has)[] troubles =
+            [
+                ("Not running", one => !one.IsRunning),
+                ("Running with an empty data directory", one => one.IsEmpty && !voters!.IsFirstStart),
+                ("Running without its folder clustering", one =>
+                    one is { IsRunning: true, IsEmpty: false, HasTable: false } && !voters!.IsFirstStart
+                ),
+            ];
+            var details =
+                from kind in troubles
+                let names = voters!.Voters.Where(kind.Has).Select(one => one.Name).ToArray()
+                where names.Length > 0
+                select $" {kind.Trouble}: {string.Join(", ", names)}.";
+            var table = voters!.IsFirstStart ? "the first start of the membership table" : "a majority of the voters";
+            return Finding.Unavailable($"The silo {name} waits for {table}.{string.Concat(details)}", remedy);
+        }
+
+        // A silo that has no voter of its own knows only its connections to the voters.
+        if (silo.Services.GetService<ClusteringNode>() is { HasTable: false } node)
+        {
+            var away = node
+                .Links.All.Where(link => link.Peer is null)
+                .Select(link => link.Name)
+                .Order(StringComparer.Ordinal);
+            return Waiting($"The silo {name} waits for the membership table. {node.DescribeWaiting()}", [.. away]);
+        }
+
+        return Waiting(reason, [.. silo.Host.AbsentFounders]);
+
+        Finding Waiting(string message, string[] absent) =>
+            Finding.Unavailable(
+                message,
+                absent.Length > 0 ? Remedies.StartSilos(string.Join(", ", absent)) : Remedies.SiloStarting(name)
+            );
+    }
+
+    private async Task<(GroupView[] Groups, CopyFindings Findings)> SurveyAsync(CancellationToken cancellationToken)
+    {
+        var surveying = silo.Host.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
+        var groups = await silo.Management.GetGroupsAsync();
+        var findings = await surveying;
+        var stopped = findings.WithoutMajority.ToHashSet();
+        return ([.. groups.Select(group => ToView(group, stopped))], findings);
+    }
+
     private async Task<ClusterStatus> ReadStartedAsync(string serviceId, CancellationToken cancellationToken)
     {
-        var (askGroups, askSilos) = (ReadGroupsAsync(cancellationToken), silo.Management.GetSilosAsync());
+        var (askGroups, askSilos) = (SurveyAsync(cancellationToken), silo.Management.GetSilosAsync());
         var (askFigures, askVoters) = (silo.PollAsync<SiloFigures>(SiloTopic.Figures), TryReadVotersAsync());
         await Task.WhenAll(askGroups, askSilos, askFigures, askVoters);
-        var (groups, (figures, silent), voters) = (await askGroups, await askFigures, await askVoters);
-        var voting = (voters ?? _lastVoters).Select(voter => voter.Name).ToHashSet(StringComparer.OrdinalIgnoreCase);
+        var ((groups, copies), (figures, silent), voters) = (await askGroups, await askFigures, await askVoters);
+        var health = silo.Host.GetHealth();
+        var survey = voters is null ? health.Voters : null;
+        var voting = (
+            survey?.Voters.Select(voter => voter.Name) ?? (voters ?? _lastVoters).Select(voter => voter.Name)
+        ).ToHashSet(StringComparer.OrdinalIgnoreCase);
         var known = await askSilos;
         var absent = voting
             .Except(known.Select(one => one.Silo), StringComparer.OrdinalIgnoreCase)
@@ -147,31 +217,31 @@ internal sealed class ClusterReader(AdminSilo silo)
         var silos = known
             .Concat(absent)
             .Select(one => SiloView.Of(one, voting.Contains(one.Silo), figures.GetValueOrDefault(one.Silo)))
+            .Select(one => Complete(one, groups, survey))
             .ToArray();
-        var nonHolders = silo.Host.Opened.Survey.Judge().NonHolders;
+        var situation = new Situation(groups, silos, copies)
+        {
+            Voters = survey,
+            IsTableSilent = voters is null,
+            LacksSpare =
+                voters is not null
+                && silos.Any(one => one is { IsVoter: true, State: SiloState.Dead or SiloState.Suspect })
+                && (await TryReadSparesAsync())?.Any(spare => spare.IsRunning) is false,
+        };
         Finding[] findings =
         [
-            .. Diagnosis.OfDamage(groups, silo.Host.Opened.Survey.Judge().Directories),
-            .. silos.SelectMany(Diagnosis.OfSilo),
+            .. Diagnosis.OfMajorities(situation),
+            .. Diagnosis.OfDamage(groups, copies),
+            .. silos.SelectMany(one => Diagnosis.OfSilo(one, situation)),
             .. Diagnosis.OfGroups(groups),
             .. Diagnosis.OfUnreported(silos.IntersectBy(silent, one => one.Name)),
             .. Diagnosis.OfFullQueues([.. figures.Values.SelectMany(one => one.FullQueues).Distinct()]),
             .. BackupRoutes.Diagnose(silo),
-            .. voters is null ? [Diagnosis.OfSilentVoters(silos)] : Array.Empty<Finding>(),
-            .. figures
-                .Values.SelectMany(one => one.Troubles)
-                .Select(text => new Finding(Verdict.Degraded, text, "See that silo's log.")),
-            .. silos.IntersectBy(nonHolders, one => one.Name).Select(Diagnosis.OfNonHolder),
-            .. silo.Host.GetHealth().FewCopies is { } few
-                ?
-                [
-                    new Finding(
-                        Verdict.Degraded,
-                        $"{few}.",
-                        "'orleans-raft autopilot plan' shows whether the autopilot will add the copies."
-                    ),
-                ]
-                : Array.Empty<Finding>(),
+            .. figures.SelectMany(one => one.Value.Diagnose(one.Key)),
+            .. silos.IntersectBy(copies.NonHolders, one => one.Name).Select(Diagnosis.OfNonHolder),
+            .. health.FewCopies is var (few, free) && situation.Precondition is null
+                ? free.Select(name => Finding.Degraded($"{few}.", Remedies.FewCopies(name)))
+                : [],
         ];
         return new ClusterStatus(
             serviceId,
@@ -182,5 +252,21 @@ internal sealed class ClusterReader(AdminSilo silo)
             [.. groups.GroupBy(group => group.Family).Select(FamilyView.Of)],
             [.. silos.Select(one => one with { DrainEffect = DrainForecast.Describe(one, silos, groups) })]
         );
+    }
+
+    // Membership does not show a silo that waits for the membership table, and the catalog of such a silo may lack groups.
+    private static SiloView Complete(SiloView one, GroupView[] groups, VoterSurvey? survey)
+    {
+        one = one with
+        {
+            Replicas = Math.Max(one.Replicas ?? 0, groups.Count(group => group.On(one.Name) is not null)),
+        };
+        return one.State is SiloState.Dead or SiloState.Suspect && survey?.Find(one.Name) is { IsRunning: true }
+            ? one with
+            {
+                State = SiloState.Joining,
+                Waits = "it waits for the membership table",
+            }
+            : one;
     }
 }

@@ -1,4 +1,36 @@
+using Orleans.Raft.Cluster;
+
 namespace Orleans.Raft.Admin;
+
+/// <summary>What a silo has found of the cluster, for <see cref="Diagnosis"/>.</summary>
+/// <param name="Groups">All groups.</param>
+/// <param name="Silos">All silos.</param>
+/// <param name="Copies">The findings of the silo's survey.</param>
+internal sealed record Situation(IReadOnlyList<GroupView> Groups, IReadOnlyList<SiloView> Silos, CopyFindings Copies)
+{
+    /// <summary>What the silo's voter has found of the others; null while it knows a leader, or if there is none.</summary>
+    public VoterSurvey? Voters { get; init; }
+
+    /// <summary>The membership table has not answered.</summary>
+    public bool IsTableSilent { get; init; }
+
+    /// <summary>The voters have answered that no spare runs.</summary>
+    public bool LacksSpare { get; init; }
+
+    /// <summary>A silo that has no voter of its own judges the voters by membership.</summary>
+    public bool IsTableLost =>
+        IsTableSilent
+        && (
+            Voters is { } found
+                ? !found.HasMajority
+                : Silos.Count(silo => silo.IsVoter) is > 0 and var voters
+                    && Silos.Count(silo => silo is { IsVoter: true, State: SiloState.Live }) <= voters / 2
+        );
+
+    /// <summary>What must be done before any command can change the cluster; null if nothing.</summary>
+    public Remedy? Precondition =>
+        Outages.OfControl(Copies, IsTableSilent ? Voters : null) ?? (IsTableLost ? Remedies.MembershipLost() : null);
+}
 
 /// <summary>Finds what is wrong with groups and silos. A cluster without findings is healthy.</summary>
 internal static class Diagnosis
@@ -7,107 +39,119 @@ internal static class Diagnosis
     private const double LowDiskShare = 0.1;
     private const long LowDiskBytes = 10L << 30;
 
-    public static IEnumerable<Finding> OfGroups(IReadOnlyList<GroupView> groups)
+    /// <summary>Reports groups and a membership table that have no majority.</summary>
+    public static IEnumerable<Finding> OfMajorities(Situation situation)
     {
-        var by = groups.ToLookup(group => group.Health, group => group.Id);
-        if (by.Contains(GroupHealth.Unavailable))
+        var (copies, precondition) = (situation.Copies, situation.Precondition);
+        var thrown = precondition is null ? copies.Thrown : [];
+        var lost = situation
+            .Groups.Where(group => group.Health is GroupHealth.Unavailable)
+            .Select(group => group.Id)
+            .Except(thrown.Select(command => command.Group.ToString()))
+            .ToArray();
+        if (lost.Length > 0)
         {
-            yield return new(
-                Verdict.Unavailable,
-                Describe("No majority is running in", by[GroupHealth.Unavailable]),
-                "Start the silos that are down. If their data is lost for good, run 'orleans-raft group recover'."
+            yield return Finding.Unavailable(
+                Describe("No majority is running in", lost)
+                    + (copies.IsCatalogStopped ? " That includes the catalog, so the cluster can repair nothing." : ""),
+                precondition ?? Remedies.MajorityLost() with { Group = lost is [var only] ? only : null }
             );
         }
 
+        if (situation.IsTableSilent)
+        {
+            const string Effect = "so no silo can join, leave or be declared dead.";
+            yield return situation.IsTableLost
+                ? Finding.Unavailable(
+                    situation.Voters is { IsFirstStart: true }
+                        ? $"The membership table has not been created yet, {Effect}"
+                        : $"The membership table has no majority, {Effect}",
+                    precondition!
+                )
+                : Finding.Degraded($"The membership table does not answer, {Effect}", Remedies.Electing());
+        }
+
+        foreach (var command in thrown)
+        {
+            yield return Finding.Unavailable(
+                $"{command.Group} has stopped, because its state machine threw on command {command.Offset} of entry {command.Index}.",
+                Outages.OfThrown(command)
+            );
+        }
+    }
+
+    /// <summary>Reports groups that have a majority, and lack a leader or a copy.</summary>
+    public static IEnumerable<Finding> OfGroups(IReadOnlyList<GroupView> groups)
+    {
         var leaderless = groups
             .Where(group => group is { Leader: null, Health: not GroupHealth.Unavailable })
             .ToArray();
         if (leaderless.Length > 0)
         {
-            yield return new(
-                Verdict.Degraded,
+            yield return Finding.Degraded(
                 Describe("There is no leader in", leaderless.Select(group => group.Id)),
-                "An election takes a few seconds. If this persists, check the network between the silos."
+                Remedies.Electing()
             );
         }
 
-        if (by.Contains(GroupHealth.UnderReplicated))
+        if (groups.Where(group => group.Health is GroupHealth.UnderReplicated).ToArray() is [_, ..] lacking)
         {
-            yield return new(
-                Verdict.Degraded,
-                Describe("A working copy is missing in", by[GroupHealth.UnderReplicated]),
-                "Start the silos that are down, and do not stop another one. 'orleans-raft autopilot plan' shows what the cluster repairs by itself."
+            yield return Finding.Degraded(
+                Describe("A working copy is missing in", lacking.Select(group => group.Id)),
+                Remedies.CopiesLacking()
             );
         }
-
-        static string Describe(string start, IEnumerable<string> ids) =>
-            $"{start} {Words.Count(ids.Count(), "group")}: {Words.List(ids)}.";
     }
 
-    /// <summary>Reports what audits and the silos' checks of their files have found.</summary>
-    public static IEnumerable<Finding> OfDamage(
-        IReadOnlyList<GroupView> groups,
-        IEnumerable<(string Silo, string Damage)> directories
-    )
+    /// <summary>Reports replicas that have stopped, and what audits and the silos' checks of their files have found.</summary>
+    public static IEnumerable<Finding> OfDamage(IReadOnlyList<GroupView> groups, CopyFindings copies)
     {
-        const string Repair =
-            "The autopilot rebuilds it while it is On and a majority is intact. Check the silo's disk.";
         var disputed = groups.Where(group => group.Audit?.Result is RaftAuditResult.Disputed).Select(group => group.Id);
         if (disputed.ToArray() is [var first, ..] all)
         {
-            yield return new(
-                Verdict.Degraded,
-                $"The replicas differ, and no majority agrees, in {Words.Count(all.Length, "group")}: {Words.List(all)}.",
-                $"Nothing is repaired. Run 'orleans-raft group show {first}', and decide by the evidence that "
-                    + "'orleans-raft autopilot events' names which replicas to re-create."
+            yield return Finding.Degraded(
+                Describe("The replicas differ, and no majority agrees, in", all),
+                Remedies.Disputed(first)
             );
         }
 
-        var damaged = groups.SelectMany(group => (group.Audit?.Damaged ?? []).Select(silo => (group.Id, Silo: silo)));
-        foreach (var silo in damaged.GroupBy(one => one.Silo, one => one.Id))
+        var damaged = groups
+            .SelectMany(group => (group.Audit?.Damaged ?? []).Select(silo => (group.Id, Silo: silo)))
+            .ToArray();
+        var faulted = copies.Faulted.Select(one => (Id: one.Group.ToString(), one.Silo)).Except(damaged);
+        foreach (var (kind, replicas) in new[] { ("damaged", damaged), ("faulted", faulted.ToArray()) })
         {
-            yield return new(
-                Verdict.Degraded,
-                $"The silo {silo.Key} has a damaged replica of {Words.List(silo)}.",
-                Repair
-            );
+            foreach (var silo in replicas.GroupBy(one => one.Silo, one => one.Id))
+            {
+                yield return Finding.Degraded(
+                    $"The silo {silo.Key} has a {kind} replica of {Words.List(silo)}.",
+                    Remedies.ReplicaDamaged(silo.First(), silo.Key)
+                );
+            }
         }
 
-        foreach (var (silo, damage) in directories)
+        foreach (var (silo, damage) in copies.Directories)
         {
-            yield return new(Verdict.Degraded, $"The data directory of {silo} is damaged: {damage}.", Repair);
+            yield return Finding.Degraded(
+                $"The data directory of {silo} is damaged: {damage}.",
+                Remedies.DirectoryDamaged(silo)
+            );
         }
     }
 
-    public static IEnumerable<Finding> OfSilo(SiloView silo)
+    public static IEnumerable<Finding> OfSilo(SiloView silo, Situation situation)
     {
         // The cluster does not depend on a silo without replicas and without a vote.
-        var isNeeded = silo.Replicas > 0 || silo.IsVoter;
-        if (isNeeded && silo.State is not SiloState.Live)
+        if ((silo.Replicas > 0 || silo.IsVoter) && OfAbsence(silo, situation) is { } absence)
         {
-            yield return silo.State switch
-            {
-                SiloState.Joining => new(Verdict.Degraded, $"The silo {silo.Name} is starting.", "Wait for it."),
-                SiloState.Stopping => new(Verdict.Degraded, $"The silo {silo.Name} is stopping.", "Start it again."),
-                _ => new(
-                    Verdict.Degraded,
-                    $"The silo {silo.Name} {(silo.State is SiloState.Dead ? "is down" : "does not answer")}.",
-                    $"Start it again. If it is gone for good, run 'orleans-raft silo remove {silo.Name}'."
-                        + (silo.IsVoter ? " Its vote needs a spare: a running silo listed in its own Voters." : "")
-                ),
-            };
-        }
-        else if (isNeeded && silo.Waits.Length > 0)
-        {
-            yield return new(Verdict.Degraded, $"The silo {silo.Name} is not ready: {silo.Waits}", "See its log.");
+            yield return absence;
         }
 
         if (silo.Disk is { FreeBytes: < LowDiskBytes } disk && disk.FreeBytes < disk.TotalBytes * LowDiskShare)
         {
-            yield return new(
-                Verdict.Degraded,
+            yield return Finding.Degraded(
                 $"The volume of {silo.Name} is nearly full: {disk.FreeBytes >> 20} MiB are free.",
-                "Enlarge the volume, or add a silo. Never delete files in the data directory."
+                Remedies.DiskFull(silo.Name)
             );
         }
     }
@@ -119,21 +163,21 @@ internal static class Diagnosis
     public static IEnumerable<Finding> OfUnreported(IEnumerable<SiloView> silos) =>
         silos
             .Where(silo => silo.State is SiloState.Live)
-            .Select(silo => new Finding(
-                Verdict.Degraded,
-                $"The silo {silo.Name} did not report its condition in time, so it may have faults that are not shown.",
-                "If this persists, check its processor load, its disk and its log."
-            ));
+            .Select(silo =>
+                Finding.Degraded(
+                    $"The silo {silo.Name} did not report its condition in time, so it may have faults that are not shown.",
+                    Remedies.SiloSlow(silo.Name)
+                )
+            );
 
     /// <summary>Reports queues of streams that reject producers or drop events, or soon will.</summary>
     public static IEnumerable<Finding> OfFullQueues(string[] queues)
     {
         if (queues.Length > 0)
         {
-            yield return new(
-                Verdict.Degraded,
+            yield return Finding.Degraded(
                 $"Subscribers are so far behind that there is little or no room in {Words.Count(queues.Length, "queue")}: {Words.List(queues)}.",
-                "'orleans-raft stream list' shows the lagging streams. Fix their subscribers, or raise RaftStreamOptions.MaxQueueBytes."
+                Remedies.QueuesFull()
             );
         }
     }
@@ -141,28 +185,53 @@ internal static class Diagnosis
     /// <summary>Reports a silo that keeps replicas without being a holder.</summary>
     public static Finding OfNonHolder(SiloView silo) =>
         silo.IsDraining
-            ? new(
-                Verdict.Degraded,
+            ? Finding.Degraded(
                 $"The silo {silo.Name} is being drained, and still has replicas.",
-                "Do not stop it yet. 'orleans-raft autopilot plan' shows the moves, or what is in their way. If the "
-                    + $"autopilot is not on, run 'orleans-raft silo drain {silo.Name}'."
+                Remedies.Draining(silo.Name)
             )
-            : new(
-                Verdict.Degraded,
+            : Finding.Degraded(
                 $"The silo {silo.Name} has replicas and is not a holder.",
-                $"Run 'orleans-raft silo add {silo.Name}' if it has a persistent volume, or else "
-                    + $"'orleans-raft silo drain {silo.Name}'."
+                Remedies.NotHolder(silo.Name)
             );
 
-    /// <summary>Reports a membership table that does not answer.</summary>
-    public static Finding OfSilentVoters(IReadOnlyList<SiloView> silos)
+    /// <summary>What gives the vote of a silo that is gone a successor, while no spare runs.</summary>
+    public static Remedy AdviseSpare(string voter, IEnumerable<SiloView> silos) =>
+        silos.FirstOrDefault(silo => silo is { State: SiloState.Live, IsHolder: true, IsVoter: false }) is { } holder
+            ? Remedies.VoterNeedsSpare(voter, holder.Name)
+            : Remedies.VoterNeedsNewSilo(voter);
+
+    private static Finding? OfAbsence(SiloView silo, Situation situation)
     {
-        var voters = silos.Where(silo => silo.IsVoter).ToArray();
-        var hasMajority = voters.Length == 0 || voters.Count(silo => silo.State is SiloState.Live) > voters.Length / 2;
-        return new(
-            hasMajority ? Verdict.Degraded : Verdict.Unavailable,
-            "The membership table does not answer, so no silo can join, leave or be declared dead.",
-            "Start the voters that are down. If they all run, wait for them to elect a leader."
-        );
+        var (name, copies) = (silo.Name, situation.Copies);
+
+        // Neither an empty directory nor a removal helps while a majority is missing.
+        var isIrreplaceable =
+            situation.Precondition is not null
+            || situation.Groups.Any(group => group.Health is GroupHealth.Unavailable && group.On(name) is not null);
+        var isEmpty =
+            situation.Voters?.Find(name) is { IsEmpty: true }
+            || (copies.Answering.Contains(name) && !copies.Survivors.Any(one => one.Silo == name));
+        return silo.State switch
+        {
+            SiloState.Live
+            or SiloState.Joining when isEmpty && isIrreplaceable && situation.Voters is not { IsFirstStart: true } =>
+                Finding.Degraded($"The silo {name} runs with an empty data directory.", Remedies.DirectoryLost(name)),
+            SiloState.Live when silo.Waits.Length == 0 => null,
+            SiloState.Live => Finding.Degraded(
+                $"The silo {name} is not ready: {silo.Waits}",
+                Remedies.SiloStarting(name)
+            ),
+            SiloState.Joining => Finding.Degraded($"The silo {name} is starting.", Remedies.SiloStarting(name)),
+            SiloState.Stopping => Finding.Degraded($"The silo {name} is stopping.", Remedies.StartAgain(name)),
+            _ => Finding.Degraded(
+                $"The silo {name} {(silo.State is SiloState.Dead ? "is down" : "does not answer")}.",
+                isIrreplaceable ? Remedies.StartAgain(name)
+                    : silo.IsVoter && situation.LacksSpare ? AdviseSpare(name, situation.Silos)
+                    : Remedies.SiloDown(name)
+            ),
+        };
     }
+
+    private static string Describe(string start, IEnumerable<string> ids) =>
+        $"{start} {Words.Count(ids.Count(), "group")}: {Words.List(ids)}.";
 }

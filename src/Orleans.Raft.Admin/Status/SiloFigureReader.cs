@@ -2,6 +2,7 @@ using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.Streams;
@@ -17,6 +18,12 @@ internal sealed record SiloFigures(string Version, DateTimeOffset Started, long?
 {
     /// <summary>The queues of streams that it leads, and whose lag takes most of their room.</summary>
     public string[] FullQueues { get; init; } = [];
+
+    /// <summary>The troubles with their remedies; null from a silo of an earlier release.</summary>
+    public Finding[]? Findings { get; init; }
+
+    public IEnumerable<Finding> Diagnose(string silo) =>
+        Findings ?? Troubles.Select(text => Finding.Degraded(text, Remedies.Faulted(silo)));
 }
 
 /// <summary>Reads the figures of this silo.</summary>
@@ -39,20 +46,29 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
     /// <summary>Does not walk the data directory, so that a silo whose volume hangs still reports its faults.</summary>
     public SiloFigures Read()
     {
-        var health = host.GetHealth() with { FewCopies = null };
-        string?[] troubles =
+        var health = host.GetHealth() with { FewCopies = null, Closure = null };
+
+        // Faults that have no remedy here survive a restart. The survey of the cluster reports those.
+        Finding?[] troubles =
         [
-            health.IsBroken || health.Rejection is not null ? health.Describe() : null,
+            (health.IsBroken || health.Rejection is not null) && health.OwnRemedy is { } remedy
+                ? Finding.Degraded(health.Describe(), remedy)
+                : null,
             services.GetService<ClusteringNode>()?.Voter is { Trouble: { Length: > 0 } trouble }
-                ? $"The voter {host.Silo} does not vote: {trouble}"
+                ? Finding.Degraded($"The voter {host.Silo} does not vote: {trouble}", Remedies.VoterIdle(host.Silo))
                 : null,
         ];
+        Finding[] findings = [.. troubles.OfType<Finding>()];
         var full =
             from provider in services.GetServices<StreamQueues>()
             from queue in provider.Found
             where queue is { IsNearlyFull: true, IsLedHere: true }
             select queue.Id.ToString();
-        return new SiloFigures(Version, _started, DataBytes, [.. troubles.OfType<string>()]) { FullQueues = [.. full] };
+        return new SiloFigures(Version, _started, DataBytes, [.. findings.Select(one => one.Message)])
+        {
+            FullQueues = [.. full],
+            Findings = findings,
+        };
     }
 
     public SiloLevels ReadLevels()

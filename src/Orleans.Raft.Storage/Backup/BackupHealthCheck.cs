@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -17,7 +18,7 @@ internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
         {
             return Task.FromResult(
                 service is null ? new(failure, "This silo has neither Raft grain storage nor Raft reminders.")
-                : service.Silo.Ledger.WhyClosed is { } reason ? new(failure, reason)
+                : service.Silo.Ledger.Closure is var (reason, remedy) ? new(failure, $"{reason} {remedy}")
                 : service.Condition is { } condition ? ResultOf(condition, failure)
                 : new(failure, "This silo has not joined its cluster yet.")
             );
@@ -32,8 +33,11 @@ internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
         condition.Age is { } age
             ? new(
                 condition.IsOverdue ? failure : HealthStatus.Healthy,
-                condition.Description,
+                Describe(condition),
                 data: new Dictionary<string, object> { ["ageSeconds"] = age.TotalSeconds }
             )
-            : new(failure, condition.Description);
+            : new(failure, Describe(condition));
+
+    private static string Describe(BackupCondition condition) =>
+        condition.IsOverdue ? $"{condition.Description} {Remedies.BackupOverdue()}" : condition.Description;
 }

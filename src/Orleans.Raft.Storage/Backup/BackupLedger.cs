@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
 
@@ -10,7 +11,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// Reads and changes the <see cref="BackupNotes"/> in the catalog, and tells providers whether grains may use them
 /// (docs/safety.md#restoring).
 /// </summary>
-internal sealed class BackupLedger(RaftHost host, IOptions<RaftBackupOptions> options)
+internal sealed class BackupLedger(RaftHost host, IOptions<RaftBackupOptions> options) : IServiceGate
 {
     private const int MaxAttempts = 20;
 
@@ -43,6 +44,10 @@ internal sealed class BackupLedger(RaftHost host, IOptions<RaftBackupOptions> op
                 + $"because {nameof(RaftBackupOptions)}.{nameof(RaftBackupOptions.WaitForRestore)} is set.",
             null => null,
         };
+
+    /// <inheritdoc/>
+    public (string Reason, Remedy Remedy)? Closure =>
+        WhyClosed is { } reason ? (reason, Remedies.Restore(Known.Restore?.Name ?? "BACKUP")) : null;
 
     /// <summary>The silo's ledger; null where a test supplies the groups, and there is no catalog.</summary>
     public static BackupLedger? Of(IServiceProvider services) =>

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Hosting;
@@ -80,6 +81,7 @@ public static class RaftBackupHostingExtensions
         ));
         services.AddTransient<IConfigurationValidator, RaftBackupOptionsValidator>();
         services.AddSingleton<BackupLedger>().AddSingleton<BackupSilo>().AddSingleton<BackupService>();
+        services.AddSingleton<IServiceGate>(static provider => provider.GetRequiredService<BackupLedger>());
         services.AddSingleton<IRaftBackups>(static provider => provider.GetRequiredService<BackupService>());
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider =>
             provider.GetRequiredService<BackupService>()

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Storage.Clustering;
 
@@ -51,7 +52,7 @@ internal sealed class ClusteringHealthCheck(ClusteringNode node) : IHealthCheck
                 ? HealthCheckResult.Healthy($"The clustering voter {node.Name} takes part.")
                 : new HealthCheckResult(
                     context.Registration.FailureStatus,
-                    $"The clustering voter {node.Name} does not vote: {trouble}"
+                    $"The clustering voter {node.Name} does not vote: {trouble.TrimEnd('.')}. {Remedies.VoterIdle(node.Name)}"
                 )
         );
     }

@@ -7,6 +7,12 @@ namespace Orleans.Raft.Storage.Clustering;
 internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote
 {
     /// <inheritdoc/>
+    public VoterSurvey? Survey => node.Voter is Voter { HasLeader: false } voter ? voter.Pilot.Survey : null;
+
+    /// <inheritdoc/>
+    public void Describe(string directory, Func<bool> hasData) => node.Data = new(directory, hasData);
+
+    /// <inheritdoc/>
     public VoteReport Report()
     {
         var report = new VoteReport
@@ -14,6 +20,8 @@ internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote
             Name = node.Name,
             Voters = { node.Table?.Voters.Values.Select(static voter => voter.Name) ?? [] },
             IsWorking = node.Voter is { HasLeader: true, Trouble.Length: 0, Damage: null },
+            Directory = node.Data?.Directory ?? "",
+            HasNoData = node.Data?.HasData() is false,
         };
         (node.Voter as Voter)?.Pilot.Complete(report);
         return report;

@@ -1,12 +1,14 @@
 using System.ComponentModel;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Storage.Engine;
 
 namespace Orleans.Hosting;
 
@@ -86,7 +88,10 @@ public static class RaftClusteringHostingExtensions
                 services.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString(),
                 services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value,
                 services.GetRequiredService<ILogger<RaftMembershipTable>>()
-            ));
+            )
+            {
+                Lifetime = services.GetService<IHostApplicationLifetime>(),
+            });
         });
     }
 
@@ -124,6 +129,10 @@ public static class RaftClusteringHostingExtensions
             NameOfSilo(services),
             isSilo: true,
             services.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString()
+        );
+        MembershipReset.CarryOut(
+            raft.DataDirectory ?? Path.Combine("raft-data", services.GetRequiredService<ILocalSiloDetails>().Name),
+            VoterSettings.FolderOf(Options(services), settings.Name, raft.DataDirectory)
         );
         var voter = VoterSettings.From(
             Options(services),

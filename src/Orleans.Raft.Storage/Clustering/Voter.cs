@@ -663,7 +663,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             HasFixedSilos = true,
             LastResort =
                 "empty the clustering directories of all silos and start them together: the silos then create a "
-                + "new membership table",
+                + "new membership table. If their other data is lost too, see 'orleans-raft status'",
             MaxWaiting = 2048,
             MaxRequestBytes = TransportLimits.MaxFrameBytes / 4,
             MaxFrameBytes = TransportLimits.MaxFrameBytes / 2,

@@ -80,7 +80,8 @@ internal sealed record VoterSettings
     )
     {
         var own = ClusteringNodeSettings.OwnKey(options, process.Name);
-        var root = options.DataDirectory ?? dataDirectory ?? Path.Combine("raft-data", process.Name);
+        var directory = FolderOf(options, process.Name, dataDirectory);
+        var root = options.DataDirectory ?? dataDirectory ?? "";
         if (LocalFiles.IsUrl(root) && !System.IO.Directory.Exists(root))
         {
             throw new OrleansConfigurationException(
@@ -88,7 +89,6 @@ internal sealed record VoterSettings
             );
         }
 
-        var directory = Path.Combine(root, "clustering");
         if (own is null && !System.IO.Directory.Exists(Path.Combine(directory, "log")))
         {
             return null;
@@ -109,6 +109,10 @@ internal sealed record VoterSettings
             ReplacementDelay = replacementDelay,
         };
     }
+
+    /// <summary>Where a silo keeps its copy of the membership table.</summary>
+    public static string FolderOf(RaftClusteringOptions options, string silo, string? dataDirectory) =>
+        Path.Combine(options.DataDirectory ?? dataDirectory ?? Path.Combine("raft-data", silo), "clustering");
 
     /// <summary>The list of voters as of now.</summary>
     public VoterList ReadList() => List?.Invoke() ?? VoterList.Of(Process.Voters, count: null);

@@ -8,8 +8,9 @@ namespace Orleans.Hosting;
 public static class RaftSingleActivationHealthChecksBuilderExtensions
 {
     /// <summary>
-    /// Adds the check <c>raft-single-activation</c>, tagged <c>ready</c>. It is unhealthy while the silo refuses grain
-    /// calls, and says why; otherwise it says how long the silo serves without a further confirmation.
+    /// Adds the check <c>raft-single-activation</c>, tagged <c>ready</c> and <c>traffic</c>. It is unhealthy while the
+    /// silo refuses grain calls, and says why; otherwise it says how long the silo serves without a further
+    /// confirmation.
     /// </summary>
     /// <param name="builder">The health checks of a host whose silo has <c>UseRaftSingleActivation</c>.</param>
     public static IHealthChecksBuilder AddRaftSingleActivation(this IHealthChecksBuilder builder)
@@ -20,7 +21,7 @@ public static class RaftSingleActivationHealthChecksBuilderExtensions
                 "raft-single-activation",
                 static services => new SingleActivationHealthCheck(services.GetRequiredService<SiloLease>()),
                 HealthStatus.Unhealthy,
-                ["raft", "ready"]
+                ["raft", "ready", "traffic"]
             )
         );
     }

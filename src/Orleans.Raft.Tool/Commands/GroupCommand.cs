@@ -18,7 +18,7 @@ internal sealed class GroupCommand : IRemoteCommand
         isOptional: true
     );
     private readonly Argument<string> _lost = GroupArgument(
-        Word("group", "The group to recover. Without it, only the plans are listed.", isOptional: true)
+        Word("group", "The group to recover. Without it and --all, only the plans are listed.", isOptional: true)
     );
     private readonly Argument<string> _silo = Word("silo", "The silo's name.");
     private readonly Option<string> _family = Text("--family", "Only the groups of this provider or state machine.");
@@ -33,6 +33,8 @@ internal sealed class GroupCommand : IRemoteCommand
         "The silo that receives the replica or the leadership.",
         isRequired: true
     );
+    private readonly Option<string> _source = Text("--from", "The silo whose replica is copied. Default: the leader.");
+    private readonly Option<bool> _all = Flag("--all", "Recover every group that has lost its majority.");
     private readonly Option<string> _entry = Text(
         "--entry",
         "The entry's index: the number after the slash in the fault.",
@@ -94,9 +96,15 @@ internal sealed class GroupCommand : IRemoteCommand
                 VerifyAsync
             ),
             commands.Make(
+                "rebuild",
+                "Replaces a replica with a fresh copy.",
+                [_group, _silo, _source, commands.Yes, commands.NoWait],
+                RebuildAsync
+            ),
+            commands.Make(
                 "recover",
                 "Restarts a group whose majority is lost for good. This can lose writes.",
-                [_lost, commands.Yes],
+                [_lost, _all, commands.Yes],
                 RecoverAsync
             ),
             commands.Make(
@@ -229,6 +237,11 @@ internal sealed class GroupCommand : IRemoteCommand
     {
         var all = await session.Client.GetAsync("recovery-plans");
         var plans = all.Items("plans");
+        if (session.Get(_all) && session.Get(_lost) is null && plans.Length > 0)
+        {
+            return await RecoverAllAsync(session, plans);
+        }
+
         if (session.Get(_lost) is not { } group)
         {
             var lines = plans
@@ -255,6 +268,56 @@ internal sealed class GroupCommand : IRemoteCommand
         return session.Show(
             await session.Client.PostAsync($"{Route(group)}/recover", ("confirmation", confirmation)),
             done => session.Line(done.Text("message"))
+        );
+    }
+
+    // Recovers what can be recovered, because one group that can't must not keep the others unavailable.
+    private static async Task<int> RecoverAllAsync(Session session, JsonNode[] plans)
+    {
+        var isPossible = plans.ToLookup(plan => plan["confirmation"] is not null);
+        var failures = isPossible[false].Select(plan => plan.Text("description")).ToList();
+        var recovered = new JsonArray();
+        if (isPossible.Contains(true))
+        {
+            await session.ConfirmAsync([.. isPossible[true].Select(plan => plan.Text("description"))]);
+        }
+
+        foreach (var plan in isPossible[true])
+        {
+            try
+            {
+                var route = $"{Route(plan.Text("group"))}/recover";
+                recovered.Add(await session.Client.PostAsync(route, ("confirmation", plan.Text("confirmation"))));
+            }
+            catch (CommandException exception) when (exception.Status is 409)
+            {
+                failures.Add(exception.Message);
+            }
+        }
+
+        if (failures.Count > 0)
+        {
+            failures.ForEach(session.Note);
+            throw new CommandException(
+                ExitCode.Failed,
+                $"{recovered.Count} of {plans.Length} groups were recovered. Remove the obstacles above, and repeat the command."
+            );
+        }
+
+        return session.Show(new JsonObject { ["recovered"] = recovered }, all =>
+            Array.ForEach(all.Items("recovered"), done => session.Line(done.Text("message")))
+        );
+    }
+
+    private async Task<int> RebuildAsync(Session session)
+    {
+        var (group, silo, source) = (session.Get(_group)!, session.Get(_silo), session.Get(_source));
+        await session.ConfirmAsync(
+            $"The replica of {group} on {silo} will be deleted, and copied again from {source ?? "the leader"}. The group "
+                + "has one copy fewer meanwhile."
+        );
+        return await session.RunJobAsync(
+            session.Client.PostAsync($"{Route(group)}/rebuild", ("silo", silo), ("from", source))
         );
     }
 

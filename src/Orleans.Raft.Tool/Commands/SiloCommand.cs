@@ -84,17 +84,33 @@ internal sealed class SiloCommand : IRemoteCommand
 
     private async Task<int> RemoveAsync(Session session)
     {
-        var (silo, successor) = (await session.Client.GetAsync(Route(session)), session.Get(_successor));
-        await session.ConfirmAsync(
-            silo.Text("drainEffect") + (silo.Is("isVoter") ? $" Its vote will pass to {successor ?? "a spare"}." : "")
-        );
+        var address = ("address", session.Get(_address));
+        var (effect, successor) = await PreviewRemovalAsync(session, address);
+        await session.ConfirmAsync(effect);
         return await session.RunJobAsync(
-            session.Client.PostAsync(
-                $"{Route(session)}/remove",
-                ("successor", successor),
-                ("address", session.Get(_address))
-            )
+            session.Client.PostAsync($"{Route(session)}/remove", ("successor", successor), address)
         );
+    }
+
+    // The silo checks the removal before the operator is asked. One of release 0.2.0 does not have that route.
+    private async Task<(string Effect, string? Successor)> PreviewRemovalAsync(
+        Session session,
+        (string, string?) address
+    )
+    {
+        var successor = session.Get(_successor);
+        try
+        {
+            var plan = await session.Client.GetAsync($"{Route(session)}/removal", ("successor", successor), address);
+            return (plan.Text("effect"), plan["successor"]?.ToString());
+        }
+        catch (CommandException exception)
+            when (exception.Status is 404 && !exception.Message.Contains("no silo", StringComparison.Ordinal))
+        {
+            var silo = await session.Client.GetAsync(Route(session));
+            var vote = silo.Is("isVoter") ? $" Its vote will pass to {successor ?? "a spare"}." : "";
+            return (silo.Text("drainEffect") + vote, successor);
+        }
     }
 
     private async Task<int> CheckAsync(Session session, string name)

@@ -108,10 +108,14 @@ internal sealed class StatusCommand : IRemoteCommand
         }
 
         SiloCommand.PrintTable(session, silos);
-        foreach (var problem in status.Items("problems"))
+        var problems = status.Items("problems");
+        foreach (var (place, problem) in problems.Index())
         {
             session.Line(Coloured.State(problem.Text("severity")), $": {problem.Text("message")}");
-            session.Line($"  {problem.Text("remedy")}");
+            if (problems.ElementAtOrDefault(place + 1)?.Text("remedy") != problem.Text("remedy"))
+            {
+                session.Line($"  {problem.Text("remedy")}");
+            }
         }
     }
 }

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Tool;
 internal sealed class VoterCommand : IRemoteCommand
 {
     public const string AddressHelp =
-        "The successor's HOST:PORT for clustering, unless the other voters' Voters list it.";
+        "The HOST:PORT for clustering of a voter that succeeds itself at another address. A spare needs none.";
 
     private readonly Argument<string> _voter = Word("voter", "The voter to replace.");
     private readonly Argument<string> _successor = Word(

@@ -71,7 +71,7 @@ internal sealed partial class RaftSilo
         Control = new ControlGroup(groups, finder, progress, settings.Errors);
         Record = new SiloRecord(settings.Silo, store);
         Roster = new SiloRoster(settings, Record, Catalog, members, Peers);
-        Survey = new CopySurvey(settings, Catalog, Roster, members, Peers);
+        Survey = new CopySurvey(settings, Catalog, groups, Roster, members, Peers);
         Autopilot = new Autopilot(settings, Control, Survey, progress);
         Requests = new ClusterRequests(settings, finder, Control, Roster, members, Peers);
         Join = new ClusterJoin(settings, store, Record, members, Peers, progress);

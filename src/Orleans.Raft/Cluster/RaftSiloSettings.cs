@@ -102,9 +102,12 @@ internal sealed record RaftSiloSettings
     /// </summary>
     public bool AnyLeadsFirst { get; init; }
 
+    /// <summary>The data directory as a command on this machine finds it, from any working directory.</summary>
+    public string FullDirectory => DataDirectory.Length == 0 ? "" : Path.GetFullPath(DataDirectory);
+
     /// <summary>The advice for operators when a majority of the control group's directories is lost for good.</summary>
     public string LastResort { get; init; } =
-        "recover from the surviving silos with orleans-raft recover --from-survivor";
+        "stop all silos and run 'orleans-raft recover --from-survivor DIRECTORY' with the directories that are left";
 
     /// <summary>Ticks without work after which a group sleeps; 0 for never.</summary>
     public int SleepAfterTicks { get; init; }

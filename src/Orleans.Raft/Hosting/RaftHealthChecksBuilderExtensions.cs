@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans.Raft.Hosting;
 
@@ -8,12 +9,16 @@ namespace Orleans.Hosting;
 public static class RaftHealthChecksBuilderExtensions
 {
     /// <summary>
-    /// Adds two checks. <c>raft</c>, tagged <c>live</c>, fails when a restart may help: the log store has failed, the
+    /// Adds three checks. <c>raft</c>, tagged <c>live</c>, fails when a restart may help: the log store has failed, the
     /// disk hangs, or a replica of this silo has faulted. It is degraded when a replica would fault again, while any
     /// group of the cluster lacks a working copy or a majority, while groups have fewer copies than configured although
     /// there are silos enough, and while replicas are on silos that are no holders.
     /// <c>raft-ready</c>, tagged <c>ready</c>, fails besides before the cluster has begun and until every replica
-    /// of this silo is a caught-up voter of a group with a leader: take the next silo down only then.
+    /// of this silo is a caught-up voter of a group with a leader: take the next silo down only then. It also fails
+    /// while the cluster waits for the restore of a backup.
+    /// <c>raft-traffic</c>, tagged <c>traffic</c>, is for load balancers and Kubernetes' readiness probe. It fails until
+    /// the silo has caught up after its start, during a restore, and for the silo's own faults. It ignores groups that
+    /// have lost their majority, so that the other groups remain reachable.
     /// </summary>
     /// <example>
     /// <code>
@@ -26,9 +31,11 @@ public static class RaftHealthChecksBuilderExtensions
     public static IHealthChecksBuilder AddRaft(this IHealthChecksBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.TryAddSingleton<TrafficHealthCheck>();
         return builder
             .Add(Check("raft", "live", asksReadiness: false))
-            .Add(Check("raft-ready", "ready", asksReadiness: true));
+            .Add(Check("raft-ready", "ready", asksReadiness: true))
+            .AddCheck<TrafficHealthCheck>("raft-traffic", HealthStatus.Unhealthy, ["traffic"]);
     }
 
     /// <summary>

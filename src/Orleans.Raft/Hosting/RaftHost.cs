@@ -97,6 +97,15 @@ internal sealed partial class RaftHost : ILifecycleParticipant<ISiloLifecycle>, 
     /// <summary>How long a request to a family's groups may take.</summary>
     public TimeSpan TimeoutOf(string family) => _settings.TimeoutOf(family);
 
+    /// <summary>Whether this silo is a voter of the membership table, and does not vote.</summary>
+    public bool LacksVote =>
+        _settings.Vote?.Report() is { IsWorking: false } vote
+        && vote.Voters.Contains(vote.Name, StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>The initial silos that are not in membership.</summary>
+    public IEnumerable<string> AbsentFounders =>
+        _settings.InitialSilos.Where(silo => silo != Silo && _silos.IsGone(silo));
+
     /// <summary>The silo's time.</summary>
     public TimeProvider Time => _settings.Time;
 
@@ -115,6 +124,8 @@ internal sealed partial class RaftHost : ILifecycleParticipant<ISiloLifecycle>, 
             Waits = _lookup.Progress.Waiting,
             StoreFailure = _renewalFailure ?? health.StoreFailure,
             Rejection = _rejections.Current,
+            Closure = IsOpen ? _services.GetService<IServiceGate>()?.Closure : null,
+            Voters = _settings.Vote?.Survey,
         };
     }
 
@@ -233,6 +244,8 @@ internal sealed partial class RaftHost : ILifecycleParticipant<ISiloLifecycle>, 
         if (former is null)
         {
             RaftFigures.Show(_settings.Metrics, () => Opened);
+            RaftFigures.ShowOutages(_settings.Metrics, () => Opened, _settings.Vote);
+            _settings.Vote?.Describe(_settings.FullDirectory, () => Opened.Record.Genesis is not null);
         }
     }
 

@@ -29,16 +29,20 @@ public sealed class JudgementTests
         var status = new RaftGroupStatus("g", 0, roles[0] == 'l' ? "s0" : null, 1, 0, 0, [.. replicas]);
         var group = GroupView.Of(status, [roles.IndexOf('x', StringComparison.Ordinal)], lacksMajority);
         Assert.Equal(health, $"{group.Health}");
-        Assert.Equal(health is "Healthy" or "Moving", !Diagnosis.OfGroups([group]).Any());
+        Assert.Equal(
+            health is "Healthy" or "Moving",
+            !Diagnosis.OfGroups([group]).Concat(Diagnosis.OfMajorities(new([group], [], CopyFindings.None))).Any()
+        );
     }
 
     [Fact]
     public void A_dead_silo_is_a_problem_only_while_it_has_replicas_or_a_vote()
     {
         var dead = new SiloView("s1", SiloState.Dead, null, 0, 0, "");
-        Assert.Empty(Diagnosis.OfSilo(dead));
-        Assert.Single(Diagnosis.OfSilo(dead with { Replicas = 1 }));
-        Assert.Single(Diagnosis.OfSilo(dead with { IsVoter = true }));
+        var situation = new Situation([], [], CopyFindings.None);
+        Assert.Empty(Diagnosis.OfSilo(dead, situation));
+        Assert.Single(Diagnosis.OfSilo(dead with { Replicas = 1 }, situation));
+        Assert.Single(Diagnosis.OfSilo(dead with { IsVoter = true }, situation));
     }
 
     [Fact]

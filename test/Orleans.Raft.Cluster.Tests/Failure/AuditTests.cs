@@ -59,7 +59,9 @@ public sealed class AuditTests
         Assert.Equal(HealthStatus.Degraded, health.Status);
         Assert.Contains($"no majority agrees: {Group}", health.Description);
         Assert.Equal(RaftPlanStepKind.Dispute, Assert.Single((await management.GetEventsAsync()).Skip(3)).Kind);
-        var finding = Assert.Single(Diagnosis.OfDamage([GroupView.Of(disputed, [], lacksMajority: false)], []));
+        var finding = Assert.Single(
+            Diagnosis.OfDamage([GroupView.Of(disputed, [], lacksMajority: false)], CopyFindings.None)
+        );
         Assert.Equal((Verdict.Degraded, true), (finding.Severity, disputed.IsWhole));
     }
 

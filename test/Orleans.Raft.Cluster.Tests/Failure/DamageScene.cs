@@ -16,7 +16,7 @@ internal sealed class DamageScene : IAsyncDisposable
     private readonly ConcurrentDictionary<string, string> _acknowledged = new();
     private readonly int _count;
 
-    public DamageScene(int count = 3, TimeSpan? interval = null)
+    public DamageScene(int count = 3, TimeSpan? interval = null, Action<ISiloBuilder, int>? more = null)
     {
         _count = count;
         Silos = new SiloSet(
@@ -24,6 +24,7 @@ internal sealed class DamageScene : IAsyncDisposable
             (orleans, silo) =>
             {
                 orleans.Services.AddHealthChecks().AddRaft();
+                more?.Invoke(orleans, silo);
                 orleans
                     .AddRaft(options =>
                     {

@@ -45,6 +45,34 @@ public sealed class HealthTests
     }
 
     [Fact]
+    public async Task No_check_during_the_first_start_reports_a_missing_majority()
+    {
+        await using var silos = new SiloSet(3, (orleans, _) =>
+            orleans
+                .AddRaft(SiloSet.InMemory(3))
+                .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = 16)
+                .ConfigureServices(services => services.AddHealthChecks().AddRaft())
+        );
+        await silos.StartAsync(0, 1, 2);
+        var whole = silos.BecomeWholeAsync();
+        await Until.AsyncTrue(
+            async () =>
+            {
+                var checks = silos.Running.Select(silo => silos[silo].GetRequiredService<HealthCheckService>());
+                var reports = await Task.WhenAll(
+                    checks.Select(check => check.CheckHealthAsync(one => one.Name == "raft"))
+                );
+                Assert.All(reports, report =>
+                    Assert.DoesNotContain("no majority", report.Entries["raft"].Description, StringComparison.Ordinal)
+                );
+                return whole.IsCompleted;
+            },
+            static isWhole => isWhole
+        );
+        await whole;
+    }
+
+    [Fact]
     public async Task A_cluster_that_keeps_one_copy_though_it_has_three_silos_says_so_until_they_are_taken_in()
     {
         await using var silos = new SiloSet(3, (orleans, _) =>
@@ -60,9 +88,9 @@ public sealed class HealthTests
         // Alone it has as many copies as it can have.
         await CheckAsync(HealthStatus.Healthy, null);
         await silos.StartAsync(1, 2);
-        await CheckAsync(HealthStatus.Degraded, "call IRaftManagementGrain.AddSiloAsync for s2, s3");
+        await CheckAsync(HealthStatus.Degraded, "not holders: s2, s3");
         await silos.Management(0).AddSiloAsync("s2");
-        await CheckAsync(HealthStatus.Degraded, "call IRaftManagementGrain.AddSiloAsync for s3");
+        await CheckAsync(HealthStatus.Degraded, "not holders: s3");
         await silos.Management(0).AddSiloAsync("s3");
         await CheckAsync(HealthStatus.Healthy, null);
 
@@ -78,7 +106,7 @@ public sealed class HealthTests
                 found =>
                     found.Status == status
                     && found.Ready == HealthStatus.Healthy
-                    && (advice is null || found.Description!.EndsWith($"{advice}.", StringComparison.Ordinal))
+                    && (advice is null || found.Description!.Contains($"{advice}.", StringComparison.Ordinal))
             );
         }
     }

@@ -44,7 +44,7 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("inspect check", "check needs the data directory of one silo")]
     [InlineData("inspect status raft-data s1", "status doesn't take 's1'")]
     [InlineData("inspect dump raft-data/s1 orders", "'orders' is not a group")]
-    [InlineData("recover", "--from-survivor and --service and --silo must be given.")]
+    [InlineData("recover", "--from-survivor must be given.")]
     [InlineData("recover --silo s1 --service x", "orleans-raft recover: --from-survivor must be given.")]
     [InlineData("recover --silo --service x", "--silo has no value.")]
     [InlineData("recover --silo s1 --silo s2", "--silo is given twice.")]

@@ -67,6 +67,16 @@ public sealed class CopyFindingsTests
         Assert.True(Judge().IsWell);
     }
 
+    [Fact]
+    public void A_group_that_the_catalog_lacks_is_judged_and_one_whose_silos_were_not_asked_yet_has_lost_no_majority()
+    {
+        var unlisted = _scene.Catalog.PlacementOf(Orders)! with { Group = new("carts", 0) };
+        Assert.Contains(unlisted.Group, CopyFindings.Of(_scene.Catalog, Silent, unlisted: [unlisted]).WithoutMajority);
+        Assert.Empty(CopyFindings.Of(_scene.Catalog, Silent, isEarly: static _ => true).WithoutMajority);
+
+        static PeerAnswer Silent(string silo) => new() { Failure = "it has not answered yet" };
+    }
+
     // The first replicas of each group vote. The report of db-0 on orders/0 may be changed.
     private CopyFindings Judge(string dead = "", Action<ReplicaReport>? change = null) =>
         CopyFindings.Of(_scene.Catalog, silo =>

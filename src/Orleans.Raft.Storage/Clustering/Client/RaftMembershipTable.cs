@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Raft.Core;
@@ -28,6 +29,9 @@ internal sealed partial class RaftMembershipTable(
     private volatile bool _isAlone;
     private volatile bool _hasLooked;
     private volatile bool _isActive;
+
+    /// <summary>Tells a stop of the host from a timeout of its start.</summary>
+    public IHostApplicationLifetime? Lifetime { get; init; }
 
     /// <summary>
     /// Waits until the group exists and answers, without a time limit: the first start of a cluster waits for all
@@ -68,10 +72,12 @@ internal sealed partial class RaftMembershipTable(
             }
             catch (TableUnavailableException) when (cancellationToken.IsCancellationRequested)
             {
-                throw new OperationCanceledException(
+                var ended = new OperationCanceledException(
                     $"The start was ended while it waited for the clustering group. {node.DescribeWaiting()}",
                     cancellationToken
                 );
+                InterruptedStart.Expect(ended, Lifetime);
+                throw ended;
             }
             catch (TableUnavailableException)
             {

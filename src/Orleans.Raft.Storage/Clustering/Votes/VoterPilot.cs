@@ -36,6 +36,10 @@ internal sealed partial class VoterPilot(
     private (GroupPlacement Placement, TimeSpan Since)? _placed;
     private SiloTimers _timers = new();
     private volatile Round? _last;
+    private volatile VoterSurvey? _survey;
+
+    /// <summary>What the last round has found of the other candidates; null if this one knew a leader.</summary>
+    public VoterSurvey? Survey => _survey;
 
     /// <summary>Plans until the voter stops.</summary>
     public Task RunAsync(CancellationToken stopping) =>
@@ -109,6 +113,9 @@ internal sealed partial class VoterPilot(
     {
         // A silo that stops must not be given a vote.
         silo.IsInService = !node.IsStopping;
+        _survey = node.Voter is { HasLeader: true }
+            ? null
+            : await SurveyAsync().WaitAsync(stopping).ConfigureAwait(false);
         if (!silo.Control.IsLeader || !silo.Progress.IsSettled || silo.Catalog.Current is not { } catalog)
         {
             (_timers, _placed, _last) = (new(), null, null);
@@ -131,11 +138,31 @@ internal sealed partial class VoterPilot(
         }
     }
 
-    private async Task<Observations> AskAllAsync(Catalog catalog)
+    private async Task<VoterSurvey> SurveyAsync()
     {
-        var connected = catalog
-            .Silos.Select(static one => one.Silo)
-            .Where(name => name == own.Silo || node.Links.LinkTo(name)?.Peer is not null);
+        var (catalog, list) = (silo.Catalog.Current, settings.ReadList());
+        var names = list.Keys.Union(catalog?.Silos.Select(static one => one.Silo) ?? []).ToArray();
+        var found = await AskAsync(names).ConfigureAwait(false);
+        var candidates =
+            from name in names
+            let report = found.GetValueOrDefault(name)?.Report
+            let vote = report?.Facts?.Vote
+            let isVoter = catalog?.PlacementOf(CatalogGroups.MetaId)!.StayingOn(name) is not null || catalog is null
+            let listed = list.Candidates.Keys.FirstOrDefault(one =>
+                one.Equals(name, StringComparison.OrdinalIgnoreCase)
+            )
+            select new SurveyedCandidate(vote?.Name ?? listed ?? name, isVoter, IsRunning: report is not null)
+            {
+                HasTable = report?.Replicas.Any(static replica => replica.Fault.Length == 0) is true,
+                IsEmpty = vote is { HasNoData: true },
+                Directory = vote?.Directory ?? "",
+            };
+        return new(IsFirstStart: catalog is null, [.. candidates]);
+    }
+
+    private async Task<Dictionary<string, PeerAnswer?>> AskAsync(IEnumerable<string> names)
+    {
+        var connected = names.Where(name => name == own.Silo || node.Links.LinkTo(name)?.Peer is not null);
         var answers = await Task.WhenAll(
                 connected.Select(async name =>
                     KeyValuePair.Create(
@@ -147,7 +174,12 @@ internal sealed partial class VoterPilot(
                 )
             )
             .ConfigureAwait(false);
-        var found = answers.ToDictionary(StringComparer.Ordinal);
+        return answers.ToDictionary(StringComparer.Ordinal);
+    }
+
+    private async Task<Observations> AskAllAsync(Catalog catalog)
+    {
+        var found = await AskAsync(catalog.Silos.Select(static one => one.Silo)).ConfigureAwait(false);
         return new(
             catalog.Silos.ToDictionary(
                 static one => one.Silo,

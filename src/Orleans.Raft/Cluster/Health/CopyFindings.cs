@@ -26,6 +26,30 @@ internal sealed record CopyFindings(
     /// <summary>For each silo whose data directory is damaged, what is wrong with it.</summary>
     public ImmutableArray<(string Silo, string Damage)> Directories { get; init; } = [];
 
+    /// <summary>The silos that have replicas by the catalog, and have answered.</summary>
+    public ImmutableArray<string> Answering { get; init; } = [];
+
+    /// <summary>Those of them that do have replicas, each with its data directory.</summary>
+    public ImmutableArray<(string Silo, string Directory)> Survivors { get; init; } = [];
+
+    /// <summary>The replicas of the control group; empty if this silo knows no catalog.</summary>
+    public ImmutableArray<(string Silo, bool IsRunning)> CatalogCopies { get; init; } = [];
+
+    /// <summary>Whether the control group is among <see cref="WithoutMajority"/>.</summary>
+    public bool IsCatalogStopped => WithoutMajority.Contains(CatalogGroups.MetaId);
+
+    /// <summary>Whether some group has no replica on any silo that has answered.</summary>
+    public bool HasVanishedGroups { get; init; }
+
+    /// <summary>The commands that have stopped groups of <see cref="WithoutMajority"/>.</summary>
+    public ImmutableArray<SkippedCommand> Thrown { get; init; } = [];
+
+    /// <summary>Replicas that have stopped or are damaged, on silos that are otherwise well and in groups that have a majority.</summary>
+    public ImmutableArray<(RaftGroupId Group, string Silo)> Faulted { get; init; } = [];
+
+    /// <summary>The silos that are to give all their replicas away.</summary>
+    public ImmutableArray<string> Draining { get; init; } = [];
+
     /// <summary>True when there is nothing to report.</summary>
     public bool IsWell =>
         UnderReplicated.IsEmpty
@@ -38,65 +62,71 @@ internal sealed record CopyFindings(
     /// <param name="catalog">Says where replicas should be.</param>
     /// <param name="answerOf">A silo's answer to a request for reports.</param>
     /// <param name="asked">The catalog when the silos were asked, if that was an earlier one.</param>
-    public static CopyFindings Of(Catalog catalog, Func<string, PeerAnswer> answerOf, Catalog? asked = null)
+    /// <param name="unlisted">Groups that the silo knows although its catalog lacks them.</param>
+    /// <param name="isEarly">Whether it is too early to conclude from missing reports that a group has no majority.</param>
+    public static CopyFindings Of(
+        Catalog catalog,
+        Func<string, PeerAnswer> answerOf,
+        Catalog? asked = null,
+        IEnumerable<GroupPlacement>? unlisted = null,
+        Func<GroupPlacement, bool>? isEarly = null
+    )
     {
-        var placements = CatalogGroups.Placements(catalog).ToArray();
-        var answers = CatalogGroups
-            .Occupied(catalog)
+        GroupPlacement[] placements = [.. CatalogGroups.Placements(catalog), .. unlisted ?? []];
+        var answers = placements
+            .SelectMany(static placement => placement.Replicas.Select(static replica => replica.Silo))
+            .Distinct(StringComparer.Ordinal)
             .ToDictionary(static silo => silo, answerOf, StringComparer.Ordinal);
-        var reports = answers
-            .SelectMany(static answer =>
-                (answer.Value.Report?.Replicas ?? []).Select(report => (Silo: answer.Key, Report: report))
+
+        // The new group of a split needs a moment to start, and has no slots until then.
+        var groups = Join(placements, answers)
+            .Where(group =>
+                !(asked ?? catalog).IsUnfinished(group.Id)
+                || group.HasFault
+                || group.Copies.Any(copy => answers[copy.Silo].Report is null)
             )
-            .ToLookup(
-                static found => (found.Silo, found.Report.Group, found.Report.Replica),
-                static found => found.Report
-            );
-        var (lacking, stopped) = (new List<RaftGroupId>(), new List<RaftGroupId>());
+            .ToArray();
+
+        // A leaving replica counts until its successor has taken over, so a move is no lack.
+        var lacking = Array.FindAll(groups, static group =>
+            group.Copies.Count(static copy => Works(copy.Report)) < group.Placement.Staying().Count()
+        );
+        var stopped = Array.FindAll(groups, group =>
+            !HasMajority([.. group.Reports]) && (group.HasFault || isEarly?.Invoke(group.Placement) is not true)
+        );
         var silos = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
-        foreach (var placement in placements)
+        foreach (var group in lacking.Union(stopped))
         {
-            var name = placement.Group.ToString();
-            var copies = placement
-                .Replicas.Select(replica =>
-                    (Replica: replica, Report: reports[(replica.Silo, name, replica.Replica.Value)].FirstOrDefault())
-                )
-                .ToArray();
-
-            // The new group of a split needs a moment to start, and has no slots until then.
-            if (
-                (asked ?? catalog).IsUnfinished(placement.Group)
-                && copies.All(copy =>
-                    answers[copy.Replica.Silo].Report is not null && copy.Report is not { Fault.Length: > 0 }
-                )
-            )
+            foreach (var (silo, report) in group.Copies.Where(static copy => !Works(copy.Report)))
             {
-                continue;
-            }
-
-            // A leaving replica counts until its successor has taken over, so a move is no lack.
-            var isLacking = copies.Count(static copy => Works(copy.Report)) < placement.Staying().Count();
-            var isStopped = !HasMajority([.. copies.Select(static copy => copy.Report).OfType<ReplicaReport>()]);
-            if (isLacking)
-            {
-                lacking.Add(placement.Group);
-            }
-
-            if (isStopped)
-            {
-                stopped.Add(placement.Group);
-            }
-
-            foreach (var (replica, report) in copies.Where(copy => (isLacking || isStopped) && !Works(copy.Report)))
-            {
-                silos.TryAdd(replica.Silo, Explain(name, answers[replica.Silo], report));
+                silos.TryAdd(silo, Explain(group.Id.ToString(), answers[silo], report));
             }
         }
 
-        return new([.. lacking], [.. stopped], silos.ToImmutable(), FindNonHolders(catalog, placements))
+        var answering = answers
+            .Where(static one => one.Value.Report is not null)
+            .OrderBy(static one => one.Key, StringComparer.Ordinal);
+        return new(IdsOf(lacking), IdsOf(stopped), silos.ToImmutable(), FindNonHolders(catalog, placements))
         {
             Disputed = FindDisputed(catalog),
             Directories = FindDamagedDirectories(answers),
+            Answering = [.. answering.Select(static one => one.Key)],
+            Survivors =
+            [
+                .. answering
+                    .Where(static one => one.Value.Report.Replicas.Count > 0)
+                    .Select(static one => (one.Key, one.Value.Report.Facts?.Directory ?? "")),
+            ],
+            CatalogCopies =
+            [
+                .. groups
+                    .Single(static group => group.Id == CatalogGroups.MetaId)
+                    .Copies.Select(static copy => (copy.Silo, copy.Report is { Fault.Length: 0 })),
+            ],
+            HasVanishedGroups = stopped.Any(static group => !group.Reports.Any()),
+            Thrown = [.. stopped.SelectMany(FindThrown)],
+            Faulted = FindFaulted(lacking.Except(stopped), answers),
+            Draining = [.. catalog.Silos.Where(Holders.IsDrained).Select(static silo => silo.Silo)],
         };
     }
 
@@ -141,10 +171,7 @@ internal sealed record CopyFindings(
 
         if (!NonHolders.IsEmpty)
         {
-            yield return $"replicas are on {string.Join(", ", NonHolders)}, which are not holders: call AddSiloAsync "
-                + "for each that has a lasting volume, and RemoveSiloAsync for the others before they stop. The "
-                + "commands for that are 'orleans-raft silo add' and 'orleans-raft silo drain'. While "
-                + "Autopilot is On, a silo whose HoldsReplicas is false is drained without a call";
+            yield return $"replicas are on {string.Join(", ", NonHolders)}, which are not holders";
         }
     }
 
@@ -156,6 +183,50 @@ internal sealed record CopyFindings(
     /// <summary>Whether a report is that of a working copy.</summary>
     public static bool Works(ReplicaReport? report) =>
         report is { Fault.Length: 0, HeldUp.Length: 0 } && report.Voters.Contains(report.Replica);
+
+    private static IEnumerable<ReportedGroup> Join(GroupPlacement[] placements, Dictionary<string, PeerAnswer> answers)
+    {
+        var reports = answers
+            .SelectMany(static answer =>
+                (answer.Value.Report?.Replicas ?? []).Select(report => (Silo: answer.Key, Report: report))
+            )
+            .ToLookup(
+                static found => (found.Silo, found.Report.Group, found.Report.Replica),
+                static found => found.Report
+            );
+        return from placement in placements
+            let name = placement.Group.ToString()
+            select new ReportedGroup(
+                placement,
+                [
+                    .. placement.Replicas.Select(one =>
+                        (one.Silo, reports[(one.Silo, name, one.Replica.Value)].FirstOrDefault())
+                    ),
+                ]
+            );
+    }
+
+    private static ImmutableArray<RaftGroupId> IdsOf(ReportedGroup[] groups) =>
+        [.. groups.Select(static group => group.Id)];
+
+    // A command that some replica has applied can't be skipped. The replicas that threw on it are damaged.
+    private static IEnumerable<SkippedCommand> FindThrown(ReportedGroup group) =>
+        group
+            .Reports.Where(report => report.StoppedEntry > group.Reports.Max(static other => other.Applied))
+            .Take(1)
+            .Select(report => new SkippedCommand(group.Id, report.StoppedEntry, report.StoppedOffset));
+
+    private static ImmutableArray<(RaftGroupId, string)> FindFaulted(
+        IEnumerable<ReportedGroup> groups,
+        Dictionary<string, PeerAnswer> answers
+    ) =>
+        [
+            .. from reported in groups
+            from copy in reported.Copies
+            where copy.Report is { Fault.Length: > 0 } or { Damage.Length: > 0 }
+            where answers[copy.Silo].Report is { Waits.Length: 0, Facts: null or { Failure.Length: 0 } }
+            select (reported.Id, copy.Silo),
+        ];
 
     private static ImmutableArray<RaftGroupId> FindDisputed(Catalog catalog) =>
         [
@@ -200,5 +271,14 @@ internal sealed record CopyFindings(
                 )
                 .Select(static silo => silo.Silo),
         ];
+    }
+
+    private sealed record ReportedGroup(GroupPlacement Placement, (string Silo, ReplicaReport? Report)[] Copies)
+    {
+        public RaftGroupId Id => Placement.Group;
+
+        public IEnumerable<ReplicaReport> Reports => Copies.Select(static copy => copy.Report).OfType<ReplicaReport>();
+
+        public bool HasFault => Reports.Any(static report => report.Fault.Length > 0);
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
@@ -14,12 +15,14 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="catalog">Says where replicas should be.</param>
+/// <param name="groups">The groups that this silo knows.</param>
 /// <param name="roster">Knows which silos have replicas.</param>
 /// <param name="members">Knows which silos are gone.</param>
 /// <param name="peers">Asks the others.</param>
 internal sealed class CopySurvey(
     RaftSiloSettings settings,
     CatalogView catalog,
+    GroupRegistry groups,
     SiloRoster roster,
     IClusterMembers members,
     PeerClient peers
@@ -33,6 +36,9 @@ internal sealed class CopySurvey(
     // Checks that follow each other within this time share a round.
     private static readonly TimeSpan LeastPause = TimeSpan.FromMilliseconds(100);
 
+    // How long a new group may lack replicas on silos that answer. They read the catalog once per second.
+    private static readonly TimeSpan CreationTime = TimeSpan.FromSeconds(4);
+
     private readonly ConcurrentDictionary<string, PeerAnswer> _answers = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
     private readonly SiloTimers _timers = new();
@@ -42,6 +48,10 @@ internal sealed class CopySurvey(
 
     // The catalog at the beginning of the last round that has ended.
     private volatile Catalog? _asked;
+
+    // When each group was first asked about, and the groups that were no longer new in the last round that has ended.
+    private Dictionary<RaftGroupId, TimeSpan> _firstAsked = [];
+    private volatile HashSet<RaftGroupId> _established = [];
 
     /// <summary>Surveys until the silo stops.</summary>
     public Task RunAsync(CancellationToken stopping) =>
@@ -63,7 +73,14 @@ internal sealed class CopySurvey(
         await JoinRoundAsync()
             .WaitAsync(CheckWait, settings.Time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return Compare();
+        return Judge();
+    }
+
+    /// <summary>The findings after a whole round, which a silo that does not answer delays by two seconds.</summary>
+    public async Task<CopyFindings> JudgeAfterRoundAsync(CancellationToken cancellationToken)
+    {
+        await JoinRoundAsync().WaitAsync(cancellationToken);
+        return Judge();
     }
 
     /// <summary>
@@ -78,8 +95,38 @@ internal sealed class CopySurvey(
 
     private CopyFindings Compare() =>
         catalog.Current is { } known
-            ? CopyFindings.Of(roster.WithClaims(known, _answers), AnswerOf, _asked)
+            ? CopyFindings.Of(roster.WithClaims(known, _answers), AnswerOf, _asked, FindUnlisted(known), IsEarly)
             : CopyFindings.None;
+
+    // A replica of the control group that has no leader after a restart may not have applied the entries that created
+    // the silo's other replicas.
+    private IEnumerable<GroupPlacement> FindUnlisted(Catalog known) =>
+        groups
+            .All.Select(static group => group.Descriptor)
+            .Where(group => known.PlacementOf(group.Id) is null)
+            .OrderBy(static group => group.Id, RaftGroupId.Order)
+            .Select(static group => new GroupPlacement(
+                group.Id,
+                0,
+                [
+                    .. group.Members.Select(static one => new PlacedReplica(
+                        one.Replica,
+                        one.Silo,
+                        default,
+                        one.IsLeaving
+                    )),
+                ],
+                []
+            ));
+
+    // A silo that has not been asked yet may well run its replica. And silos that answer need a moment to create the
+    // replicas of a new group.
+    private bool IsEarly(GroupPlacement placement) =>
+        placement.Replicas.Any(one => !_answers.ContainsKey(one.Silo) && !members.IsGone(one.Silo))
+        || (
+            !_established.Contains(placement.Group)
+            && placement.Replicas.All(one => AnswerOf(one.Silo).Report is not null)
+        );
 
     private PeerAnswer AnswerOf(string silo) =>
         silo != settings.Silo && members.IsGone(silo)
@@ -104,7 +151,11 @@ internal sealed class CopySurvey(
     {
         var (began, occupied) = (settings.Clock.Now, roster.Occupied(known));
         var watched = occupied.Union(Holders.Of(known)).ToArray();
-        var asked = watched.Where(silo => silo == settings.Silo || !members.IsGone(silo)).ToArray();
+        var unlisted = FindUnlisted(known).ToArray();
+        var asked = watched
+            .Union(unlisted.SelectMany(static placement => placement.Replicas.Select(static one => one.Silo)))
+            .Where(silo => silo == settings.Silo || !members.IsGone(silo))
+            .ToArray();
         foreach (var former in _answers.Keys.Except(asked))
         {
             _answers.TryRemove(former, out _);
@@ -122,6 +173,16 @@ internal sealed class CopySurvey(
             StringComparer.Ordinal
         );
         _seen = _timers.Add(known, occupied, new Observations(found), began);
+        _firstAsked = CatalogGroups
+            .All(known)
+            .ToDictionary(static group => group, group => _firstAsked.GetValueOrDefault(group, began));
+
+        // Groups that the catalog lacks have run here before, so they are not new.
+        _established =
+        [
+            .. _firstAsked.Where(one => began - one.Value >= CreationTime).Select(static one => one.Key),
+            .. unlisted.Select(static placement => placement.Group),
+        ];
         _asked = known;
     }
 }

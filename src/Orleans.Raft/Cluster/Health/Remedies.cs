@@ -70,7 +70,11 @@ internal static class Remedies
 
     /// <summary>A start waits for other silos.</summary>
     public static Remedy StartSilos(string silos) =>
-        new("start-silos", $"Start {silos}. If they run, check their names and addresses, and read their logs.");
+        new(
+            "start-silos",
+            $"Start {silos}. If they run, check their names and addresses, and read their logs. This start needs every "
+                + "silo in Voters and InitialSilos, so take those out that are gone for good."
+        );
 
     /// <summary>A silo is on its way into the cluster.</summary>
     public static Remedy SiloStarting(string silo) =>

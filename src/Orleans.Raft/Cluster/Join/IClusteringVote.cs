@@ -5,6 +5,12 @@ namespace Orleans.Raft.Cluster;
 /// <summary>This silo's part in the membership table, if the silos hold that table themselves.</summary>
 internal interface IClusteringVote
 {
+    /// <summary>What this silo's voter has found of the others; null while it knows a leader, or if there is none.</summary>
+    VoterSurvey? Survey { get; }
+
+    /// <summary>Tells the other voters where this silo keeps its replicas, and whether it belongs to a cluster.</summary>
+    void Describe(string directory, Func<bool> hasData);
+
     /// <summary>The voters as this silo knows them, and whether its own voter works.</summary>
     VoteReport Report();
 

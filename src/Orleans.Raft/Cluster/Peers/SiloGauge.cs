@@ -94,6 +94,7 @@ internal sealed class SiloGauge(
             FreeBytes = volume?.Free ?? 0,
             IsShort = status.Shortage is not null,
             Vote = settings.Vote?.Report(),
+            Directory = settings.FullDirectory,
         };
     }
 

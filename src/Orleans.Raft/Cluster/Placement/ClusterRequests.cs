@@ -67,6 +67,16 @@ internal sealed partial class ClusterRequests(
         return request.Changes.Length;
     }
 
+    /// <summary>Throws what <see cref="RetireAsync"/> would throw now, and changes nothing.</summary>
+    public async Task CheckRetireAsync(string silo, CancellationToken cancellationToken)
+    {
+        var catalog = await roster.WithClaimsAsync(await control.ReadAsync(cancellationToken));
+        if (catalog.BindingOf(silo) is not null)
+        {
+            Retire(catalog, silo);
+        }
+    }
+
     /// <summary>Moves replicas of one group, and keeps the planner from undoing that.</summary>
     public async Task PlaceAsync(PlacementChange change, CancellationToken cancellationToken)
     {

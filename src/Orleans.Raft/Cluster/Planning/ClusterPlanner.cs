@@ -114,7 +114,7 @@ internal static partial class ClusterPlanner
             {
                 draft.Hinder(
                     "no replica can move without a leader and a majority. Start the group's silos. If they are lost, "
-                        + "run 'orleans-raft group recover' to see what can be recovered",
+                        + "'orleans-raft status' names the command that recovers the group",
                     group.Id
                 );
             }

@@ -74,6 +74,23 @@ internal static class RaftFigures
                 .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
     }
 
+    /// <summary>Shows the outages that need another remedy than the recovery of single groups.</summary>
+    public static void ShowOutages(RaftMetrics metrics, Func<RaftSilo> silo, IClusteringVote? vote)
+    {
+        metrics.Show(
+            "orleans-raft-catalog-lost",
+            "1",
+            "1 while no majority of the catalog's silos runs with its data.",
+            () => Outages.OfCatalog(silo().Survey.Judge(), vote?.Survey) is null ? 0 : 1
+        );
+        metrics.Show(
+            "orleans-raft-membership-lost",
+            "1",
+            "1 while no majority of the voters runs with its copy of the membership table.",
+            () => vote?.Survey is { IsFirstStart: false, HasMajority: false } ? 1 : 0
+        );
+    }
+
     private static void ShowStores(RaftMetrics metrics, Func<RaftSilo> silo)
     {
         metrics.Show("orleans-raft-log-queue", "By", "Bytes that wait to be written to the log.", () =>

@@ -48,10 +48,16 @@ internal sealed record RaftHealth
     public IReadOnlyDictionary<string, string> NotReady { get; init; } = ImmutableDictionary<string, string>.Empty;
 
     /// <summary>
-    /// Describes groups with fewer copies than configured although there are enough silos, and the call that adds
-    /// copies; null if there are none. These groups work, so the silo is ready and not broken.
+    /// Describes groups with fewer copies than configured although there are enough silos, and names those
+    /// silos; null if there are none. These groups work, so the silo is ready and not broken.
     /// </summary>
-    public string? FewCopies { get; init; }
+    public (string Text, string[] Silos)? FewCopies { get; init; }
+
+    /// <inheritdoc cref="IServiceGate.Closure"/>
+    public (string Reason, Remedy Remedy)? Closure { get; init; }
+
+    /// <inheritdoc cref="IClusteringVote.Survey"/>
+    public VoterSurvey? Voters { get; init; }
 
     /// <summary>What the groups of the whole cluster lack. It does not concern this silo's readiness.</summary>
     public CopyFindings Cluster { get; init; } = CopyFindings.None;
@@ -64,9 +70,31 @@ internal sealed record RaftHealth
         StoreFailure is not null || (IsStalled && Shortage is null) || Faulted.Count > LastingFaults;
 
     /// <summary>True when the silo can be counted on for every group it has a part in.</summary>
-    public bool IsReady => !IsBroken && Waits is null && NotReady.Count == 0;
+    public bool IsReady => !IsBroken && Waits is null && Closure is null && NotReady.Count == 0;
 
-    /// <summary>One line.</summary>
+    /// <summary>The remedy for the worst of this silo's own faults; null if the fault's text has it, or there is none.</summary>
+    public Remedy? OwnRemedy =>
+        Rejection is not null ? Remedies.CallsRejected(Silo)
+        : Shortage is not null ? Remedies.DiskFull(Silo)
+        : IsDamaged ? Remedies.DirectoryDamaged(Silo)
+        : IsStalled && StoreFailure is null ? Remedies.DiskHangs(Silo)
+        : MayRestartHelp ? Remedies.Faulted(Silo)
+        : null;
+
+    /// <summary>One line with what is wrong and what to do.</summary>
+    public string Advise()
+    {
+        Remedy?[] remedies =
+        [
+            OwnRemedy,
+            .. Cluster.IsWell ? [] : Outages.Of(Cluster, Voters),
+            Closure?.Remedy,
+            .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies),
+        ];
+        return string.Join(' ', [Describe(), .. remedies.OfType<Remedy>().Select(static one => one.Text).Distinct()]);
+    }
+
+    /// <summary>One line with what is wrong.</summary>
     public string Describe()
     {
         var faulted = string.Join(", ", Faulted.Keys.Take(5));
@@ -82,7 +110,8 @@ internal sealed record RaftHealth
             Waits is null ? null : $"it waits: {Waits}",
             NotReady.Count == 0 ? null : $"{NotReady.Count} replicas are not caught up: {behind}",
             .. Cluster.Describe(),
-            FewCopies,
+            Closure?.Reason.TrimEnd('.'),
+            FewCopies?.Text,
         ];
         var wrongs = findings.OfType<string>().ToArray();
         return wrongs.Length == 0 ? $"Raft on {Silo} is well." : $"Raft on {Silo}: {string.Join("; ", wrongs)}.";

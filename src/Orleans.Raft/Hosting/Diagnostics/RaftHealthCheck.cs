@@ -54,6 +54,6 @@ internal sealed class RaftHealthCheck(RaftHost host, bool asksReadiness) : IHeal
                 )
             : asksReadiness || health.MayRestartHelp ? context.Registration.FailureStatus
             : HealthStatus.Degraded;
-        return new HealthCheckResult(status, health.Describe(), data: data);
+        return new HealthCheckResult(status, health.Advise(), data: data);
     }
 }

@@ -18,6 +18,8 @@ internal sealed class RaftHealthReporter(
     SiloProgress progress
 )
 {
+    private const int MostAdvised = 4;
+
     private volatile Lacking? _lacking;
 
     /// <summary>What is wrong now.</summary>
@@ -90,7 +92,7 @@ internal sealed class RaftHealthReporter(
 
     // A cluster that began on one silo keeps one copy of everything until the planner or an operator adds
     // more. Nothing is reported while no silo could take a further copy.
-    private string? DescribeFewCopies()
+    private (string, string[])? DescribeFewCopies()
     {
         if (raft.Catalog.Current is not { } catalog)
         {
@@ -108,27 +110,25 @@ internal sealed class RaftHealthReporter(
         }
 
         var holders = Holders.Of(catalog).Where(silos.IsActive).ToArray();
-        return Advise(
-            lacking,
-            holders,
-            "although there are silos enough. Unless the autopilot adds them after SettleTime"
-        )
-            ?? Advise(
+        return Describe(lacking, holders, "although there are enough holders")
+            ?? Describe(
                 lacking,
                 [.. Holders.Candidates(catalog).Where(silos.IsActive)],
-                "although other silos run, which are not holders. If they have lasting volumes"
+                "although other silos run, which are not holders"
             );
     }
 
-    private static string? Advise(Lacking lacking, string[] free, string remark)
+    private static (string, string[])? Describe(Lacking lacking, string[] free, string remark)
     {
         var helped = lacking.Groups.Where(group => free.Except(group.Value).Any()).ToArray();
         var silos = helped.SelectMany(group => free.Except(group.Value)).Distinct().Order(StringComparer.Ordinal);
         return helped.Length == 0
             ? null
-            : $"{helped.Length} groups have fewer copies than configured, {helped[0].Key} only on "
-                + $"{string.Join(", ", helped[0].Value)}, {remark}: run 'orleans-raft silo add SILO', or "
-                + $"call IRaftManagementGrain.AddSiloAsync for {string.Join(", ", silos)}";
+            : (
+                $"{helped.Length} groups have fewer copies than configured, {helped[0].Key} only on "
+                    + $"{string.Join(", ", helped[0].Value)}, {remark}: {string.Join(", ", silos)}",
+                [.. silos.Take(MostAdvised)]
+            );
     }
 
     private sealed record Lacking(Catalog Catalog, IReadOnlyDictionary<RaftGroupId, string[]> Groups);

@@ -113,9 +113,8 @@ internal sealed class ClusterRecovery
             await WriteAsync(silo, record, cancellationToken);
         }
 
-        return $"The directories form the new cluster {cluster:N}. With UseRaftClustering, empty the folder 'clustering' "
-            + "in each of them now. Start these silos with this release. Start the lost ones with empty directories, or "
-            + "remove them with 'orleans-raft silo remove SILO' or RemoveSiloAsync.";
+        return $"The directories form the new cluster {cluster:N}. Start these silos with this release, and all others "
+            + "with empty directories.";
     }
 
     private static RaftException Refused(string reason) => new($"{reason}. Nothing was changed.");

@@ -5,7 +5,8 @@ namespace Orleans.Raft;
 /// <summary>
 /// Starts a new cluster from the directories of the silos that survived, when a majority of the replicas of
 /// <c>$meta/0</c> is lost for good. Danger: acknowledged writes that had not reached the survivors are lost, and silos
-/// that come back with their old directories are rejected. Stop all silos and copy the directories first.
+/// that come back with their old directories are rejected. Stop all silos and copy the directories first. With
+/// <c>UseRaftClustering</c>, empty each survivor's folder <c>clustering</c> afterwards, as <c>orleans-raft recover</c> does.
 /// </summary>
 public static class RaftRecovery
 {

@@ -14,6 +14,8 @@ namespace Orleans.Raft.Hosting;
 /// </summary>
 internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore states)
 {
+    private const string LastSurvivor = "If no other is left, add --allow-missing-groups to orleans-raft recover.";
+
     private readonly List<SurvivingGroup> _groups = [];
     private MetaRecord? _meta;
     private Catalog? _catalog;
@@ -71,7 +73,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         text.AppendLine(
             "Compare group by group with every other survivor: the log of the higher term is ahead, of equal terms "
                 + "the longer one. Take the silo that is behind in no group; if there is none, stop here and "
-                + "recover from all survivors together, by repeating --from-survivor and --silo. "
+                + "recover from all survivors together, by repeating --from-survivor. "
                 + "Writes that were acknowledged and are not in these logs are lost."
         );
         text.AppendLine(
@@ -119,8 +121,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         await states.FlushAsync(cancellationToken);
         await store.WriteAsync(all);
         return $"The silo {silo} is the only voter of {_groups.Count} groups of the new cluster {incarnation:N}. "
-            + "With UseRaftClustering, empty its folder 'clustering' now. "
-            + "Start it, then the others with empty directories.";
+            + "Start it with this release, and all others with empty directories.";
     }
 
     private void Isolate(WriteBatch batch, SurvivingGroup group)
@@ -209,7 +210,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         {
             throw new RaftException(
                 $"The silo {silo} has no replica of {string.Join(", ", missing)}. Recover from a silo that has all "
-                    + $"groups, or from several silos at once. Nothing was changed."
+                    + $"groups, or from several silos at once. {LastSurvivor} Nothing was changed."
             );
         }
 
@@ -225,7 +226,7 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
             throw new RaftException(
                 $"{strange.Id}: replica {strange.Replica} is here, and by the meta group's log of {silo}, which ends "
                     + $"at {MetaGroup.Log.Reader.LastIndex}, the group has none of that number: it has left, or the log "
-                    + $"is older than the replica. Recover from another silo. Nothing was changed."
+                    + $"is older than the replica. Recover from another silo. {LastSurvivor} Nothing was changed."
             );
         }
 

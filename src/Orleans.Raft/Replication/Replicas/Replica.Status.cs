@@ -149,6 +149,8 @@ internal sealed partial class Replica
                 : _fault is null ? "hangs"
                 : "has faulted",
             HeldUp = _fault is null ? WhyNotReady(GroupRuntime.ReadyLag) ?? "" : "",
+            StoppedEntry = StoppedAt?.Entry ?? 0,
+            StoppedOffset = StoppedAt?.Offset ?? 0,
         };
     }
 

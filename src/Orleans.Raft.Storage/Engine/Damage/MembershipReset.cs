@@ -1,0 +1,47 @@
+namespace Orleans.Raft.Storage.Engine;
+
+/// <summary>
+/// Discards a silo's copy of the membership table after a recovery. That copy waits for voters that are lost, so the silo
+/// could never start with it.
+/// <para>
+/// The copy is usually in the data directory, but only the silo's configuration says where it is. So a recovery leaves a
+/// file in the data directory. The next process that knows the folder empties it, and then deletes the file.
+/// </para>
+/// </summary>
+internal static class MembershipReset
+{
+    private const string Request = "reset-clustering";
+
+    /// <summary>Asks for the reset in a data directory.</summary>
+    public static void Ask(string dataDirectory)
+    {
+        PhysicalFileSystem.Instance.Create(Path.Combine(dataDirectory, Request)).Dispose();
+        PhysicalFileSystem.Instance.SyncDirectory(dataDirectory);
+    }
+
+    /// <summary>Empties a voter's folder, which must not be open, if the data directory asks for that.</summary>
+    public static void CarryOut(string dataDirectory, string folder)
+    {
+        var request = Path.Combine(dataDirectory, Request);
+        if (!File.Exists(request))
+        {
+            return;
+        }
+
+        // The folder itself stays, because it may be a mount point.
+        if (new DirectoryInfo(folder) is { Exists: true } found)
+        {
+            Array.ForEach(found.GetFiles(), static file => file.Delete());
+            foreach (var inner in found.GetDirectories().Where(static inner => inner.Name != "lost+found"))
+            {
+                inner.Delete(recursive: true);
+            }
+
+            PhysicalFileSystem.Instance.SyncDirectory(folder);
+        }
+
+        // Synced, because a request that came back after a power cut would discard a copy that has voted.
+        File.Delete(request);
+        PhysicalFileSystem.Instance.SyncDirectory(dataDirectory);
+    }
+}

@@ -1,0 +1,119 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Chooses among the <see cref="Remedies"/> for what concerns the whole cluster.
+/// <para>
+/// The order matters. A group is recovered through the catalog, and only from silos that membership has given up. So
+/// advice for groups is wrong while the catalog or the membership table has no majority. And a recovery of the catalog,
+/// which can lose writes, is wrong while the silos that it lacks only wait for the membership table.
+/// </para>
+/// </summary>
+internal static class Outages
+{
+    /// <summary>What brings the catalog and the membership table back; null if both have a majority.</summary>
+    /// <param name="findings">Empty if this silo knows no catalog.</param>
+    /// <param name="voters">Null if nothing is known to be wrong with the voters.</param>
+    public static Remedy? OfControl(CopyFindings findings, VoterSurvey? voters)
+    {
+        if (voters is { IsFirstStart: true })
+        {
+            var absent = voters.Candidates.Where(static one => !one.IsRunning).Select(static one => one.Name).ToArray();
+            return absent.Length > 0 ? Remedies.StartSilos(string.Join(", ", absent)) : Remedies.Electing();
+        }
+
+        return OfCatalog(findings, voters)
+            ?? (
+                voters is { HasMajority: false } ? Remedies.MembershipLost()
+                : findings.IsCatalogStopped ? Remedies.Electing()
+                : null
+            );
+    }
+
+    /// <summary>The remedy for a catalog of whose silos no majority runs with its data; otherwise null.</summary>
+    public static Remedy? OfCatalog(CopyFindings findings, VoterSurvey? voters)
+    {
+        var isKnown = !findings.CatalogCopies.IsEmpty;
+        if (
+            voters is { IsFirstStart: true }
+            || (isKnown ? !findings.IsCatalogStopped : voters is not { HasMajority: false })
+        )
+        {
+            return null;
+        }
+
+        var waiting = (voters?.Candidates ?? [])
+            .Where(one => one is { IsRunning: true, IsEmpty: false } && !findings.Answering.Contains(one.Name))
+            .ToArray();
+
+        // The voters have founded the cluster, which is the best guess of a silo without a catalog.
+        var copies = isKnown ? findings.CatalogCopies : [.. voters!.Voters.Select(static one => (one.Name, false))];
+        if (copies.Count(copy => copy.IsRunning || waiting.Any(one => IsSame(one.Name, copy.Silo))) > copies.Length / 2)
+        {
+            return null;
+        }
+
+        var survivors = findings
+            .Survivors.Concat(
+                waiting
+                    .Where(static one => one.Directory.Length > 0)
+                    .Select(static one => (Silo: one.Name, one.Directory))
+            )
+            .ToArray();
+        return isKnown && !copies.Any(copy => survivors.Any(one => IsSame(one.Silo, copy.Silo)))
+            ? Remedies.CatalogGone(string.Join(", ", copies.Select(static copy => copy.Silo)))
+            : Remedies.CatalogLost(
+                Name(survivors) + (survivors.Length == 1 && findings.HasVanishedGroups ? " --allow-missing-groups" : "")
+            );
+    }
+
+    /// <summary>The remedies for all findings, the most urgent first.</summary>
+    public static IEnumerable<Remedy> Of(CopyFindings findings, VoterSurvey? voters)
+    {
+        if (OfControl(findings, voters) is { } control)
+        {
+            return [control];
+        }
+
+        var isLost = findings.WithoutMajority.Length > findings.Thrown.Length;
+        return
+        [
+            .. isLost ? [Remedies.MajorityLost()] : Array.Empty<Remedy>(),
+            .. findings.Thrown.Select(OfThrown),
+            .. findings.Disputed.Take(1).Select(static group => Remedies.Disputed(group.ToString())),
+            .. findings.Faulted.Take(1).Select(static one => Remedies.ReplicaDamaged(one.Group.ToString(), one.Silo)),
+            .. findings.Directories.Select(static one => Remedies.DirectoryDamaged(one.Silo)),
+            .. findings
+                .Silos.Keys.Where(silo => !isLost && !findings.Answering.Contains(silo))
+                .Select(Remedies.SiloDown),
+            .. findings.NonHolders.Select(silo =>
+                findings.Draining.Contains(silo) ? Remedies.Draining(silo) : Remedies.NotHolder(silo)
+            ),
+        ];
+    }
+
+    /// <summary>The remedy for a group that has stopped on a command.</summary>
+    public static Remedy OfThrown(SkippedCommand command) =>
+        Remedies.CommandThrows(command.Group.ToString(), $"{command.Index}", $"{command.Offset}");
+
+    private static bool IsSame(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);
+
+    // The command runs on one machine, so a path that several silos use can't be printed. Nor is one that a shell would
+    // change.
+    private static string Name((string Silo, string Directory)[] survivors) =>
+        survivors.Length == 0
+            ? "DIRECTORY"
+            : string.Join(
+                " --from-survivor ",
+                survivors.Select(one =>
+                    one.Directory.Length > 0
+                    && one.Directory.All(static letter =>
+                        char.IsLetterOrDigit(letter) || @"/\:._-".Contains(letter, StringComparison.Ordinal)
+                    )
+                    && survivors.Count(other => other.Directory == one.Directory) == 1
+                        ? one.Directory
+                        : $"DIRECTORY_OF_{one.Silo}"
+                )
+            );
+}
