@@ -7,8 +7,9 @@ x-settings: &settings
   Orleans__Endpoints__SiloPort: "11111"
   # CHANGE: 30000, if Orleans clients connect to the silos.
   Orleans__Endpoints__GatewayPort: "0"
-  # The same on every silo, also on those that you add later.
+  # List every silo that you add, up to nine. Those that do not vote are spares, which replace a dead voter.
   Orleans__Clustering__Voters: s1=s1:11311,s2=s2:11311,s3=s3:11311
+  Orleans__Clustering__VoterCount: "3"
   Orleans__Clustering__Secret: ${CLUSTERING_SECRET:?set it in deploy/.env}
   Orleans__Raft__DataDirectory: /data/raft
   Orleans__Raft__HoldsReplicas: "true"
@@ -40,7 +41,7 @@ x-silo: &silo
       - CMD
       - bash
       - -c
-      - exec 3<>/dev/tcp/127.0.0.1/8080 && printf 'GET /ready HTTP/1.0\r\n\r\n' >&3 && grep -q '^HTTP/1.1 200' <&3
+      - exec 3<>/dev/tcp/127.0.0.1/8080 && printf 'GET /traffic HTTP/1.0\r\n\r\n' >&3 && grep -q '^HTTP/1.1 200' <&3
     interval: 5s
     timeout: 5s
     retries: 3

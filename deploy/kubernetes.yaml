@@ -10,8 +10,6 @@ spec:
   serviceName: shop-silos
   # The cluster's first start needs all three pods, and a full shutdown must stop them together.
   podManagementPolicy: Parallel
-  # Gives an updated silo time to take its leaders back before the next one stops.
-  minReadySeconds: 15
   selector:
     matchLabels:
       app.kubernetes.io/name: shop
@@ -74,9 +72,11 @@ spec:
             # CHANGE: 30000, if Orleans clients connect to the silos. Let them through the NetworkPolicy, too.
             - name: Orleans__Endpoints__GatewayPort
               value: "0"
-            # Pods that you add need not be listed. Those that are listed become voters or spares.
+            # List every pod that you add, up to nine. Those that do not vote are spares, which replace a dead voter.
             - name: Orleans__Clustering__Voters
               value: shop-0=shop-0.shop-silos:11311,shop-1=shop-1.shop-silos:11311,shop-2=shop-2.shop-silos:11311
+            - name: Orleans__Clustering__VoterCount
+              value: "3"
             - name: Orleans__Clustering__Secret
               valueFrom:
                 secretKeyRef: { name: shop, key: clustering-secret }
@@ -109,10 +109,14 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 120
+          # Unlike /ready, this keeps the pods in the Service while some group has no majority.
           readinessProbe:
-            httpGet: { path: /ready, port: http }
+            httpGet: { path: /traffic, port: http }
             periodSeconds: 5
             timeoutSeconds: 5
+            # Gives an updated silo 15 s to take its leaders back before the next one stops. Older versions of Kubernetes
+            # ignore minReadySeconds with Parallel.
+            successThreshold: 4
             failureThreshold: 3
           # Allows a minute, so that a disk that hangs briefly causes no restart.
           livenessProbe:
@@ -205,6 +209,16 @@ spec:
       ports:
         - port: silo
         - port: clustering
+    # The console's port has no TLS, so only Prometheus may reach it. kubectl exec and port-forward need no rule.
+    - from:
+        # CHANGE: the namespace and the label of your Prometheus.
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: prometheus
+      ports:
+        - port: admin
     - ports:
         - port: http
-        - port: admin

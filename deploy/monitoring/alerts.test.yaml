@@ -53,6 +53,23 @@ tests:
           - { labels: '{alertname="RaftMajorityLost"}', value: 1 }
           - { labels: '{alertname="RaftDiskAlmostFull"}', value: 1 }
 
+  - name: A lost catalog fires instead of the lost majorities
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x5
+      - series: orleans_raft_without_majority{job="orleans-raft", instance="s1", silo="s1"}
+        values: 17x5
+      - series: orleans_raft_catalog_lost{job="orleans-raft", instance="s1", silo="s1"}
+        values: 1x5
+      - series: orleans_raft_membership_lost{job="orleans-raft", instance="s1", silo="s1"}
+        values: 1x5
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="RaftCatalogLost"}', value: 1 }
+
   - name: A cluster of which no silo answers fires
     interval: 1m
     input_series:

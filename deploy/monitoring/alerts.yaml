@@ -1,4 +1,5 @@
 # Prometheus alerts for the metrics of the route api/v1/metrics, scraped by the job orleans-raft.
+# Each remedy is the text that orleans-raft status prints for the same problem.
 # To test a change: promtool test rules alerts.test.yaml
 groups:
   - name: orleans-raft
@@ -26,17 +27,45 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Prometheus reaches no silo, so no other alert of Orleans.Raft can fire.
-          remedy: Start all silos together. If they run, check the token and the addresses on Prometheus' page of targets.
+          remedy: >-
+            Start what is down, with an empty volume if its own is lost. If it runs, check the token and the addresses
+            on the page of targets in Prometheus.
+
+      # Each of these three needs the one before it to be solved first, so only the first that applies fires.
+      - alert: RaftCatalogLost
+        expr: max by (job) (orleans_raft_catalog_lost) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: The catalog has no majority, so the cluster can repair nothing. Most states are probably unavailable.
+          remedy: >-
+            If the missing silos still have their data directories, start them with those, and nothing is lost. If not,
+            stop all silos and run 'orleans-raft recover --from-survivor DIRECTORY', with one --from-survivor for each
+            silo that still has its data. That can lose the latest writes. Then start all silos, the lost ones with
+            empty directories.
+
+      - alert: RaftMembershipLost
+        expr: max by (job) (orleans_raft_membership_lost) > 0 unless max by (job) (orleans_raft_catalog_lost) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: The membership table has no majority, so no silo can join, leave or be declared dead.
+          remedy: >-
+            Start the voters that are down. If a majority of the voters is gone for good or has lost the folder
+            clustering, stop all silos, empty that folder on each, take the silos that are gone out of Voters, and start
+            all silos together. The folder holds no states.
 
       - alert: RaftMajorityLost
-        expr: max by (job) (orleans_raft_without_majority) > 0
+        expr: |
+          max by (job) (orleans_raft_without_majority) > 0
+          unless max by (job) (orleans_raft_catalog_lost + orleans_raft_membership_lost) > 0
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} groups have no majority. Their states cannot be read or written."
           remedy: >-
-            Start the silos that 'orleans-raft status' shows as down. Only if their data is lost for good, run
-            'orleans-raft group recover'.
+            If the missing silos still have their data directories, start them with those, and nothing is lost. If not,
+            run 'orleans-raft group recover --all'. That can lose the latest writes.
 
       - alert: RaftCopiesLacking
         expr: max by (job) (orleans_raft_under_replicated) > 0
@@ -46,8 +75,8 @@ groups:
         annotations:
           summary: "{{ $value }} groups lack a working copy. One more failure may make them unavailable."
           remedy: >-
-            Start the silos that are down, and do not stop another one. 'orleans-raft autopilot plan' shows what keeps the
-            cluster from repairing itself, such as the lack of a spare holder.
+            Start the silos that are down, and do not stop another one. 'orleans-raft autopilot plan' shows what the
+            cluster repairs by itself, and what keeps it from doing so.
 
       - alert: RaftSiloDown
         expr: up{job="orleans-raft"} == 0
@@ -55,7 +84,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Prometheus does not reach the silo at {{ $labels.instance }}.
-          remedy: Read its log, and start it again. If its volume is lost, start it with an empty one.
+          remedy: >-
+            Start what is down, with an empty volume if its own is lost. If it runs, check the token and the addresses
+            on the page of targets in Prometheus.
 
       - alert: RaftPeerUnreachable
         expr: min by (job, peer) (orleans_raft_lane_up) == 0
@@ -64,8 +95,9 @@ groups:
         annotations:
           summary: The silo {{ $labels.peer }} does not answer at least one other silo.
           remedy: >-
-            Start it. If it runs, check the network between the silo ports. If it is gone for good, run
-            'orleans-raft silo remove {{ $labels.peer }}'.
+            Start {{ $labels.peer }} again, with an empty data directory if its own is lost. If it runs, check the
+            network. If it is gone for good, run 'orleans-raft silo remove {{ $labels.peer }}'. For a voter, that needs
+            a running spare: a silo whose Voters setting also lists itself.
 
       - alert: RaftReplicaFaulted
         expr: orleans_raft_faulted > 0
@@ -74,28 +106,29 @@ groups:
         annotations:
           summary: "{{ $value }} replicas on {{ $labels.silo }} have stopped because of an error."
           remedy: >-
-            'orleans-raft group list --problems' names the groups, and the silo's log has the cause. The autopilot
-            rebuilds damaged replicas by itself, but a fault in a state machine needs a fix.
+            Read the cause in the log of {{ $labels.silo }}, fix it, and restart the silo. If the fault returns,
+            'orleans-raft status' names the group and the command that repairs it.
 
       - alert: RaftGroupDisputed
         expr: max by (job) (orleans_raft_disputed) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The replicas of {{ $value }} groups differ, and no majority agrees. The cluster does not repair them.
+          summary: The replicas of {{ $value }} groups differ, and no majority agrees. The status names the groups.
           remedy: >-
-            'orleans-raft status' names the groups. Start any silo that is down. Otherwise decide from the folder 'damaged'
-            in the data directories which replica is right, make it the leader, and re-create the others.
+            Start any silo that is down. Otherwise read the evidence that 'orleans-raft autopilot events' names, and
+            decide which replica is right. Run 'orleans-raft group rebuild GROUP WRONG --from RIGHT' with the names of
+            their silos, once for each wrong replica. The next audit ends the alarm.
 
       - alert: RaftReplicaDamaged
         # The alert outlasts a quick repair, because the disk may still be faulty.
         expr: max by (job, silo) (max_over_time(orleans_raft_damaged[1h])) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} replicas on {{ $labels.silo }} have been damaged in the last hour."
+          summary: "{{ $value }} replicas on {{ $labels.silo }} have been damaged in the last hour. The status names the groups."
           remedy: >-
-            Check that silo's disk, and replace it if this repeats. If 'orleans-raft status' still reports the damage,
-            'orleans-raft autopilot plan' and the silo's log show what keeps the cluster from repairing it.
+            Check the disk of {{ $labels.silo }}. The autopilot rebuilds a damaged replica while it is On and a majority
+            is intact. To do that yourself, run 'orleans-raft group rebuild GROUP {{ $labels.silo }}'.
 
       - alert: RaftBackupOverdue
         # CHANGE: twice the interval of your backups, in seconds. Without any backup, the age is the time since 1970.
@@ -105,8 +138,8 @@ groups:
         annotations:
           summary: The cluster has no good backup from the last two days.
           remedy: >-
-            Set Directory and Interval in the section Orleans:Raft:Backup. If they are set, 'orleans-raft status' and the
-            silos' logs say why backups fail.
+            Run 'orleans-raft backup create'. It takes a backup now, or says what keeps backups from succeeding.
+            Directory and Interval in the section Orleans:Raft:Backup set the schedule.
 
       - alert: RaftDiskFilling
         expr: orleans_raft_disk_free_bytes / orleans_raft_disk_size_bytes < 0.2
@@ -114,7 +147,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the volume of {{ $labels.silo }} is free.
-          remedy: Enlarge the volume, or add a silo. Never delete files in the data directory.
+          remedy: >-
+            Enlarge the volume of {{ $labels.silo }}, or delete the files of other programs from it. The silo needs no
+            restart. Never delete files in the data directory.
 
       - alert: RaftDiskAlmostFull
         # With the default ReserveBytes, a silo rejects writes below 128 MiB or a tenth of its volume, whichever is less.
@@ -125,7 +160,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the volume of {{ $labels.silo }} is free. It will soon reject writes.
-          remedy: Enlarge the volume now. The silo needs no restart. Never delete files in the data directory.
+          remedy: >-
+            Enlarge the volume of {{ $labels.silo }}, or delete the files of other programs from it. The silo needs no
+            restart. Never delete files in the data directory.
 
       - alert: RaftDiskHangs
         expr: orleans_raft_log_oldest_write_milliseconds > 500
@@ -133,7 +170,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Writes to the log of {{ $labels.silo }} wait for more than half a second.
-          remedy: Check the disk, and the volume's limits for throughput and operations per second. Move to a faster one.
+          remedy: >-
+            Check the disk of {{ $labels.silo }}, and its limits for throughput and operations per second. Move to a
+            faster one.
 
       - alert: RaftWritesFail
         expr: sum by (job, family, outcome) (orleans_raft:failed_writes:increase5m{outcome!="busy"}) > 0
@@ -141,15 +180,17 @@ groups:
         annotations:
           summary: Writes to {{ $labels.family }} have ended as {{ $labels.outcome }} in the last five minutes.
           remedy: >-
-            Run 'orleans-raft status', and look for a lost majority, a full disk or a slow one. A write with an unknown
-            outcome may have been stored.
+            'orleans-raft status' names the cause and its remedy while it lasts. Afterwards, read the logs of the silos.
+            A write with an unknown outcome may have been stored.
 
       - alert: RaftReadsFail
         expr: sum by (job, family, outcome) (orleans_raft:failed_reads:increase5m{outcome!="busy"}) > 0
         labels: { severity: warning }
         annotations:
           summary: Reads from {{ $labels.family }} have ended as {{ $labels.outcome }} in the last five minutes.
-          remedy: Run 'orleans-raft status', and read the silos' logs for the cause.
+          remedy: >-
+            'orleans-raft status' names the cause and its remedy while it lasts. Afterwards, read the logs of the silos.
+            A write with an unknown outcome may have been stored.
 
       - alert: RaftOverloaded
         expr: |
@@ -160,7 +201,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Requests to {{ $labels.family }} keep being rejected, because they arrive faster than they are served.
-          remedy: Add silos, or limit the concurrency of the callers.
+          remedy: >-
+            Add silos, or limit the concurrency of the callers.
 
       - alert: RaftStateStoreBehind
         expr: orleans_raft_state_debt > 50
@@ -178,7 +220,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A replica on {{ $labels.silo }} is {{ $value }} entries behind.
-          remedy: Find it with 'orleans-raft group list --silo {{ $labels.silo }}'. Check the silo's disk and processor load.
+          remedy: >-
+            Check the processor load, the disk and the log of {{ $labels.silo }}.
 
       - alert: RaftLeadersUnstable
         # A restart makes a silo lose each group once. The first loss need not be counted for this threshold.
@@ -190,5 +233,5 @@ groups:
         annotations:
           summary: The silo {{ $labels.silo }} keeps losing the leadership of its groups.
           remedy: >-
-            Look for a processor limit, blocked thread pool threads, long garbage collections or packet loss. If the pauses
-            cannot be avoided, raise RaftOptions.ElectionTicks.
+            Look for a processor limit, blocked thread pool threads, long garbage collections or packet loss. If the
+            pauses cannot be avoided, raise RaftOptions.ElectionTicks.

@@ -52,6 +52,24 @@ public sealed class DeploymentTests(ITestOutputHelper output) : IDisposable
 
     [Fact]
     [Trait("Suite", "Quick")]
+    public void Only_the_application_is_open_to_all_and_the_maintenance_pod_sees_a_volume_as_its_silo_does()
+    {
+        var objects = DeployFiles.ReadYaml("kubernetes.yaml").ToLookup(one => one.Text("kind"), one => one["spec"]!);
+        var open = objects["NetworkPolicy"].Single().Items("ingress").Where(rule => rule["from"] is null);
+        Assert.Equal(["http"], open.SelectMany(rule => rule.Items("ports")).Select(port => port.Text("port")));
+
+        var (silo, tool) = (
+            objects["StatefulSet"].Single()["template"]!["spec"]!,
+            DeployFiles.ReadYaml("maintenance.yaml")[0]["spec"]!
+        );
+        Assert.True(JsonNode.DeepEquals(silo["securityContext"], tool["securityContext"]));
+        Assert.All((string[])["image", "volumeMounts"], key =>
+            Assert.True(JsonNode.DeepEquals(silo.Items("containers")[0][key], tool.Items("containers")[0][key]))
+        );
+    }
+
+    [Fact]
+    [Trait("Suite", "Quick")]
     public void A_misspelled_metric_label_or_value_is_found()
     {
         var queries = new Queries("j", "orleans_raft_x{silo=\"s1\",outcome=\"done\"} 1\n");
