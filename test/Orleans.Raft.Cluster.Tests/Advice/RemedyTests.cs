@@ -1,0 +1,155 @@
+using System.Reflection;
+using System.Text.RegularExpressions;
+using Orleans.Raft.Cluster.Tests.Deploy;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Tool;
+using Orleans.Raft.Wire;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Advice;
+
+/// <summary>Keeps all advice in <see cref="Remedies"/>, and all of it tested. Needs no silos.</summary>
+[Trait("Suite", "Quick")]
+[Trait("Pace", "Light")]
+public sealed partial class RemedyTests
+{
+    private static readonly Remedy[] All =
+    [
+        .. typeof(Remedies)
+            .GetMethods(BindingFlags.Public | BindingFlags.Static)
+            .Select(method =>
+                (Remedy)method.Invoke(null, [.. method.GetParameters().Select(one => one.Name!.ToUpperInvariant())])!
+            ),
+    ];
+
+    private static readonly CopyFindings CatalogDown = CopyFindings.None with
+    {
+        WithoutMajority = [CatalogGroups.MetaId],
+        CatalogCopies = [("s1", true), ("s2", false), ("s3", false)],
+        Answering = ["s1"],
+        Survivors = [("s1", "/data")],
+    };
+
+    [Fact]
+    public void Every_command_in_a_remedy_is_run_by_a_test()
+    {
+        var printed =
+            from remedy in All
+            from command in remedy.FindCommands()
+            select $"{remedy.Kind}: {Words().Match(command).Groups[1].Value}";
+        var tested = Sources("test")
+            .SelectMany(file => Trait().Matches(file.Text))
+            .Select(match => match.Groups[1].Value);
+        Assert.Equal(printed.Distinct().Order(StringComparer.Ordinal), tested.Distinct().Order(StringComparer.Ordinal));
+        Assert.Distinct(All.Select(remedy => remedy.Kind));
+    }
+
+    [Fact]
+    public void Every_alert_has_the_text_of_a_remedy()
+    {
+        var texts = Array.ConvertAll(All, remedy => remedy.Text);
+        var others = Queries.Rules.Where(rule =>
+            rule["alert"] is not null && !texts.Contains(Label().Replace(rule["annotations"]!.Text("remedy"), "SILO"))
+        );
+        Assert.Empty(others.Select(rule => rule.Text("alert")));
+    }
+
+    [Fact]
+    public void Findings_and_health_checks_have_no_advice_of_their_own()
+    {
+        var judges = Sources("src").Where(file => Judge().IsMatch(file.Path)).ToArray();
+        Assert.NotEmpty(judges);
+        Assert.Empty(
+            judges
+                .Where(file => file.Text.Contains("'orleans-raft ", StringComparison.Ordinal))
+                .Select(file => file.Path)
+        );
+        Assert.Empty(Sources("src").Where(file => Construction().IsMatch(file.Text)).Select(file => file.Path));
+    }
+
+    // A letter for each of s2 and s3: down, empty, or with its data and without the membership table.
+    [Theory]
+    [InlineData("dd", "catalog-lost")]
+    [InlineData("ee", "catalog-lost")]
+    [InlineData("de", "catalog-lost")]
+    [InlineData("ww", "membership-lost")]
+    [InlineData("we", "membership-lost")]
+    [InlineData("wd", "membership-lost")]
+    public void The_catalog_is_not_recovered_while_a_majority_runs_with_its_data(string others, string kind)
+    {
+        var voters = new VoterSurvey(
+            IsFirstStart: false,
+            [
+                new("s1", IsVoter: true, IsRunning: true) { HasTable = true, Directory = "/data" },
+                .. others.Select(
+                    (letter, i) =>
+                        new SurveyedCandidate($"s{i + 2}", IsVoter: true, letter != 'd')
+                        {
+                            IsEmpty = letter == 'e',
+                            Directory = "/data",
+                        }
+                ),
+            ]
+        );
+        Assert.Equal(kind, Outages.OfControl(CatalogDown, voters)!.Kind);
+        Assert.Equal(kind, Outages.OfControl(CopyFindings.None, voters)!.Kind);
+    }
+
+    [Fact]
+    public void The_recovery_names_all_survivors_and_no_path_that_would_not_work()
+    {
+        Assert.Equal("/data --allow-missing-groups", Arguments(CatalogDown with { HasVanishedGroups = true }));
+        Assert.Equal("DIRECTORY_OF_s1", Arguments(CatalogDown with { Survivors = [("s1", "/my data/$x")] }));
+        Assert.Equal(
+            "DIRECTORY_OF_s1 --from-survivor DIRECTORY_OF_s4 --from-survivor /other",
+            Arguments(CatalogDown with { Survivors = [("s1", "/data"), ("s4", "/data"), ("s5", "/other")] })
+        );
+
+        static string Arguments(CopyFindings findings) =>
+            Outages.OfControl(findings, null)!.FindCommands().Single()[
+                "orleans-raft recover --from-survivor ".Length..
+            ];
+    }
+
+    [Fact]
+    public void A_silo_gets_traffic_once_it_has_caught_up_with_the_groups_that_have_a_majority()
+    {
+        var behind = new RaftHealth
+        {
+            Silo = "s1",
+            NotReady = new Dictionary<string, string> { ["a/0"] = "has no leader" },
+        };
+        var lost = CopyFindings.None with { WithoutMajority = [new("a", 0)] };
+        var faulted = new RaftHealth { Silo = "s1", Faulted = behind.NotReady };
+        Assert.NotNull(TrafficHealthCheck.WhyNot(behind, hasCaughtUp: false, lacksVote: false));
+        Assert.Null(TrafficHealthCheck.WhyNot(behind, hasCaughtUp: true, lacksVote: true));
+        Assert.Null(TrafficHealthCheck.WhyNot(behind with { Cluster = lost }, hasCaughtUp: false, lacksVote: false));
+        Assert.NotNull(TrafficHealthCheck.WhyNot(behind with { Cluster = lost }, hasCaughtUp: false, lacksVote: true));
+        Assert.NotNull(TrafficHealthCheck.WhyNot(faulted, hasCaughtUp: true, lacksVote: false));
+        Assert.Null(TrafficHealthCheck.WhyNot(faulted with { Cluster = lost }, hasCaughtUp: true, lacksVote: false));
+    }
+
+    private static IEnumerable<(string Path, string Text)> Sources(string folder) =>
+        Directory
+            .EnumerateFiles(
+                Path.Combine(ChildProcess.Metadata("RepositoryRoot"), folder),
+                "*.cs",
+                SearchOption.AllDirectories
+            )
+            .Select(path => (path.Replace('\\', '/'), File.ReadAllText(path)));
+
+    [GeneratedRegex("^orleans-raft ([a-z]+(?: [a-z][a-z-]*)?)")]
+    private static partial Regex Words();
+
+    [GeneratedRegex(@"\[Trait\(""Remedy"", ""([^""]+)""\)\]")]
+    private static partial Regex Trait();
+
+    [GeneratedRegex(@"\{\{ \$labels\.\w+ \}\}")]
+    private static partial Regex Label();
+
+    [GeneratedRegex(@"Admin/Status/|Hosting/Diagnostics/|HealthCheck\.cs$|CopyFindings\.cs$")]
+    private static partial Regex Judge();
+
+    [GeneratedRegex(@"new (Remedy|Finding)\(|new\(\s*Verdict\.")]
+    private static partial Regex Construction();
+}
