@@ -29,6 +29,9 @@ public sealed class Inbox : IAsyncObserver<string>
     /// <summary>The token with which an implicit subscriber resumes.</summary>
     public StreamSequenceToken? Stored { get; set; }
 
+    /// <summary>Whether an implicit subscriber deactivates itself after each event.</summary>
+    public bool LeavesAfterEvent { get; set; }
+
     public async Task OnNextAsync(string item, StreamSequenceToken? token = null)
     {
         var received = new Received(item, token!, RequestContext.Get("tenant"));
@@ -132,11 +135,17 @@ public sealed class ImplicitGrain(Inboxes inboxes) : Grain, IImplicitGrain, IStr
     public override Task OnActivateAsync(CancellationToken cancellationToken) => Inbox.OnActivate();
 
     public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) =>
-        handleFactory.Create<string>().ResumeAsync(Inbox, Inbox.Stored);
+        handleFactory.Create<string>().ResumeAsync(OnNextAsync, Inbox.OnErrorAsync, Inbox.Stored);
 
     public Task LeaveAsync()
     {
         DeactivateOnIdle();
         return Task.CompletedTask;
+    }
+
+    private async Task OnNextAsync(string item, StreamSequenceToken? token)
+    {
+        await Inbox.OnNextAsync(item, token);
+        await (Inbox.LeavesAfterEvent ? LeaveAsync() : Task.CompletedTask);
     }
 }

@@ -3,8 +3,6 @@ using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
-using Orleans.Providers;
-using Orleans.Providers.Streams.Common;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Storage;
 using Orleans.Streaming.Diagnostics;
@@ -185,20 +183,11 @@ public sealed class OperatingTests : IAsyncLifetime
         await Wait.UntilAsync(() => isStuck, inbox.ToString);
 
         // The first agent stops during a delivery, and the second while it asks the subscriber for its token.
-        await RestartAgentsAsync();
+        await silo.RestartAgentsAsync(Events);
         await Wait.UntilAsync(() => handshakes >= 2, () => "The second agent does not know the subscriber.");
-        await RestartAgentsAsync();
+        await silo.RestartAgentsAsync(Events);
         release.SetResult();
         await Wait.UntilAsync(() => inbox.Texts.Distinct().SequenceEqual(["0", "1"]), inbox.ToString);
-
-        async Task RestartAgentsAsync()
-        {
-            var provider = (IControllable)silo.Services.GetRequiredKeyedService<IStreamProvider>(Events);
-            await provider
-                .ExecuteCommand((int)PersistentStreamProviderCommand.StopAgents, null)
-                .WaitAsync(TimeSpan.FromMinutes(1));
-            await provider.ExecuteCommand((int)PersistentStreamProviderCommand.StartAgents, null);
-        }
     }
 
     [Fact]

@@ -5,6 +5,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Providers;
+using Orleans.Providers.Streams.Common;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Streams;
 using Xunit;
@@ -65,6 +67,16 @@ public sealed class StreamSilo : IAsyncLifetime
         var host = builder.Build();
         await host.StartAsync();
         return host;
+    }
+
+    /// <summary>Replaces a provider's agents, as a change of leader does.</summary>
+    public async Task RestartAgentsAsync(string name)
+    {
+        var provider = (IControllable)Services.GetRequiredKeyedService<IStreamProvider>(name);
+        await provider
+            .ExecuteCommand((int)PersistentStreamProviderCommand.StopAgents, null)
+            .WaitAsync(TimeSpan.FromMinutes(1));
+        await provider.ExecuteCommand((int)PersistentStreamProviderCommand.StartAgents, null);
     }
 
     /// <summary>The sum of a gauge's values.</summary>

@@ -79,7 +79,7 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
             "Streams",
             "src/Orleans.Raft.Storage/Streams/",
             "Orleans.Raft.Storage.Streams",
-            ["Abstractions", "Replication", "Cluster", "Hosting", "Backup", "Rows", Hosts]
+            ["Abstractions", "Wire", "Replication", "Cluster", "Hosting", "Backup", "Rows", Hosts]
         ),
         new(
             "Outbox",

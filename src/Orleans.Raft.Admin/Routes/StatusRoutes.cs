@@ -7,13 +7,24 @@ internal sealed class StatusRoutes : IAdminRoutes
 {
     public IEnumerable<AdminRoute> Routes =>
         [
-            AdminRoute.Get("status", async call => await call.Silo.Status.ReadStatusAsync(call.Aborted)),
+            AdminRoute.Get("status", ReadStatusAsync),
             AdminRoute.Get("access", call => Task.FromResult<object?>(Describe(call.Caller))),
             AdminRoute.Get("history", ReadHistoryAsync),
             AdminRoute.Get("metrics", call =>
                 Task.FromResult<object?>(Results.Text(call.Silo.Metrics.Write(), RaftPrometheusExporter.ContentType))
             ),
         ];
+
+    private static async Task<object?> ReadStatusAsync(AdminCall call)
+    {
+        var status = await call.Silo.Status.ReadStatusAsync(call.Aborted);
+        return call.Optional("keys") == "false"
+            ? status with
+            {
+                Problems = [.. status.Problems.Select(one => one with { Message = one.WithoutKeys ?? one.Message })],
+            }
+            : status;
+    }
 
     private static object Describe(Caller caller) =>
         new

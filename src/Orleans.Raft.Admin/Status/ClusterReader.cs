@@ -235,6 +235,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             .. silos.SelectMany(one => Diagnosis.OfSilo(one, situation)),
             .. Diagnosis.OfGroups(groups),
             .. Diagnosis.OfUnreported(silos.IntersectBy(silent, one => one.Name)),
+            .. StreamFindings.Of(figures.Values.SelectMany(one => one.StuckDeliveries)),
             .. Diagnosis.OfFullQueues([.. figures.Values.SelectMany(one => one.FullQueues).Distinct()]),
             .. BackupRoutes.Diagnose(silo),
             .. figures.SelectMany(one => one.Value.Diagnose(one.Key)),

@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Admin;
@@ -31,6 +32,10 @@ internal sealed record Finding(Verdict Severity, string Message, string Remedy)
 
     /// <summary>The group that the remedy concerns, if that is one.</summary>
     public string? Group { get; init; }
+
+    /// <summary>The message without the application's keys and errors, if it has any.</summary>
+    [JsonIgnore]
+    public string? WithoutKeys { get; init; }
 
     public static Finding Degraded(string message, Remedy remedy) => Of(Verdict.Degraded, message, remedy);
 

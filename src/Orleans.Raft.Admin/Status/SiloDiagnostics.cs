@@ -91,6 +91,17 @@ internal static class SiloDiagnostics
     {
         using var exporter = new RaftPrometheusExporter();
         exporter.Watch(silo.Host.Silo, silo.Services.GetRequiredService<IMeterFactory>());
-        return [.. exporter.Write().Split('\n').Where(line => line is not ("" or ['#', ..]))];
+
+        // The series of stuck deliveries have the keys of streams and grains.
+        return
+        [
+            .. exporter
+                .Write()
+                .Split('\n')
+                .Where(line =>
+                    line is not ("" or ['#', ..])
+                    && !line.StartsWith("orleans_raft_stream_stuck", StringComparison.Ordinal)
+                ),
+        ];
     }
 }

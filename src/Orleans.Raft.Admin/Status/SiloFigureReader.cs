@@ -19,6 +19,9 @@ internal sealed record SiloFigures(string Version, DateTimeOffset Started, long?
     /// <summary>The queues of streams that it leads, and whose lag takes most of their room.</summary>
     public string[] FullQueues { get; init; } = [];
 
+    /// <summary>The oldest stuck deliveries of those that it leads.</summary>
+    public StuckDelivery[] StuckDeliveries { get; init; } = [];
+
     /// <summary>The troubles with their remedies; null from a silo of an earlier release.</summary>
     public Finding[]? Findings { get; init; }
 
@@ -59,14 +62,11 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
                 : null,
         ];
         Finding[] findings = [.. troubles.OfType<Finding>()];
-        var full =
-            from provider in services.GetServices<StreamQueues>()
-            from queue in provider.Found
-            where queue is { IsNearlyFull: true, IsLedHere: true }
-            select queue.Id.ToString();
+        var streams = services.GetService<StreamTroubles>();
         return new SiloFigures(Version, _started, DataBytes, [.. findings.Select(one => one.Message)])
         {
-            FullQueues = [.. full],
+            FullQueues = streams?.FindFullQueues() ?? [],
+            StuckDeliveries = StreamFindings.Read(streams),
             Findings = findings,
         };
     }

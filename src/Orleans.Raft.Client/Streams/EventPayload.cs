@@ -19,12 +19,16 @@ internal readonly record struct EventPayload(int Count, ReadOnlyMemory<byte> Con
     public static byte[] Encode(Serializer serializer, object?[] events, Dictionary<string, object>? requestContext)
     {
         var context = requestContext is { Count: > 0 } ? serializer.SerializeToArray(requestContext) : [];
-        var content = serializer.SerializeToArray(events);
-        var bytes = new byte[HeaderSize + context.Length + content.Length];
-        BinaryPrimitives.WriteInt32LittleEndian(bytes, events.Length);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(sizeof(int)), context.Length);
-        context.CopyTo(bytes, HeaderSize);
-        content.CopyTo(bytes, HeaderSize + context.Length);
+        return new EventPayload(events.Length, context, serializer.SerializeToArray(events)).Encode();
+    }
+
+    public byte[] Encode()
+    {
+        var bytes = new byte[HeaderSize + Context.Length + Events.Length];
+        BinaryPrimitives.WriteInt32LittleEndian(bytes, Count);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(sizeof(int)), Context.Length);
+        Context.CopyTo(bytes.AsMemory(HeaderSize));
+        Events.CopyTo(bytes.AsMemory(HeaderSize + Context.Length));
         return bytes;
     }
 

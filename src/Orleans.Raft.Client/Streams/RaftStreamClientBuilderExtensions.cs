@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Configuration;
 using Orleans.Raft;
 
@@ -31,6 +32,7 @@ public static class RaftStreamClientBuilderExtensions
             return builder;
         }
 
+        services.TryAddSingleton<OtherTypeEvents>();
         services.AddKeyedSingleton(name, (provider, _) => new ClientStreamAdapter(provider, name));
         return builder.AddPersistentStreams(
             name,

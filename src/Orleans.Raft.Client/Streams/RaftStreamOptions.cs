@@ -33,7 +33,7 @@ public sealed class RaftStreamOptions
 
     /// <summary>
     /// The most bytes of events that one queue keeps on each replica. At this limit the oldest delivered events are deleted,
-    /// whatever their age. If the oldest event is undelivered, producers get a <c>RaftBusyException</c>.
+    /// whatever their age. If undelivered events alone fill the queue, producers get a <c>RaftBusyException</c>.
     /// </summary>
     /// <value>1 GiB by default; 16 KiB or more.</value>
     public long MaxQueueBytes { get; set; } = 1L << 30;
@@ -51,6 +51,21 @@ public sealed class RaftStreamOptions
     /// </summary>
     /// <value>False by default.</value>
     public bool SkipFailedEvents { get; set; }
+
+    /// <summary>
+    /// How long the delivery of one event to one subscriber may fail or remain unanswered before it counts as stuck. The log,
+    /// the health check, the cluster's status and a metric then report it. The delivery is still retried.
+    /// </summary>
+    /// <value>5 minutes by default; 1 s to 30 days.</value>
+    public TimeSpan StuckAfter { get; set; } = TimeSpan.FromMinutes(5);
+
+    /// <summary>
+    /// After how many rejections by a subscriber an event is parked as a dead letter, so that the subscriber continues with
+    /// the next one. A rejection is an exception of the subscriber's handler, or an event that can't be deserialized.
+    /// Attempts that fail because a silo, a client or a Raft group is unavailable do not count.
+    /// </summary>
+    /// <value>0 by default, which parks nothing; up to 1,000,000.</value>
+    public int DeadLetterAfterRejections { get; set; }
 
     /// <summary>
     /// The most bytes of one serialized event or batch, with its request context. A larger one is rejected with a

@@ -16,7 +16,11 @@ internal readonly record struct BatchPart(
     [property: Id(1)] int First,
     [property: Id(2)] int Last,
     [property: Id(3)] ReadOnlyMemory<byte> Events
-);
+)
+{
+    /// <summary>How many events are included.</summary>
+    public int Count => Last - First + 1;
+}
 
 /// <summary>What a subscriber gets in one call. The events stay bytes until they have reached it.</summary>
 [GenerateSerializer, Immutable, Alias("Orleans.Raft.StreamBatch")]
@@ -38,6 +42,9 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
     [NonSerialized]
     private bool _isUsed;
 
+    [NonSerialized]
+    private InvalidDataException? _contextError;
+
     public StreamBatch(StreamId stream, BatchPart[] parts, ReadOnlyMemory<byte> context, Serializer serializer) =>
         (_stream, _parts, _context, _serializer) = (stream, parts, context, serializer);
 
@@ -53,7 +60,38 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
     /// <summary>Whether Orleans has tried to deliver it, as opposed to skipping it because of its token.</summary>
     public bool IsUsed => _isUsed;
 
+    /// <summary>Its entries, in order.</summary>
+    public IReadOnlyList<BatchPart> Parts => _parts;
+
+    /// <summary>False for a batch that only carries a token.</summary>
+    public bool HasEvents => !_parts[0].Events.IsEmpty;
+
+    /// <summary>How many events it has; 1 if it only carries a token.</summary>
+    public int Count => _parts.Sum(static part => part.Count);
+
+    /// <summary>Why <see cref="ImportRequestContext"/> has imported nothing; null if it has succeeded.</summary>
+    public InvalidDataException? ContextError => _contextError;
+
+    /// <summary>A batch of its first events, of which there must be at least one; itself if it has no more.</summary>
+    public StreamBatch Take(int count)
+    {
+        if (count >= Count)
+        {
+            return this;
+        }
+
+        var parts = new List<BatchPart>();
+        for (; count > 0; count -= parts[^1].Count)
+        {
+            var part = _parts[parts.Count];
+            parts.Add(part with { Last = part.First + Math.Min(count, part.Count) - 1 });
+        }
+
+        return new StreamBatch(_stream, [.. parts], _context, _serializer);
+    }
+
     /// <inheritdoc/>
+    /// <exception cref="InvalidDataException">An event can't be deserialized.</exception>
     public IEnumerable<Tuple<T, StreamSequenceToken>> GetEvents<T>()
     {
         _isUsed = true;
@@ -65,13 +103,20 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
                 continue;
             }
 
-            var events = _serializer.Deserialize<object?[]>(bytes.Span)!;
+            var events = EventReader.ReadEvents(_serializer, bytes);
             for (var place = first; place <= last && place < events.Length; place++)
             {
                 // As with Orleans' own providers, a subscriber gets only the events of its type.
                 if (events[place] is T || (events[place] is null && default(T) is null))
                 {
                     found.Add(new((T)events[place]!, new EventSequenceTokenV2(number, place)));
+                }
+                else
+                {
+                    EventReader
+                        .ServicesOf(_serializer)
+                        .GetService<OtherTypeEvents>()
+                        ?.Add(_stream, events[place]?.GetType(), typeof(T));
                 }
             }
         }
@@ -83,12 +128,22 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
     public bool ImportRequestContext()
     {
         _isUsed = true;
-        if (!_context.IsEmpty)
+        if (_context.IsEmpty)
         {
-            RequestContextExtensions.Import(_serializer.Deserialize<Dictionary<string, object>>(_context.Span));
+            return false;
         }
 
-        return !_context.IsEmpty;
+        try
+        {
+            RequestContextExtensions.Import(EventReader.ReadContext(_serializer, _context));
+            return true;
+        }
+        catch (InvalidDataException exception)
+        {
+            // The agent would fail before its call, where the provider can neither report nor skip the batch.
+            _contextError = exception;
+            return false;
+        }
     }
 
     /// <inheritdoc/>

@@ -1,3 +1,5 @@
+using Orleans.Raft.Storage.Rows;
+
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>A queue as operators see it, as of its last checkpoint.</summary>
@@ -26,6 +28,12 @@ internal sealed record QueueReport(string Provider, int Queue, string Group)
     /// <summary>The entries that were deleted although they may have been undelivered.</summary>
     public long Dropped { get; init; }
 
+    /// <summary>The deliveries that are failing now.</summary>
+    public int Failing { get; init; }
+
+    /// <summary>The dead letters that it keeps.</summary>
+    public long DeadLetters { get; init; }
+
     /// <summary>The streams that are furthest behind, the furthest first.</summary>
     public IReadOnlyList<string> Lagging { get; init; } = [];
 
@@ -51,13 +59,18 @@ internal sealed record QueueReport(string Provider, int Queue, string Group)
         {
             var head = QueueHead.Decode(await queue.ReadRowAsync(queue.Keys.Head, token));
             var checkpoint = QueueCheckpoint.Decode(await queue.ReadRowAsync(queue.Keys.Checkpoint, token));
+            var range = new KeyRange(queue.Keys.Entry(head.Undelivered), queue.Keys.Entry(head.Next));
             var oldest =
                 head.Undelivered < head.Next
-                    ? await queue.ReadRowAsync(queue.Keys.Entry(head.Undelivered), token)
+                    ? (await queue.ReadRowsAsync(range, token).FirstOrDefaultAsync(token)).Value
                     : default;
             return report with
             {
                 Entries = head.Entries,
+                Failing = FailureList.Decode(await queue.ReadRowAsync(queue.Keys.Failures, token)).Total,
+                DeadLetters = LetterTotals
+                    .Decode((await queue.ReadRowAsync(queue.Keys.LetterTotals, token)).Span)
+                    .Count,
                 Bytes = head.Bytes,
                 Lag = head.Lag,
                 LagSeconds = oldest.IsEmpty

@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Providers;
+using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Rows;
@@ -88,12 +89,34 @@ public static class RaftStreamSiloBuilderExtensions
             )
         );
         services.AddSingleton(provider => provider.GetRequiredKeyedService<StreamQueues>(name));
+        services.AddKeyedSingleton<IRaftStreamManagement>(name, (provider, _) =>
+            ActivatorUtilities.CreateInstance<StreamManagement>(
+                provider,
+                provider.GetRequiredKeyedService<StreamQueues>(name)
+            )
+        );
         if (!services.Any(static service => service.ServiceType == typeof(StreamMetrics)))
         {
             services.AddSingleton<StreamMetrics>();
+            services.AddSingleton<StreamTroubles>();
+            services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<StreamTroubles>());
+            services.AddSingleton<IConfigurationValidator, OrleansStreaming.Validator>();
+            services.TryAddSingleton<OtherTypeEvents>();
+            services.AddSingleton<CallWatch>();
             services.AddSingleton<AgentCallFilter>();
             services.AddSingleton<IOutgoingGrainCallFilter>(static one => one.GetRequiredService<AgentCallFilter>());
             services.AddSummarizedLog<SiloStreamAdapter>(["Name", "Group"]);
+
+            // Otherwise each stream that was ever used would leave a tombstone. First, so that the application can differ.
+            services.Insert(
+                0,
+                ServiceDescriptor.Singleton<IConfigureOptions<RaftGrainStorageOptions>>(
+                    new ConfigureNamedOptions<RaftGrainStorageOptions>(
+                        ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME,
+                        static storage => storage.DeleteStateOnClear = true
+                    )
+                )
+            );
         }
     }
 
@@ -145,6 +168,20 @@ public static class RaftStreamSiloBuilderExtensions
             long.MaxValue
         );
         RowFamilyRegistration.Check(source, nameof(options.MaxEventSize), options.MaxEventSize, 1 << 10, 64 << 20);
+        RowFamilyRegistration.Check(
+            source,
+            nameof(options.StuckAfter),
+            options.StuckAfter,
+            shortest,
+            TimeSpan.FromDays(30)
+        );
+        RowFamilyRegistration.Check(
+            source,
+            nameof(options.DeadLetterAfterRejections),
+            options.DeadLetterAfterRejections,
+            0,
+            1_000_000
+        );
         var window = services.GetRequiredService<IOptions<RaftOptions>>().Value.LaneWindowBytes;
         var message = services.GetRequiredService<IOptions<SiloMessagingOptions>>().Value.MaxMessageBodySize;
         return options.MaxEventSize + EnvelopeBytes <= Math.Min(window, message)

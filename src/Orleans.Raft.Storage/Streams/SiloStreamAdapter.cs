@@ -28,7 +28,8 @@ internal sealed partial class SiloStreamAdapter
     private readonly Serializer _serializer;
     private readonly ILogger _logger;
     private readonly SubscriptionWatch _watch;
-    private readonly ConcurrentDictionary<int, QueueCache> _caches = new();
+    private readonly ConcurrentDictionary<int, Agent> _agents = new();
+    private readonly ForgottenStreams _forgotten;
     private volatile bool _isDisposed;
 
     public SiloStreamAdapter(IServiceProvider services, StreamQueues queues)
@@ -37,6 +38,12 @@ internal sealed partial class SiloStreamAdapter
         _serializer = services.GetRequiredService<Serializer>();
         _logger = services.GetSummarizedLog<SiloStreamAdapter>();
         var silo = services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+        _forgotten = new ForgottenStreams(
+            OrleansStreaming.PubSubOf(services, queues.Name),
+            queues.Name,
+            queues.Time,
+            _logger
+        );
         _watch = new SubscriptionWatch(queues.Name, silo, OnSubscriptionEvent);
         services.GetRequiredService<StreamMetrics>().Add(queues);
     }
@@ -83,9 +90,18 @@ internal sealed partial class SiloStreamAdapter
             Pace = new ReadPace(_queues.Time),
             IsUpToDate = () => queue.Replica is { IsLeader: true },
         };
-        var agent = _services.GetRequiredService<IGrainContextAccessor>().GrainContext;
-        _services.GetRequiredService<AgentCallFilter>().Add(agent, cache);
-        return _caches[queue.Id.Index] = cache;
+        var context = _services.GetRequiredService<IGrainContextAccessor>().GrainContext;
+        var agent = new Agent(
+            context.GrainId,
+            _queues,
+            queue,
+            cache,
+            new FailingDeliveries(_queues, queue, _logger),
+            _forgotten
+        );
+        _services.GetRequiredService<AgentCallFilter>().Add(context, agent);
+        _agents[queue.Id.Index] = agent;
+        return cache;
     }
 
     /// <summary>An agent calls this right after <see cref="CreateQueueCache"/>.</summary>
@@ -94,8 +110,9 @@ internal sealed partial class SiloStreamAdapter
         var queue = _queues.Found[queueId.GetNumericId()];
         var agent = _services.GetRequiredService<IOptionsMonitor<StreamPullingAgentOptions>>().Get(Name);
         var retries = Math.Clamp(agent.MaxEventDeliveryTime.TotalMinutes, 0, TimeSpan.MinutesPerDay);
-        return new QueueReader(queue, _caches[queue.Id.Index], _queues, _logger)
+        return new QueueReader(queue, _agents[queue.Id.Index].Cache, _agents[queue.Id.Index].Failures, _queues, _logger)
         {
+            CleanupInterval = agent.StreamInactivityPeriod / 10,
             JoinLimit = TimeSpan.FromMinutes(retries + 10),
         };
     }
@@ -126,6 +143,7 @@ internal sealed partial class SiloStreamAdapter
     {
         _isDisposed = true;
         _watch.Dispose();
+        _forgotten.Stop();
     }
 
     private int Count => _queues.Found.Length is > 0 and var found ? found : _queues.Options.Groups;
@@ -142,7 +160,7 @@ internal sealed partial class SiloStreamAdapter
                 CacheOf(found.StreamId)?.OnLookedUp(found.StreamId);
                 break;
             case StreamingEvents.PullingAgentStopped stopped:
-                _caches.GetValueOrDefault((int)stopped.QueueId.GetNumericId())?.Stopping.Cancel();
+                _agents.GetValueOrDefault((int)stopped.QueueId.GetNumericId())?.Cache.Stopping.Cancel();
                 break;
             case StreamingEvents.SubscriptionAdded added:
                 CacheOf(added.StreamId)?.OnJoining(added.StreamId, added.SubscriptionId, _queues.Time.GetTimestamp());
@@ -151,12 +169,17 @@ internal sealed partial class SiloStreamAdapter
                 CacheOf(attached.StreamId)?.OnJoined(attached.StreamId, attached.SubscriptionId);
                 break;
             case StreamingEvents.SubscriptionRemoved removed:
-                CacheOf(removed.StreamId)?.OnLeft(removed.StreamId, removed.SubscriptionId);
+                AgentOf(removed.StreamId)?.OnLeft(removed.StreamId, removed.SubscriptionId);
+                break;
+            case StreamingEvents.StreamInactive inactive:
+                AgentOf(inactive.StreamId)?.OnForgotten(inactive.StreamId);
                 break;
         }
     }
 
-    private QueueCache? CacheOf(StreamId stream) => _caches.GetValueOrDefault(QueueKeys.QueueOf(stream, Count));
+    private Agent? AgentOf(StreamId stream) => _agents.GetValueOrDefault(QueueKeys.QueueOf(stream, Count));
+
+    private QueueCache? CacheOf(StreamId stream) => AgentOf(stream)?.Cache;
 
     // An agent knows only the streams of which it has read an entry. Without a mark, a subscriber that rewinds a silent
     // stream would get nothing until the next event.

@@ -11,10 +11,11 @@ internal sealed class StreamQueue
     private readonly RowFamily _family;
     private readonly RaftHost _host;
     private readonly QueueLimits _limits;
+    private readonly Func<int> _featureLevel;
 
-    public StreamQueue(RowFamily family, RaftHost host, int index, QueueLimits limits)
+    public StreamQueue(RowFamily family, RaftHost host, int index, QueueLimits limits, Func<int> featureLevel)
     {
-        (_family, _host, _limits) = (family, host, limits);
+        (_family, _host, _limits, _featureLevel) = (family, host, limits, featureLevel);
         Id = new RaftGroupId(family.Name, index);
         Keys = QueueKeys.Of(index, limits.Queues);
         Local = new LocalQueue(Keys, () => Replica?.Rows);
@@ -33,8 +34,8 @@ internal sealed class StreamQueue
 
     public bool IsLedHere => Replica is { IsLeader: true };
 
-    /// <summary>Whether its lag took most of its room at the last read. Valid only while it is led here.</summary>
-    public bool IsNearlyFull { get; set; }
+    /// <summary>Whether all silos know the commands that hold, skip and park events.</summary>
+    public bool CanSetAside => _featureLevel() >= FeatureLevels.StuckEvents;
 
     /// <summary>Lets the group decide a command. False if its condition does not hold.</summary>
     /// <exception cref="OutcomeUnknownException">It may have been applied.</exception>
@@ -55,7 +56,7 @@ internal sealed class StreamQueue
             argument = QueueCommand.WithGaps;
         }
 
-        var command = new QueueCommand(kind, _limits, argument, content).For(Keys);
+        var command = new QueueCommand(kind, _limits with { MayHold = CanSetAside }, argument, content).For(Keys);
         return (await _family.ProposeAsync(command, cancellationToken)).Verdict is RowVerdict.Done;
     }
 
@@ -64,4 +65,18 @@ internal sealed class StreamQueue
         await _family.ReadAsync(RowKey.HashOf(key), [KeyRange.OfKey(key)], cancellationToken) is [var row]
             ? row.Value
             : default;
+
+    /// <summary>The rows of a range, of which each page is a linearizable read.</summary>
+    public IAsyncEnumerable<Row> ReadRowsAsync(KeyRange range, CancellationToken cancellationToken) =>
+        _family.ReadLiveAsync(RowKey.HashOf(Keys.Head), [range], cancellationToken);
+
+    /// <summary>Lets a subscription pass an event. False if the entry is gone, or the dead letter does not fit.</summary>
+    /// <param name="failure">The event and the subscription.</param>
+    /// <param name="letter">The dead letter to keep; null for none.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public ValueTask<bool> SkipAsync(
+        DeliveryFailure failure,
+        QueueEntry? letter,
+        CancellationToken cancellationToken
+    ) => ProposeAsync(QueueCommandKind.Skip, 0, DeadLetters.EncodeSkip(failure, letter?.Encode()), cancellationToken);
 }

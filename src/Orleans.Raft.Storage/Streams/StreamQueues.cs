@@ -40,13 +40,24 @@ internal sealed class StreamQueues(
     {
         if (_queues is null)
         {
-            var count = (await family.OwnersAsync(cancellationToken)).Family.Groups.Length;
+            var groups = (await family.OwnersAsync(cancellationToken)).Family;
+            var count = groups.Groups.Length;
             var limits = new QueueLimits((ushort)count, options.MaxQueueBytes, options.DropUndeliveredEvents);
-            _queues = [.. Enumerable.Range(0, count).Select(index => new StreamQueue(family, host, index, limits))];
+            _queues =
+            [
+                .. Enumerable
+                    .Range(0, count)
+                    .Select(index => new StreamQueue(family, host, index, limits, () =>
+                        groups.Catalog?.FeatureLevel ?? 0
+                    )),
+            ];
         }
 
         return _queues;
     }
+
+    /// <summary>Whether a delivery has been failing for so long that it is reported.</summary>
+    public bool IsStuck(DeliveryFailure failure) => failure.AgeAt(time.GetUtcNow()) >= options.StuckAfter;
 
     /// <summary>Orleans' name for a queue.</summary>
     public QueueId IdOf(int queue) => QueueId.GetQueueId(name, (uint)queue, 0);
@@ -81,8 +92,8 @@ internal sealed class StreamQueues(
             {
                 throw new RaftBusyException(
                     $"The queue {queue.Id} of the stream {stream} is full: it holds {nameof(RaftStreamOptions)}."
-                        + $"{nameof(RaftStreamOptions.MaxQueueBytes)} = {options.MaxQueueBytes} bytes, and its oldest event "
-                        + "is not delivered yet. Nothing was published. 'orleans-raft stream list' shows which streams lag."
+                        + $"{nameof(RaftStreamOptions.MaxQueueBytes)} = {options.MaxQueueBytes} bytes of events, and what "
+                        + "is not delivered yet leaves no room. Nothing was published. 'orleans-raft stream list' shows which streams lag."
                 );
             }
 

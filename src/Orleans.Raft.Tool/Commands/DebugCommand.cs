@@ -10,7 +10,7 @@ namespace Orleans.Raft.Tool;
 
 /// <summary>
 /// <c>orleans-raft debug zip</c>: collects what a bug report needs. It reads only routes that need the right to view, and
-/// those show neither states nor grain keys. Each route is asked on its own, so one that waits for a majority costs only
+/// asks them to show no grain keys. Each route is asked on its own, so one that waits for a majority costs only
 /// its own file.
 /// </summary>
 internal sealed partial class DebugCommand : IRemoteCommand
@@ -80,7 +80,7 @@ internal sealed partial class DebugCommand : IRemoteCommand
     {
         try
         {
-            return new($"{folder}/{route}.json", (await client.GetAsync(route)).Print());
+            return new($"{folder}/{route}.json", (await client.GetAsync(route, ("keys", "false"))).Print());
         }
         catch (CommandException exception)
         {

@@ -69,7 +69,10 @@ public static class RaftHealthChecksBuilderExtensions
     private static HealthCheckRegistration Check(string name, string tag, bool asksReadiness) =>
         new(
             name,
-            services => new RaftHealthCheck(services.GetRequiredService<RaftHost>(), asksReadiness),
+            services => new FindingsHealthCheck(
+                new RaftHealthCheck(services.GetRequiredService<RaftHost>(), asksReadiness),
+                asksReadiness ? [] : services.GetServices<IHealthFindings>()
+            ),
             HealthStatus.Unhealthy,
             ["raft", tag]
         );

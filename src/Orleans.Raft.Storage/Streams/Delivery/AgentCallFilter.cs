@@ -18,26 +18,43 @@ namespace Orleans.Raft.Storage.Streams;
 /// An agent that stops waits for its deliveries, and Orleans starts no other agent of the silo meanwhile. So that wait ends
 /// at once. The agent no longer moves its cursors then, so the batch stays undelivered in the checkpoint.
 /// </para>
+/// <para>
+/// Each attempt to deliver is a <see cref="DeliveryAttempt"/>. An agent registers for a stream only when its earlier
+/// registration is removed (<see cref="ForgottenStreams"/>).
+/// </para>
 /// </remarks>
-internal sealed class AgentCallFilter(TimeProvider time) : IOutgoingGrainCallFilter
+internal sealed class AgentCallFilter(TimeProvider time, CallWatch watch) : IOutgoingGrainCallFilter
 {
     /// <summary>An idle client reconnects when it next refreshes its list of gateways, by default within a minute.</summary>
     public static readonly TimeSpan ReconnectLimit = TimeSpan.FromMinutes(2);
 
     private static readonly TimeSpan HandshakeLimit = TimeSpan.FromSeconds(1);
 
-    private readonly ConcurrentDictionary<IGrainContext, QueueCache> _agents = new(ReferenceEqualityComparer.Instance);
+    private readonly ConcurrentDictionary<IGrainContext, Agent> _agents = new(ReferenceEqualityComparer.Instance);
 
     /// <summary>An agent has started, or started again.</summary>
-    public void Add(IGrainContext agent, QueueCache cache) => _agents[agent] = cache;
+    public void Add(IGrainContext context, Agent agent) => _agents[context] = agent;
 
     /// <inheritdoc/>
     public Task Invoke(IOutgoingGrainCallContext context) =>
-        context.SourceContext is not { } source || !_agents.TryGetValue(source, out var cache) ? context.Invoke()
-        : context.MethodName == "GetSequenceToken" && !cache.IsFiltered ? AskAsync(context, cache)
-        : context.MethodName == "GetSequenceToken" ? AskPatientlyAsync(context, cache)
-        : context.MethodName == "DeliverBatch" ? DeliverAsync(context, cache)
-        : context.Invoke();
+        context.SourceContext is not { } source || !_agents.TryGetValue(source, out var agent)
+            ? context.Invoke()
+            : context.MethodName switch
+            {
+                OrleansStreaming.Deliver => DeliverAsync(context, agent),
+                OrleansStreaming.AskForToken when CallWatch.IsProbing => context.Invoke(),
+                OrleansStreaming.AskForToken when agent.Cache.IsFiltered => AskPatientlyAsync(context, agent.Cache),
+                OrleansStreaming.AskForToken => AskAsync(context, agent.Cache),
+                OrleansStreaming.Register => RegisterAsync(context, agent),
+                _ => context.Invoke(),
+            };
+
+    private static async Task RegisterAsync(IOutgoingGrainCallContext call, Agent agent)
+    {
+        var stream = ((QualifiedStreamId)call.Request.GetArgument(0)!).StreamId;
+        await agent.Forgotten.KeepAsync(agent.Id, stream).WaitAsync(agent.Cache.Stopping.Token);
+        await call.Invoke();
+    }
 
     private static Guid SubscriptionOf(IOutgoingGrainCallContext call) => ((GuidId)call.Request.GetArgument(0)!).Guid;
 
@@ -64,17 +81,15 @@ internal sealed class AgentCallFilter(TimeProvider time) : IOutgoingGrainCallFil
         return asking.WaitAsync(cache.Stopping.Token);
     }
 
-    private async Task DeliverAsync(IOutgoingGrainCallContext call, QueueCache cache)
+    private async Task DeliverAsync(IOutgoingGrainCallContext call, Agent agent)
     {
-        var delivering = CallAsync(call, cache);
         try
         {
-            await delivering.WaitAsync(cache.Stopping.Token);
+            call.Result = await new DeliveryAttempt(call, agent, watch).RunAsync(() => CallAsync(call, agent.Cache));
         }
-        catch (OperationCanceledException) when (cache.Stopping.IsCancellationRequested)
+        catch (OperationCanceledException) when (agent.Cache.Stopping.IsCancellationRequested)
         {
             // An error would be reported to the subscriber and to the application's failure handler.
-            delivering.Ignore();
             call.Result = null;
         }
     }

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
 using Orleans.Providers.Streams.Common;
 using Orleans.Raft.Replication;
 using Orleans.Serialization;
@@ -45,6 +46,9 @@ internal sealed class QueueCache(
     // Streams whose subscribers the agent has looked up and not yet added, with the oldest entry that those need.
     private readonly Dictionary<StreamId, long> _lookedUp = [];
 
+    // The subscriptions that the agent knows.
+    private readonly Dictionary<StreamId, List<Guid>> _subscriptions = [];
+
     private StreamId? _recovering;
     private bool _hasRefusedToken;
 
@@ -90,6 +94,10 @@ internal sealed class QueueCache(
         }
 
         ReopenDropped();
+        if (Position > 0 && Position < head.First)
+        {
+            FollowFront(head);
+        }
 
         // These come first, since the agent starts a subscriber without a token at the stream's first notice.
         while (notices.Count < MaxRead && _inherited.TryDequeue(out var open))
@@ -111,7 +119,12 @@ internal sealed class QueueCache(
     /// </summary>
     /// <param name="stalled">Gets notices for the cursors that the agent has to ask again.</param>
     /// <param name="joinedAfter">Subscriptions that began to join before this timestamp have failed.</param>
-    public QueueCheckpoint TakeCheckpoint(List<IBatchContainer> stalled, long joinedAfter)
+    /// <param name="maxBytes">Bounds its size.</param>
+    public QueueCheckpoint TakeCheckpoint(
+        List<IBatchContainer> stalled,
+        long joinedAfter,
+        int maxBytes = QueueCheckpoint.UsualBytes
+    )
     {
         ReopenDropped();
         var open = new Dictionary<StreamId, long>();
@@ -152,7 +165,7 @@ internal sealed class QueueCache(
             }
         }
 
-        return QueueCheckpoint.Of(Position, open.Select(static one => new OpenStream(one.Key, one.Value)));
+        return QueueCheckpoint.Of(Position, open.Select(static one => new OpenStream(one.Key, one.Value)), maxBytes);
 
         void Note(StreamId stream, long number) =>
             open[stream] = Math.Min(number, open.GetValueOrDefault(stream, long.MaxValue));
@@ -167,7 +180,12 @@ internal sealed class QueueCache(
     {
         _lookedUp.Remove(stream);
         _joining[(stream, subscription)] = (Position, timestamp);
+        (CollectionsMarshal.GetValueRefOrAddDefault(_subscriptions, stream, out _) ??= new(1)).Add(subscription);
     }
+
+    /// <summary>Whether the agent still delivers to a subscription.</summary>
+    public bool Has(StreamId stream, Guid subscription) =>
+        _subscriptions.GetValueOrDefault(stream)?.Contains(subscription) is true;
 
     /// <summary>The agent goes on without a subscriber's token.</summary>
     public void OnUnanswered(Guid subscription) => _unanswered.Add(subscription);
@@ -183,12 +201,33 @@ internal sealed class QueueCache(
         }
     }
 
-    /// <summary>A subscription has ended.</summary>
-    public void OnLeft(StreamId stream, Guid subscription)
+    /// <summary>A subscription has ended. True if it was the stream's last, so that the agent forgets the stream.</summary>
+    public bool OnLeft(StreamId stream, Guid subscription)
     {
         _joining.Remove((stream, subscription));
         _unanswered.Remove(subscription);
         Unreachable.Remove(subscription);
+        return _subscriptions.TryGetValue(stream, out var known)
+            && known.Remove(subscription)
+            && known.Count == 0
+            && _subscriptions.Remove(stream);
+    }
+
+    /// <summary>The agent has forgotten a stream. Returns the subscriptions that it had.</summary>
+    public List<Guid> OnForgotten(StreamId stream) => _subscriptions.Remove(stream, out var known) ? known : [];
+
+    /// <summary>Whether an entry is known to be deleted.</summary>
+    public bool IsDeleted(long number)
+    {
+        try
+        {
+            return number < rows.ReadHead().First && rows.ReadEntry(number) is null;
+        }
+        catch (StateElsewhereException exception)
+        {
+            onUnreadable(exception);
+            return false;
+        }
     }
 
     /// <inheritdoc/>
@@ -285,10 +324,26 @@ internal sealed class QueueCache(
         _lookedUp.Clear();
     }
 
+    // The front has passed the reader, because undelivered entries were dropped or another reader was ahead. Each cursor
+    // finds out whether its stream has lost any, and the entries that were held on the way are still to be delivered.
+    private void FollowFront(QueueHead head)
+    {
+        foreach (var held in head.HeldEntries > 0 ? rows.ReadHeld() : [])
+        {
+            _inherited.Enqueue(new OpenStream(held.Stream, Math.Max(held.Oldest, Position)));
+        }
+
+        Position = head.First;
+        foreach (var stream in _streams.Values)
+        {
+            stream.ForgetBefore(Position);
+            _touched.Add(stream);
+        }
+    }
+
     private void ReadEntries(QueueHead head, List<IBatchContainer> notices)
     {
-        var (entries, from, bytes) = (new List<(StreamId, bool)>(), Math.Max(Position, head.First), 0L);
-        var isAfterLoss = from > Position;
+        var (entries, from, bytes) = (new List<(StreamId, bool)>(), Position, 0L);
 
         // A read ends at a gap, and the next one begins after it.
         from = head.Unused > 0 && from < head.Next && rows.ReadEntry(from) is null ? rows.ReadFollowing(from) : from;
@@ -304,16 +359,6 @@ internal sealed class QueueCache(
         }
 
         Position = from;
-        if (isAfterLoss)
-        {
-            // Undelivered entries may have been dropped. Each cursor finds out whether they were its stream's.
-            foreach (var stream in _streams.Values)
-            {
-                stream.ForgetBefore(from);
-                _touched.Add(stream);
-            }
-        }
-
         foreach (var (stream, isMark) in entries)
         {
             if (!isMark)

@@ -8,8 +8,13 @@ namespace Orleans.Raft.Storage.Streams;
 /// The receiver of one queue's pulling agent. It waits for new entries instead of being polled, stores checkpoints, and
 /// deletes what is past its retention. It runs on the agent's scheduler.
 /// </summary>
-internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, StreamQueues provider, ILogger logger)
-    : IQueueAdapterReceiver
+internal sealed partial class QueueReader(
+    StreamQueue queue,
+    QueueCache cache,
+    FailingDeliveries failures,
+    StreamQueues provider,
+    ILogger logger
+) : IQueueAdapterReceiver
 {
     private const ConfigureAwaitOptions Quietly =
         ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
@@ -19,9 +24,6 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
 
     // With more lagging streams, checkpoints are too large to be taken often.
     private const int MaxOpenIfUrgent = 200;
-
-    // The share of a queue's limit from which its lag is reported to operators.
-    private const double NearlyFull = 0.8;
 
     private static readonly TimeSpan CheckpointInterval = TimeSpan.FromMilliseconds(500);
 
@@ -35,10 +37,14 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
     private long _keptAt;
     private TimeSpan _interval = CheckpointInterval;
     private int _openStreams;
+    private int _checkpointBytes = QueueCheckpoint.UsualBytes;
     private bool _hasCaughtUp;
 
     /// <summary>How long Orleans may take to get a subscriber's token, with all its retries.</summary>
     public TimeSpan JoinLimit { get; init; }
+
+    /// <summary>How often the agent looks for silent streams to forget. It does so only between two reads.</summary>
+    public TimeSpan CleanupInterval { get; init; }
 
     private TimeProvider Time => provider.Time;
 
@@ -49,13 +55,15 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
     public Task<IList<IBatchContainer>> GetQueueMessagesAsync(int maxCount) =>
         GetQueueMessagesAsync(maxCount, CancellationToken.None);
 
-    /// <summary>Returns nothing only when the agent stops: after an empty read it would sleep until its next poll.</summary>
+    /// <summary>
+    /// Returns nothing only when the agent stops or has to forget streams: after an empty read it sleeps until its next poll.
+    /// </summary>
     public async Task<IList<IBatchContainer>> GetQueueMessagesAsync(int maxCount, CancellationToken cancellationToken)
     {
         // Yields even without a pause, so that deliveries go on while a backlog is read.
         await Task.Delay(cache.Pace.EndWalk(), Time, cancellationToken)
             .ConfigureAwait(Quietly | ConfigureAwaitOptions.ForceYielding);
-        while (!cancellationToken.IsCancellationRequested)
+        for (var began = Time.GetTimestamp(); !cancellationToken.IsCancellationRequested; )
         {
             // Taken before the read, so that no entry is missed.
             var change = queue.Replica?.NextChange ?? new TaskCompletionSource().Task;
@@ -70,6 +78,11 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
             catch (StateElsewhereException exception)
             {
                 cache.OnUnreadable(exception);
+            }
+
+            if (Time.GetElapsedTime(began) >= CleanupInterval + CheckpointInterval)
+            {
+                return [];
             }
 
             await change.WaitAsync(_interval, Time, cancellationToken).ConfigureAwait(Quietly);
@@ -112,10 +125,12 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
     private List<IBatchContainer> Read()
     {
         var head = queue.Local.ReadHead();
-        var undelivered = (double)head.Bytes * head.Lag / Math.Max(1, head.Entries);
-        queue.IsNearlyFull = undelivered > provider.Options.MaxQueueBytes * NearlyFull;
-        var isUrgent = undelivered > provider.Options.MaxQueueBytes / 4.0 && _openStreams <= MaxOpenIfUrgent;
-        _interval = isUrgent ? UrgentInterval : CheckpointInterval;
+        var isFilling = QueueFill.AtMost(head) > provider.Options.MaxQueueBytes / 4.0;
+
+        // A command may be as large as an event.
+        var largest = Math.Clamp(provider.Options.MaxEventSize, QueueCheckpoint.UsualBytes, QueueCheckpoint.MostBytes);
+        _checkpointBytes = isFilling ? largest : QueueCheckpoint.UsualBytes;
+        _interval = isFilling && _openStreams <= MaxOpenIfUrgent ? UrgentInterval : CheckpointInterval;
         if (cache.Position > 0 && _keeping.IsCompleted && Time.GetElapsedTime(_keptAt) >= _interval)
         {
             var stalled = new List<IBatchContainer>();
@@ -131,7 +146,11 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
     }
 
     private QueueCheckpoint TakeCheckpoint(List<IBatchContainer> stalled) =>
-        cache.TakeCheckpoint(stalled, Time.GetTimestamp() - (long)(JoinLimit.TotalSeconds * Time.TimestampFrequency));
+        cache.TakeCheckpoint(
+            stalled,
+            Time.GetTimestamp() - (long)(JoinLimit.TotalSeconds * Time.TimestampFrequency),
+            _checkpointBytes
+        );
 
     // Proposes nothing while nothing changes, so that the group can sleep.
     private async Task KeepAfterAsync(Task earlier, QueueCheckpoint checkpoint)
@@ -146,10 +165,18 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
                 await queue.ProposeAsync(QueueCommandKind.Checkpoint, 0, encoded, CancellationToken.None);
             }
 
+            if (queue.IsLedHere && queue.CanSetAside && failures.TakeChange(checkpoint) is { } failing)
+            {
+                await queue.ProposeAsync(QueueCommandKind.Failures, 0, failing, CancellationToken.None);
+            }
+
             var before = (Time.GetUtcNow() - provider.Options.Retention).UtcTicks;
             for (var expiries = 0; expiries < MaxExpiries && queue.IsLedHere && IsExpiryDue(before); expiries++)
             {
-                await queue.ProposeAsync(QueueCommandKind.Expire, (ulong)before, default, CancellationToken.None);
+                if (!await queue.ProposeAsync(QueueCommandKind.Expire, (ulong)before, default, CancellationToken.None))
+                {
+                    break;
+                }
             }
         }
         catch (Exception exception)
@@ -159,10 +186,32 @@ internal sealed partial class QueueReader(StreamQueue queue, QueueCache cache, S
         }
     }
 
-    private bool IsExpiryDue(long before) =>
-        queue.Local.ReadHead() is var head
-        && head.First < head.Undelivered
-        && (head.Bytes > provider.Options.MaxQueueBytes || queue.Local.ReadEntry(head.First)?.Time < before);
+    private bool IsExpiryDue(long before)
+    {
+        var (head, maxBytes) = (queue.Local.ReadHead(), provider.Options.MaxQueueBytes);
+        if (head.HeldEntries == 0 && (head.First < head.Undelivered || !queue.CanSetAside))
+        {
+            return head.First < head.Undelivered && IsDue(queue.Local.ReadEntry(head.First)?.Time);
+        }
+
+        var checkpoint = QueueCheckpoint.Decode(queue.Local.ReadCheckpoint());
+        var needs = checkpoint.Needs();
+        return (
+                head.HeldEntries > 0
+                && queue.Local.ReadHeld().Any(held => !needs(held.Stream, held.Oldest) && IsDue(held.Time))
+            )
+            || (
+                head.First < checkpoint.Position
+                && queue.Local.ReadEntry(head.First) is { } front
+                && (
+                    !front.IsMark && needs(front.StreamId, head.First)
+                        ? HeldStream.IsHeldEarly(front.Time, before, head.Bytes, maxBytes)
+                        : IsDue(front.Time)
+                )
+            );
+
+        bool IsDue(long? time) => head.Bytes > maxBytes || time < before;
+    }
 
     [LoggerMessage(1, LogLevel.Debug, "Work on the queue {Group} is postponed")]
     private partial void LogPostponed(Exception exception, RaftGroupId group);

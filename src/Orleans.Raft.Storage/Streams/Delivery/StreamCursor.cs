@@ -101,7 +101,15 @@ internal sealed class StreamCursor(QueueCache cache, KnownStream stream, long fr
     }
 
     /// <inheritdoc/>
-    public void RecordDeliveryFailure() => _isRepeating = _current is not null && cache.MustRepeatFailed();
+    public void RecordDeliveryFailure()
+    {
+        _isRepeating = _current is not null && cache.MustRepeatFailed();
+        if (_isRepeating && _current is { HasEvents: true } && cache.IsDeleted(_current.FirstNumber))
+        {
+            // The entry was dropped, so it can no longer be skipped. The next move reports its loss.
+            (_isRepeating, _next, _following, _page) = (false, _current.FirstNumber, null, null);
+        }
+    }
 
     /// <inheritdoc/>
     public void Dispose() => cache.Remove(stream, this);
@@ -170,14 +178,13 @@ internal sealed class StreamCursor(QueueCache cache, KnownStream stream, long fr
                 return (number, entry);
             }
 
-            var oldest = Rows.ReadHead().First;
-            if (number >= oldest)
+            if (number >= Rows.ReadHead().First)
             {
                 throw new StateElsewhereException("its replica has not caught up");
             }
 
             // The numbers in memory outlast their entries.
-            _next = _isSeeking ? oldest : throw cache.Lose(stream, number);
+            _next = _isSeeking ? number + 1 : throw cache.Lose(stream, number);
         }
 
         return null;

@@ -30,10 +30,7 @@ internal sealed class SubscriptionWatch
         if (value.Name == StreamingEvents.ListenerName)
         {
             // Without the predicate, Orleans would create an event for each delivery.
-            _events = value.Subscribe(this, static name =>
-                name.StartsWith("Subscription", StringComparison.Ordinal)
-                || name.StartsWith("PullingAgentS", StringComparison.Ordinal)
-            );
+            _events = value.Subscribe(this, OrleansStreaming.Events.Contains);
         }
     }
 

@@ -1,4 +1,5 @@
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Streams;
 
@@ -23,11 +24,39 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
             QueueGaps.Following(asked.number, rows.Scan(asked.range.From, asked.range.To))
         );
 
+    /// <summary>The gaps after a number, in order, each with its exclusive end.</summary>
+    public (long From, long To)[] ReadGaps(long number) =>
+        Array.ConvertAll(Scan(keys.GapsAfter(number), int.MaxValue), static row =>
+            (QueueKeys.NumberOf(row.Value), QueueKeys.NumberOf(row.Key))
+        );
+
+    /// <summary>The first entry from a number on; null if there is none.</summary>
+    public (long Number, QueueEntry Entry)? ReadEntryFrom(long number) =>
+        Scan(new KeyRange(keys.Entry(number), keys.Entry(long.MaxValue)), 1) is [var row]
+            ? (QueueKeys.NumberOf(row.Key), QueueEntry.Decode(row.Value))
+            : null;
+
+    public HeldStream[] ReadHeld() =>
+        Array.ConvertAll(Scan(keys.AllHeld, int.MaxValue), static row => HeldStream.Decode(row.Value));
+
+    public SkippedEvents ReadSkips(long number) => new(Get(keys.Skips(number)));
+
+    public byte[]? ReadFailures() => Get(keys.Failures);
+
+    public LetterTotals ReadLetterTotals() => LetterTotals.Decode(Get(keys.LetterTotals));
+
     /// <summary>An entry after which a stream has lost none to retention, and the most events that it had.</summary>
-    public (long Number, long Events) ReadLastDeleted(StreamId stream) =>
-        Get(keys.Deleted(stream.FullKey.Span)) is { } row
-            ? (QueueKeys.NumberOf(row), QueueKeys.NumberOf(row.AsSpan(0, sizeof(long))))
-            : (ReadHead().Forgotten, long.MaxValue);
+    public (long Number, long Events) ReadLastDeleted(StreamId stream)
+    {
+        if (Get(keys.Deleted(stream.FullKey.Span)) is { } row)
+        {
+            return (QueueKeys.NumberOf(row), QueueKeys.NumberOf(row.AsSpan(0, sizeof(long))));
+        }
+
+        var forgotten = ReadHead().Forgotten;
+        var held = forgotten > 0 ? Get(keys.Held(stream.FullKey.Span)) : null;
+        return (held is null ? forgotten : Math.Min(forgotten, HeldStream.Decode(held).Oldest - 1), long.MaxValue);
+    }
 
     /// <summary>The first numbers of a stream's entries in a range, whose end is exclusive.</summary>
     public long[] ReadNumbers(StreamId stream, long from, long to, int most)
@@ -39,16 +68,17 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
             throw new StateElsewhereException("its replica has not caught up");
         }
 
-        var range = (keys.Index(stream.FullKey.Span, Math.Max(from, head.First)), keys.Index(stream.FullKey.Span, to));
-        return head.First >= to
-            ? []
-            : Read((range, most), static (rows, asked) =>
-                rows.Scan(asked.range.Item1, asked.range.Item2)
-                    .Take(asked.most)
-                    .Select(static row => QueueKeys.NumberOf(row.Key))
-                    .ToArray()
-            );
+        var range = new KeyRange(
+            keys.Index(stream.FullKey.Span, Math.Max(from, head.Oldest)),
+            keys.Index(stream.FullKey.Span, to)
+        );
+        return head.Oldest >= to ? [] : Array.ConvertAll(Scan(range, most), static row => QueueKeys.NumberOf(row.Key));
     }
+
+    private StateRow[] Scan(KeyRange range, int most) =>
+        Read((range, most), static (rows, asked) =>
+            rows.Scan(asked.range.From, asked.range.To).Take(asked.most).ToArray()
+        );
 
     private byte[]? Get(byte[] key) => Read(key, static (rows, asked) => rows.Get(asked));
 

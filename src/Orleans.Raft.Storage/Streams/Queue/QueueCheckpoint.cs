@@ -14,21 +14,37 @@ internal readonly record struct OpenStream(StreamId Stream, long Oldest);
 /// <param name="Open">Oldest first.</param>
 internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> Open)
 {
-    private const int MaxBytes = 128 << 10;
+    /// <summary>The usual bound of a checkpoint's size.</summary>
+    public const int UsualBytes = 128 << 10;
+
+    /// <summary>The bound in a queue that is filling up, since it can delete nothing from its checkpoint's position on.</summary>
+    public const int MostBytes = 1 << 20;
 
     /// <summary>The oldest entry that may be undelivered.</summary>
     public long Undelivered => Open.Count > 0 ? Math.Min(Open[0].Oldest, Position) : Position;
 
+    /// <summary>Returns a function that tells whether a subscriber may still need the entry of a stream with a number.</summary>
+    public Func<StreamId, long, bool> Needs()
+    {
+        var open = new Dictionary<StreamId, long>(Open.Count);
+        foreach (var (stream, oldest) in Open)
+        {
+            open.TryAdd(stream, oldest);
+        }
+
+        return (stream, number) => number >= Position || (open.TryGetValue(stream, out var oldest) && number >= oldest);
+    }
+
     /// <summary>
     /// A checkpoint of bounded size. If the open streams don't all fit, the position goes back far enough to cover the rest.
     /// </summary>
-    public static QueueCheckpoint Of(long position, IEnumerable<OpenStream> streams)
+    public static QueueCheckpoint Of(long position, IEnumerable<OpenStream> streams, int maxBytes = UsualBytes)
     {
         var (open, bytes) = (new List<OpenStream>(), 0);
         foreach (var stream in streams.OrderBy(static one => one.Oldest))
         {
             bytes += SizeOf(stream);
-            if (bytes > MaxBytes)
+            if (bytes > maxBytes)
             {
                 return new QueueCheckpoint(Math.Min(position, stream.Oldest), open);
             }

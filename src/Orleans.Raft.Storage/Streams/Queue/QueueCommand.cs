@@ -1,4 +1,5 @@
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Streams;
 
@@ -14,16 +15,32 @@ internal enum QueueCommandKind : byte
     /// <summary>Deletes delivered entries that are older than its argument, or beyond the limit of bytes.</summary>
     Expire = 3,
 
+    /// <summary>Stores the <see cref="FailureList"/> that is its content.</summary>
+    Failures = 16,
+
+    /// <summary>Skips an event for one subscription, and may keep it as a dead letter (<see cref="DeadLetters"/>).</summary>
+    Skip = 17,
+
+    /// <summary>Moves the dead letter whose <see cref="DeliveryId"/> is its content to the queue's end, if there is room.</summary>
+    Republish = 18,
+
+    /// <summary>Deletes the dead letter whose <see cref="DeliveryId"/> is its content.</summary>
+    DeleteLetter = 19,
+
     /// <summary>Adds the <see cref="RelayedEvents"/> that are its content, except those that the queue has taken before.</summary>
     Relay = 80,
 }
 
 /// <summary>A provider's options, as far as verdicts depend on them. Commands carry them, since silos may differ.</summary>
-internal readonly record struct QueueLimits(ushort Queues, long MaxBytes, bool MayDrop);
+internal readonly record struct QueueLimits(ushort Queues, long MaxBytes, bool MayDrop)
+{
+    /// <summary>Whether the queue may delete behind undelivered entries: from <see cref="FeatureLevels.StuckEvents"/> on.</summary>
+    public bool MayHold { get; init; }
+}
 
 /// <summary>
 /// The content of a <see cref="RowCommand"/> for a queue. Little-endian: the number of queues (2), the limit of bytes (8),
-/// whether undelivered entries may be dropped (1), an argument (8), and the rest.
+/// flags (1: undelivered entries may be dropped, 2: they may be held), an argument (8), and the rest.
 /// </summary>
 internal readonly record struct QueueCommand(
     QueueCommandKind Kind,
@@ -43,7 +60,8 @@ internal readonly record struct QueueCommand(
     public static QueueCommand Decode(in RowCommand command)
     {
         var reader = new ByteReader(command.Content);
-        var limits = new QueueLimits(reader.UInt16(), (long)reader.UInt64(), reader.Byte() != 0);
+        var (queues, maxBytes, flags) = (reader.UInt16(), (long)reader.UInt64(), reader.Byte());
+        var limits = new QueueLimits(queues, maxBytes, (flags & 1) != 0) { MayHold = (flags & 2) != 0 };
         return new QueueCommand((QueueCommandKind)command.Kind, limits, reader.UInt64(), reader.Rest());
     }
 
@@ -53,7 +71,7 @@ internal readonly record struct QueueCommand(
         var writer = new ByteWriter(bytes);
         writer.UInt16(Limits.Queues);
         writer.UInt64((ulong)Limits.MaxBytes);
-        writer.Byte(Limits.MayDrop ? (byte)1 : (byte)0);
+        writer.Byte((byte)((Limits.MayDrop ? 1 : 0) | (Limits.MayHold ? 2 : 0)));
         writer.UInt64(Argument);
         writer.Rest(Content.Span);
         return new RowCommand((byte)Kind, keys.Head, bytes);

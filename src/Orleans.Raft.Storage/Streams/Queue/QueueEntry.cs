@@ -23,6 +23,9 @@ internal readonly record struct QueueEntry(
 
     public bool IsMark => Payload.IsEmpty;
 
+    /// <summary>The bytes that it takes of its queue.</summary>
+    public int Size => sizeof(long) + sizeof(ushort) + sizeof(int) + Stream.Length + Payload.Length;
+
     public StreamId StreamId => StreamId.Create(Stream.Span[..NamespaceLength], Stream.Span[NamespaceLength..]);
 
     /// <summary>Decodes an entry, whose members are slices of <paramref name="bytes"/>.</summary>
@@ -34,7 +37,7 @@ internal readonly record struct QueueEntry(
 
     public byte[] Encode()
     {
-        var bytes = new byte[sizeof(long) + sizeof(ushort) + sizeof(int) + Stream.Length + Payload.Length];
+        var bytes = new byte[Size];
         var writer = new ByteWriter(bytes);
         writer.UInt64((ulong)Time);
         writer.UInt16(NamespaceLength);

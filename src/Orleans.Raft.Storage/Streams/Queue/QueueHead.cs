@@ -2,9 +2,12 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Streams;
 
-/// <summary>The extent of a queue. Stored as its members in this order, each as 8 bytes, little-endian.</summary>
+/// <summary>
+/// The extent of a queue. Stored as its members in this order, each as 8 bytes, little-endian. The three about held entries
+/// are left out while there are none.
+/// </summary>
 /// <param name="Queues">The number of the provider's queues; a backup fits only a cluster with as many.</param>
-/// <param name="First">The number of the oldest entry.</param>
+/// <param name="First">The front: all earlier entries are deleted, except the held ones.</param>
 /// <param name="Next">The number that the next entry gets.</param>
 /// <param name="Undelivered">The oldest entry that a subscriber may still need; <see cref="Next"/> if there is none.</param>
 /// <param name="Bytes">The size of all entries.</param>
@@ -30,14 +33,26 @@ internal record struct QueueHead(
     /// <summary>How many numbers from <see cref="First"/> on are in gaps.</summary>
     public long Unused { get; init; }
 
-    /// <summary>How many from <see cref="Undelivered"/> on are.</summary>
+    /// <summary>How many from <see cref="Undelivered"/> on are. Not valid while that is a held entry.</summary>
     public long UnusedAhead { get; init; }
 
     /// <summary>How many entries there are.</summary>
-    public readonly long Entries => Next - First - Unused;
+    public readonly long Entries => Next - First - Unused + HeldEntries;
 
     /// <summary>How many there are from the oldest undelivered one on.</summary>
-    public readonly long Lag => Next - Undelivered - UnusedAhead;
+    public readonly long Lag => Undelivered < First ? Entries : Next - Undelivered - UnusedAhead;
+
+    /// <summary>How many entries are kept before <see cref="First"/> (<see cref="HeldStream"/>).</summary>
+    public long HeldEntries { get; set; }
+
+    /// <summary>Their size, which is part of <see cref="Bytes"/>.</summary>
+    public long HeldBytes { get; set; }
+
+    /// <summary>The number of the oldest of them; 0 if there is none.</summary>
+    public long HeldFrom { get; set; }
+
+    /// <summary>The number of the oldest entry.</summary>
+    public readonly long Oldest => HeldEntries > 0 ? HeldFrom : First;
 
     /// <summary>Decodes the row. A queue without one has never had an entry.</summary>
     public static QueueHead Decode(ReadOnlyMemory<byte> row)
@@ -50,6 +65,9 @@ internal record struct QueueHead(
                 Era = Read(),
                 Unused = Read(),
                 UnusedAhead = Read(),
+                HeldEntries = Read(),
+                HeldBytes = Read(),
+                HeldFrom = Read(),
             };
 
         long Read() => (long)reader.UInt64();
@@ -57,7 +75,8 @@ internal record struct QueueHead(
 
     public readonly byte[] Encode()
     {
-        ReadOnlySpan<long> later = Era == 0 ? [] : [Era, Unused, UnusedAhead];
+        ReadOnlySpan<long> held = HeldEntries == 0 ? [] : [HeldEntries, HeldBytes, HeldFrom];
+        ReadOnlySpan<long> later = Era == 0 && held.IsEmpty ? [] : [Era, Unused, UnusedAhead, .. held];
         ReadOnlySpan<long> values =
         [
             Queues,

@@ -15,6 +15,10 @@ internal readonly struct QueueKeys(uint hash)
     private const byte IndexTable = 5;
     private const byte DeletedTable = 7;
     private const byte DeletedOrderTable = 9;
+    private const byte HeldTable = 11;
+    private const byte SkipTable = 13;
+    private const byte LetterTable = 15;
+    private const byte LetterEntryTable = 17;
     private const byte GapTable = 83;
 
     /// <summary>The <see cref="QueueHead"/>. Commands name this row.</summary>
@@ -22,6 +26,18 @@ internal readonly struct QueueKeys(uint hash)
 
     /// <summary>The <see cref="QueueCheckpoint"/>.</summary>
     public byte[] Checkpoint => RowKey.Create(OwnTable, hash, [2]);
+
+    /// <summary>The <see cref="FailureList"/>.</summary>
+    public byte[] Failures => RowKey.Create(OwnTable, hash, [16]);
+
+    /// <summary>The <see cref="LetterTotals"/>.</summary>
+    public byte[] LetterTotals => RowKey.Create(OwnTable, hash, [17]);
+
+    /// <summary>All rows <see cref="Held"/>.</summary>
+    public KeyRange AllHeld => KeyRange.OfPrefix(RowKey.Create(HeldTable, hash, [1]));
+
+    /// <summary>All rows <see cref="Letter"/>.</summary>
+    public KeyRange AllLetters => KeyRange.OfPrefix(RowKey.Create(LetterTable, hash, [0]));
 
     /// <summary>The keys of a queue among a number of queues.</summary>
     public static QueueKeys Of(int queue, int queues) =>
@@ -67,4 +83,16 @@ internal readonly struct QueueKeys(uint hash)
 
     /// <summary>The reverse of <see cref="Deleted"/>: the stream for a number, so that the oldest can be found.</summary>
     public byte[] DeletedOrder(long number) => RowKey.Create(DeletedOrderTable, hash, BytesOf(number));
+
+    /// <summary>A <see cref="HeldStream"/>.</summary>
+    public byte[] Held(ReadOnlySpan<byte> stream) => RowKey.Create(HeldTable, hash, [1, .. stream]);
+
+    /// <summary>The <see cref="SkippedEvents"/> of an entry.</summary>
+    public byte[] Skips(long number) => RowKey.Create(SkipTable, hash, BytesOf(number));
+
+    /// <summary>The <see cref="DeliveryFailure"/> that has made an event a dead letter.</summary>
+    public byte[] Letter(DeliveryId id) => RowKey.Create(LetterTable, hash, [0, .. id.Encode()]);
+
+    /// <summary>The <see cref="QueueEntry"/> with a dead letter's event.</summary>
+    public byte[] LetterEntry(DeliveryId id) => RowKey.Create(LetterEntryTable, hash, [0, .. id.Encode()]);
 }

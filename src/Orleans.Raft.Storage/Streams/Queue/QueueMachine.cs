@@ -10,14 +10,15 @@ namespace Orleans.Raft.Storage.Streams;
 /// token is the entry's number and the event's place in it, so it never changes. An index finds a stream's entries.
 /// </para>
 /// <para>
-/// Entries are deleted from the front, once the queue's checkpoint says that they are delivered. For each stream the queue
-/// then remembers the last number that it deleted. That tells a subscriber with an old token whether it has missed
+/// Entries are deleted from the front, once the queue's checkpoint says that they are delivered. The front passes
+/// undelivered ones, and leaves them behind (<see cref="HeldStream"/>). Each stream loses its entries in order, and the queue
+/// remembers the last number that it deleted. That tells a subscriber with an old token whether it has missed
 /// something, or whether its stream was merely silent.
 /// </para>
 /// </remarks>
 /// <param name="maxDeletedStreams">For how many streams a queue remembers that number.</param>
 /// <param name="maxRuns">How many runs of outboxes it remembers (<see cref="RelayedEvents"/>).</param>
-internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns = 1 << 17) : IRowMachine
+internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns = 1 << 17) : IRowMachine
 {
     // What a command deletes beyond its own need at most.
     private const int DeletedEntries = 1000;
@@ -30,15 +31,20 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
     public RowAnswer Apply(in SlotRows rows, in RowCommand command)
     {
         var decoded = QueueCommand.Decode(command);
-        var queue = new Queue(rows, new QueueKeys(RowKey.HashOf(command.Key.Span)), decoded.Limits, maxDeletedStreams)
-        {
-            AllowsGaps = decoded.AllowsGaps,
-        };
+        var keys = new QueueKeys(RowKey.HashOf(command.Key.Span));
+        var queue = new Queue(rows, keys, decoded.Limits, maxDeletedStreams) { AllowsGaps = decoded.AllowsGaps };
+        var letters = new DeadLetters(rows, keys, decoded.Limits.MaxBytes);
         var isDone = decoded.Kind switch
         {
             QueueCommandKind.Append => queue.TryAppend(decoded.Content),
             QueueCommandKind.Checkpoint => queue.TryCheckpoint(decoded.Content),
             QueueCommandKind.Expire => queue.TryExpire((long)decoded.Argument),
+            QueueCommandKind.Failures => queue.TryNoteFailures(decoded.Content),
+            QueueCommandKind.Skip => letters.TrySkip(decoded.Content),
+            QueueCommandKind.Republish => letters.TryRemove(decoded.Content, entry =>
+                queue.TryAppend((entry with { Time = (long)decoded.Argument }).Encode())
+            ),
+            QueueCommandKind.DeleteLetter => letters.TryRemove(decoded.Content, static _ => true),
             QueueCommandKind.Relay => new RelayedEvents(rows, RowKey.HashOf(command.Key.Span), maxRuns).TryTake(
                 decoded.Content,
                 queue.TryAppend
@@ -51,10 +57,14 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
         return RowAnswer.Of(isDone ? RowVerdict.Done : RowVerdict.NoMatch);
     }
 
+    private readonly record struct StoredEntry(long Number, StateRow Row, QueueEntry Decoded);
+
     /// <summary>A queue during one command.</summary>
-    private sealed class Queue(SlotRows rows, QueueKeys keys, QueueLimits limits, int maxDeletedStreams)
+    private sealed partial class Queue(SlotRows rows, QueueKeys keys, QueueLimits limits, int maxDeletedStreams)
     {
+        private readonly Dictionary<StreamId, (long Number, int Events)> _lastDeleted = [];
         private QueueHead _head = QueueHead.Decode(rows.Get(keys.Head));
+        private int _deleted;
 
         public bool AllowsGaps { get; init; }
 
@@ -103,19 +113,36 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
             }
 
             rows.Put(keys.Checkpoint, content.ToArray());
-            _head = Gaps.WithUndelivered(_head, Math.Max(checkpoint.Undelivered, _head.First));
+            _head = Gaps.WithUndelivered(_head, Math.Max(checkpoint.Undelivered, _head.Oldest));
+            return true;
+        }
+
+        public bool TryNoteFailures(ReadOnlyMemory<byte> content)
+        {
+            if (content.IsEmpty)
+            {
+                rows.Delete(keys.Failures);
+            }
+            else
+            {
+                rows.Put(keys.Failures, content.ToArray());
+            }
+
             return true;
         }
 
         public bool TryExpire(long before)
         {
-            var (entries, bytes) = (_head.Entries, _head.Bytes);
-            DeleteOldest(_head.Undelivered, entry =>
-                (entry.Time < before || _head.Bytes > limits.MaxBytes)
-                && entries - _head.Entries < DeletedEntries
-                && bytes - _head.Bytes < DeletedBytes
+            var bytes = _head.Bytes;
+            DeleteDelivered(
+                entry =>
+                    (entry.Time < before || _head.Bytes > limits.MaxBytes)
+                    && _deleted < DeletedEntries
+                    && bytes - _head.Bytes < DeletedBytes,
+                entry => HeldStream.IsHeldEarly(entry.Time, before, _head.Bytes, limits.MaxBytes)
             );
-            return _head.Entries < entries;
+            NoteDeleted();
+            return _deleted + _held.Entries > 0;
         }
 
         private bool TryMakeRoom(int size)
@@ -128,62 +155,97 @@ internal sealed class QueueMachine(int maxDeletedStreams = 100_000, int maxRuns 
                 return true;
             }
 
+            // But it must shrink as far as it can, or producers would take the room that subscribers need for their own events.
+            var goal = limits is { MayHold: true, MayDrop: false } ? Math.Max(0, limits.MaxBytes - size) : most;
+
             // Some more is deleted where that costs no subscriber anything, so that not every command has to delete.
-            var (entries, spare) = (_head.Entries, Math.Min(limits.MaxBytes / 64, DeletedBytes));
-            DeleteOldest(limits.MayDrop ? _head.Next : _head.Undelivered, _ =>
-                _head.Bytes > most
-                || (
-                    _head.Bytes > most - spare
-                    && _head.First < _head.Undelivered
-                    && entries - _head.Entries < DeletedEntries
-                )
+            var (deleted, spare) = (_deleted, Math.Min(limits.MaxBytes / 64, DeletedBytes));
+            DeleteDelivered(
+                _ => _head.Bytes > most || (_head.Bytes > goal - spare && !IsEnough()),
+                _ => _head.Bytes > goal - spare
             );
-            return _head.Bytes <= most;
+            if (limits.MayDrop && _head.Bytes > most)
+            {
+                deleted = _deleted;
+                DeleteHeld(static (_, _) => true, _ => _head.Bytes > most);
+                DeleteOldest(_head.Next, _ => _head.Bytes > most);
+                _head.Dropped += _deleted - deleted;
+            }
+
+            NoteDeleted();
+            return _head.Bytes <= goal || (_head.Bytes <= most && IsEnough());
+
+            bool IsEnough() => _deleted - deleted >= DeletedEntries || _head.Bytes <= most - DeletedBytes;
         }
 
-        // Deletes the oldest entries, up to a number that is left.
+        // Deletes the entries at the front, up to a number that is left.
         private void DeleteOldest(long end, Func<QueueEntry, bool> isDue)
         {
-            var last = new Dictionary<StreamId, (long Number, int Events)>();
-            while (_head.First < end)
+            for (; ReadFront(end) is { } entry && isDue(entry.Decoded); _head.First++)
             {
-                var key = keys.Entry(_head.First);
-                var value = rows.Get(key);
-                if (value is null && _head.Unused > 0)
-                {
-                    _head = Gaps.WithoutFirst(_head);
-                    continue;
-                }
+                Delete(entry);
+            }
+        }
 
-                value ??= [];
-                var entry = QueueEntry.Decode(value);
-                if (!isDue(entry))
-                {
-                    break;
-                }
-
-                rows.Delete(new StateRow(key, value));
-                _head.Bytes -= value.Length;
-                if (!entry.IsMark)
-                {
-                    rows.Delete(keys.Index(entry.Stream.Span, _head.First));
-                    last[entry.StreamId] = (_head.First, EventPayload.Decode(entry.Payload).Count);
-                }
-
-                _head.Dropped += _head.First >= _head.Undelivered ? 1 : 0;
-                _head.First++;
+        // The entry at the front, if that is before a number. The front leaves a gap in any case.
+        private StoredEntry? ReadFront(long end)
+        {
+            if (_head.First >= (_head.Unused > 0 ? _head.Next : end))
+            {
+                return null;
             }
 
-            if (_head.First > _head.Undelivered)
+            var front = Read(_head.First);
+            if (front.Row.Value.Length == 0 && _head.Unused > 0)
             {
-                _head = Gaps.WithUndelivered(_head, _head.First);
+                _head = Gaps.WithoutFirst(_head);
+                return ReadFront(end);
             }
 
-            foreach (var (stream, (number, events)) in last)
+            return _head.First < end ? front : null;
+        }
+
+        private StoredEntry Read(long number)
+        {
+            var key = keys.Entry(number);
+            var value = rows.Get(key) ?? [];
+            return new StoredEntry(number, new StateRow(key, value), QueueEntry.Decode(value));
+        }
+
+        private void Delete(StoredEntry stored)
+        {
+            var (number, row, entry) = stored;
+            rows.Delete(row);
+            _head.Bytes -= row.Value.Length;
+            _deleted++;
+            if (!entry.IsMark)
             {
-                NoteDeleted(stream.FullKey.Span, number, events);
+                rows.Delete(keys.Index(entry.Stream.Span, number));
+                _lastDeleted[entry.StreamId] = (number, EventPayload.Decode(entry.Payload).Count);
+                if (rows.Get(keys.Skips(number)) is { } skips)
+                {
+                    rows.Delete(new StateRow(keys.Skips(number), skips));
+                }
+            }
+        }
+
+        private void NoteDeleted()
+        {
+            if (_head.Undelivered < _head.Oldest)
+            {
+                _head = Gaps.WithUndelivered(_head, _head.Oldest);
             }
 
+            foreach (var (stream, (number, events)) in _lastDeleted)
+            {
+                // A held entry can be so old that the queue assumes its loss anyway.
+                if (number > _head.Forgotten)
+                {
+                    NoteDeleted(stream.FullKey.Span, number, events);
+                }
+            }
+
+            _lastDeleted.Clear();
             ForgetOldestStreams();
         }
 

@@ -279,6 +279,55 @@ internal static class Remedies
 
     // Streams.
 
+    /// <summary>An implicit subscriber does not take an event.</summary>
+    /// <param name="delivery">The delivery's id and provider, as arguments.</param>
+    public static Remedy EventStuck(string delivery) =>
+        new(
+            "event-stuck",
+            $"'orleans-raft stream show {delivery}' prints the event. Fix the subscriber, and it continues. To continue "
+                + $"without the event, keep it as a dead letter with 'orleans-raft stream park {delivery}', or give it up "
+                + $"with 'orleans-raft stream skip {delivery}'."
+        );
+
+    /// <summary>An explicit subscriber does not take an event.</summary>
+    public static Remedy SubscriptionStuck(string delivery) =>
+        new("subscription-stuck", $"{EventStuck(delivery).Text} {SubscriberGone(delivery)}");
+
+    /// <summary>An explicit subscriber fails although no event waits for it.</summary>
+    public static Remedy SubscriberUnreachable(string delivery) =>
+        new("subscriber-unreachable", $"Fix the subscriber, and it continues. {SubscriberGone(delivery)}");
+
+    /// <summary>Deliveries are stuck, and the report has no room for the remedy of each.</summary>
+    public static Remedy DeliveriesStuck() =>
+        new(
+            "deliveries-stuck",
+            "'orleans-raft stream failing' lists the deliveries with their errors. Fix the subscribers, or skip or park "
+                + "the events that they cannot handle."
+        );
+
+    /// <summary>A queue's oldest undelivered event is old.</summary>
+    public static Remedy SubscribersLag() =>
+        new(
+            "subscribers-lag",
+            "'orleans-raft stream list' shows the lagging streams. Fix or speed up their subscribers."
+        );
+
+    /// <summary>Queues keep dead letters.</summary>
+    public static Remedy DeadLetters() =>
+        new(
+            "dead-letters",
+            "'orleans-raft stream letters' lists them with their errors. Fix the subscribers and run "
+                + "'orleans-raft stream republish --all', or give the events up with 'orleans-raft stream purge --all'."
+        );
+
+    /// <summary>Events wait in outboxes, and their number does not fall.</summary>
+    public static Remedy OutboxPending() =>
+        new(
+            "outbox-pending",
+            "'orleans-raft stream list' shows which queue is full or does not answer. The events are not lost, and are "
+                + "published when it takes them."
+        );
+
     /// <summary>Subscribers lag so far that queues have little or no room.</summary>
     public static Remedy QueuesFull() =>
         new(
@@ -286,4 +335,7 @@ internal static class Remedies
             "'orleans-raft stream list' shows the lagging streams. Fix their subscribers, or raise "
                 + "RaftStreamOptions.MaxQueueBytes."
         );
+
+    private static string SubscriberGone(string delivery) =>
+        $"If the subscriber is gone for good, run 'orleans-raft stream unsubscribe {delivery}'.";
 }

@@ -1,0 +1,33 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Streams;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>What the cluster's status says about the deliveries of streams.</summary>
+internal static class StreamFindings
+{
+    /// <summary>What a silo reports of the queues that it leads: one more than the status names.</summary>
+    public static StuckDelivery[] Read(StreamTroubles? troubles) =>
+        [.. (troubles?.FindStuck() ?? []).Where(static one => one.IsLedHere).Take(StreamTroubles.MaxNamed + 1)];
+
+    /// <summary>Names the oldest of the stuck deliveries that the silos have reported.</summary>
+    public static IEnumerable<Finding> Of(IEnumerable<StuckDelivery> reported)
+    {
+        var stuck = reported
+            .DistinctBy(static one => (one.Provider, one.Id))
+            .OrderBy(static one => one.Since)
+            .ToArray();
+        foreach (var one in stuck.Take(StreamTroubles.MaxNamed))
+        {
+            yield return Finding.Degraded(one.Text, one.Advise()) with
+            {
+                WithoutKeys = $"The delivery {one.Id} of '{one.Provider}' is stuck.",
+            };
+        }
+
+        if (stuck.Length > StreamTroubles.MaxNamed)
+        {
+            yield return Finding.Degraded("Further deliveries are stuck.", Remedies.DeliveriesStuck());
+        }
+    }
+}

@@ -1,0 +1,333 @@
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>One attempt of an agent to deliver a batch (docs/safety.md#skipped-events). Runs on the agent's scheduler.</summary>
+/// <remarks>
+/// <para>
+/// The agent repeats an attempt that throws. It moves on after one that returns null, and after one that returns a token it
+/// continues behind that token. So an attempt can send only the batch's first events, or none of them, and tell the agent
+/// where to go on. That is how events are skipped, and how the failing event of a batch is found: by sending half as many
+/// after each rejection.
+/// </para>
+/// <para>
+/// A subscriber accepts a batch only together with the token of the last one that it has got. It knows nothing of a skip,
+/// so the next call carries the token from before it.
+/// </para>
+/// <para>
+/// The call is awaited for as long as the subscriber works on it, so that a slow handler's success counts
+/// (<see cref="LongRequest"/>, <see cref="CallWatch"/>).
+/// </para>
+/// </remarks>
+internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, Agent agent, CallWatch watch)
+{
+    private const ConfigureAwaitOptions Quietly =
+        ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
+
+    // A batch that fails only once or twice stays whole.
+    private const int RejectionsOfBatch = 3;
+    private const int MaxErrorLength = 400;
+    private const string Unanswered =
+        "The subscriber has not answered: its handler is still running, or its silo can't be reached.";
+
+    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
+
+    // A subscriber on this silo clears the request when it is done.
+    private readonly GuidId _subscription = (GuidId)call.Request.GetArgument(0)!;
+    private readonly StreamBatch _batch = (StreamBatch)call.Request.GetArgument(2)!;
+    private readonly object? _handshake = call.Request.GetArgument(3);
+    private readonly long _began = agent.Provider.Time.GetTimestamp();
+
+    private TimeProvider Time => agent.Provider.Time;
+
+    private StreamId Stream => _batch.StreamId;
+
+    private BatchPart First => _batch.Parts[0];
+
+    private DeliveryId Id => new(First.Number, First.First, _subscription.Guid);
+
+    private DeliveryNotes? Notes => agent.Failures.Find(Stream, Id.Subscription);
+
+    private bool HasLeft => !agent.Cache.Has(Stream, Id.Subscription);
+
+    /// <summary>Returns the answer for the agent.</summary>
+    /// <param name="send">Makes the call.</param>
+    /// <exception cref="OperationCanceledException">The agent stops.</exception>
+    public async Task<object?> RunAsync(Func<Task> send)
+    {
+        var (count, isSkipped) = FindSkip();
+        if (isSkipped)
+        {
+            return Pass(count);
+        }
+
+        var sent = _batch.Take(Math.Min(count, Notes?.Search?.Events ?? count));
+        try
+        {
+            if (await TrySendAsync(sent, send))
+            {
+                return OnAnswered(sent, call.Result);
+            }
+        }
+        catch (Exception exception) when (!agent.Cache.Stopping.IsCancellationRequested && !HasLeft)
+        {
+            if (await OnFailedAsync(sent, exception) is > 0 and var passed)
+            {
+                return Pass(passed);
+            }
+
+            throw;
+        }
+
+        return HasLeft ? null : Pass(FindSkip().Count);
+    }
+
+    private static string Describe(Exception error)
+    {
+        var cause = error.GetBaseException();
+        var text = $"{error.GetType().Name}: {error.Message}";
+        return Shorten(
+            cause == error || EventReader.UnreadableTypeOf(error) is not null
+                ? text
+                : $"{text} ({cause.GetType().Name}: {cause.Message})"
+        );
+    }
+
+    private static string Shorten(string text) =>
+        (text.Length > MaxErrorLength ? $"{text[..MaxErrorLength]}…" : text).ReplaceLineEndings(" ");
+
+    // How many of the first events are skipped, or else how many come before the first that is.
+    private (int Count, bool IsSkipped) FindSkip()
+    {
+        var count = 0;
+        foreach (var part in _batch.Parts)
+        {
+            if (
+                _batch.HasEvents
+                && agent.Queue.Local.ReadSkips(part.Number).From(part.First, Id.Subscription) is var (first, last)
+                && first <= part.Last
+            )
+            {
+                return count == 0 && first <= part.First
+                    ? (Math.Min(last, part.Last) - part.First + 1, true)
+                    : (count + Math.Max(0, first - part.First), false);
+            }
+
+            count += part.Count;
+        }
+
+        return (count, false);
+    }
+
+    // False if the answer no longer matters, because the event was skipped or the subscription has ended.
+    private async Task<bool> TrySendAsync(StreamBatch sent, Func<Task> send)
+    {
+        if (_batch.ContextError is { } unreadable)
+        {
+            throw unreadable;
+        }
+
+        call.Request.SetArgument(2, sent);
+        call.Request.SetArgument(3, (Notes is { HasSkipped: true } notes ? notes.Handshake : _handshake)!);
+        OrleansStreaming.Replace(call, new LongRequest(call.Request, watch.LongestCall));
+        var (sending, stopping) = (send(), agent.Cache.Stopping.Token);
+        sending.Ignore();
+        for (Task<Exception?>? probe = null; ; )
+        {
+            // Taken before the wait, so that an answer which the probe's has overtaken still counts.
+            var isLost = probe is { IsCompleted: true, Result: not TimeoutException };
+            await sending.WaitAsync(LookInterval, Time, stopping).ConfigureAwait(Quietly);
+            if (sending.IsCompleted)
+            {
+                await sending;
+                return true;
+            }
+
+            stopping.ThrowIfCancellationRequested();
+            if (HasLeft || FindSkip().IsSkipped)
+            {
+                return false;
+            }
+
+            probe = KeepWaiting(probe, isLost);
+        }
+    }
+
+    private Task<Exception?>? KeepWaiting(Task<Exception?>? probe, bool isLost)
+    {
+        var waited = Time.GetElapsedTime(_began);
+        if (isLost)
+        {
+            agent.Failures.Open(Stream, Id.Subscription).Lost++;
+            throw new TimeoutException(
+                $"The subscriber {call.TargetId} has not answered a delivery in {waited.TotalSeconds:0} s."
+            );
+        }
+
+        if (waited >= watch.ResponseTimeout || waited >= agent.Provider.Options.StuckAfter)
+        {
+            agent.Failures.Confirm(FailureSoFar() with { Error = Unanswered, UnreadableType = "" });
+        }
+
+        var isDue =
+            probe is null or { IsCompleted: true, Result: TimeoutException }
+            && waited >= watch.WaitBeforeProbe(call.TargetId, Notes?.Lost ?? 0);
+        return isDue ? CallWatch.ProbeAsync(call.Grain, _subscription) : probe;
+    }
+
+    private object? OnAnswered(StreamBatch sent, object? token)
+    {
+        if (Notes is { } notes)
+        {
+            var last = sent.Parts[^1];
+            notes.HasSkipped = false;
+            if (token is not null)
+            {
+                agent.Failures.Doubt(notes);
+            }
+            else if (
+                notes.Failure is not { } failure
+                || (last.Number, last.Last).CompareTo((failure.Id.Number, failure.Id.Place)) >= 0
+            )
+            {
+                (notes.Failure, notes.Lost) = (null, 0);
+                if (!(last.Number <= notes.Search?.Until))
+                {
+                    agent.Failures.Remove(Stream, Id.Subscription);
+                }
+            }
+        }
+
+        return token ?? After(sent);
+    }
+
+    // Returns how many events the subscriber is to pass.
+    private async Task<int> OnFailedAsync(StreamBatch sent, Exception error)
+    {
+        // A batch without events only makes a silent stream's subscriber tell its token, which an event does as well.
+        if (
+            First.First == StreamNotice.Place
+            && error is not ClientNotAvailableException
+            && agent.Queue.Local.ReadNumbers(Stream, First.Number, agent.Cache.Position, 1) is [_]
+        )
+        {
+            return 1;
+        }
+
+        var (type, limit) = (EventReader.UnreadableTypeOf(error), agent.Provider.Options.DeadLetterAfterRejections);
+        var unit =
+            First.Count == 1 || (type is null && EventCopy.CanRead(agent.Cache.Serializer, First.Events))
+                ? 1
+                : First.Count;
+        var isRejected =
+            _batch.HasEvents
+            && (type is not null || ((limit > 0 || sent.Count > unit) && await IsRejectionAsync(error)));
+        var before = FailureSoFar();
+        var failure = before with
+        {
+            LastPlace = First.First + unit - 1,
+            Attempts = before.Attempts + 1,
+            Rejections = before.Rejections + (isRejected ? 1 : 0),
+            Error = Describe(error),
+            UnreadableType = Shorten(type ?? ""),
+        };
+        if (HasLeft)
+        {
+            return 0;
+        }
+
+        agent.Failures.Confirm(failure);
+        if (isRejected && sent.Count > unit)
+        {
+            Narrow(sent, failure, unit);
+            return 0;
+        }
+
+        return isRejected && limit > 0 && failure.Rejections >= limit && await TryParkAsync(failure) ? unit : 0;
+    }
+
+    private async Task<bool> IsRejectionAsync(Exception error) =>
+        !watch.IsOutage(error, Time.GetElapsedTime(_began))
+        && await CallWatch.ProbeAsync(call.Grain, _subscription).WaitAsync(agent.Cache.Stopping.Token) is null;
+
+    private void Narrow(StreamBatch sent, DeliveryFailure failure, int unit)
+    {
+        var notes = agent.Failures.Open(Stream, Id.Subscription);
+        if (notes.Search is not null || failure.Rejections >= RejectionsOfBatch)
+        {
+            // Only the rejections of an event by itself count against it.
+            notes.Search = (Math.Max(unit, sent.Count / 2), notes.Search?.Until ?? sent.Parts[^1].Number);
+            notes.Failure = failure with { Rejections = 0 };
+        }
+    }
+
+    private async Task<bool> TryParkAsync(DeliveryFailure failure)
+    {
+        if (!agent.Queue.CanSetAside || agent.Queue.Local.ReadEntry(Id.Number) is not { } entry)
+        {
+            return false;
+        }
+
+        string why;
+        try
+        {
+            var letter = EventCopy.Of(agent.Cache.Serializer, entry, failure);
+            if (
+                await agent.Queue.SkipAsync(
+                    failure with
+                    {
+                        Parked = Time.GetUtcNow().UtcTicks,
+                    },
+                    letter,
+                    agent.Cache.Stopping.Token
+                )
+            )
+            {
+                agent.Failures.OnParked(failure);
+                return true;
+            }
+
+            why = "the queue's dead letters have reached RaftStreamOptions.MaxQueueBytes.";
+        }
+        catch (Exception exception) when (exception is RaftException or OutcomeUnknownException)
+        {
+            // The next attempt finds the skip, or tries again.
+            why = exception.Message;
+        }
+
+        agent.Failures.Confirm(failure with { Error = $"{failure.Error} It is not parked: {Shorten(why)}" });
+        return false;
+    }
+
+    private DeliveryFailure FailureSoFar() =>
+        Notes?.Failure is { } known && known.Id == (_batch.HasEvents ? Id : Id with { Place = StreamNotice.Place })
+            ? known
+            : new(
+                _batch.HasEvents ? Id : Id with { Place = StreamNotice.Place },
+                Stream,
+                call.TargetId,
+                (Time.GetUtcNow() - Time.GetElapsedTime(_began)).UtcTicks
+            )
+            {
+                LastPlace = First.First,
+            };
+
+    // Lets the agent move past the first events without a call.
+    private object? Pass(int count)
+    {
+        var notes = agent.Failures.Open(Stream, Id.Subscription);
+        (notes.Handshake, notes.HasSkipped) = (notes.HasSkipped ? notes.Handshake : _handshake, true);
+        if (
+            _batch.HasEvents
+            && !(
+                notes.Failure?.Id is { } failing && (failing.Number, failing.Place).CompareTo((Id.Number, Id.Place)) > 0
+            )
+        )
+        {
+            (notes.Failure, notes.Search, notes.Lost) = (null, null, 0);
+        }
+
+        return After(_batch.Take(count));
+    }
+
+    private object? After(StreamBatch done) =>
+        done == _batch ? null : OrleansStreaming.ContinueAfter(done.SequenceToken);
+}

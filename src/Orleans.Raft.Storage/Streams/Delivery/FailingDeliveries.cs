@@ -1,0 +1,163 @@
+using Microsoft.Extensions.Logging;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>What one attempt to deliver leaves for the next one to the same subscription.</summary>
+internal sealed class DeliveryNotes
+{
+    /// <summary>The event that fails; null if none does.</summary>
+    public DeliveryFailure? Failure { get; set; }
+
+    /// <summary>The time, in UTC ticks, at which the failure counts as over unless an attempt confirms it.</summary>
+    public long ValidUntil { get; set; }
+
+    /// <summary>Whether the failure was logged as stuck.</summary>
+    public bool IsLogged { get; set; }
+
+    /// <summary>How many calls with that event were lost.</summary>
+    public int Lost { get; set; }
+
+    /// <summary>While the failing event of a batch is sought: the most events of a call, and the batch's last entry.</summary>
+    public (int Events, long Until)? Search { get; set; }
+
+    /// <summary>Whether events were skipped since the last call, so that the agent is wrong about the subscriber's token.</summary>
+    public bool HasSkipped { get; set; }
+
+    /// <summary>The subscriber's token from before that.</summary>
+    public object? Handshake { get; set; }
+}
+
+/// <summary>
+/// The subscriptions of one agent whose deliveries do not simply succeed. It provides the queue's <see cref="FailureList"/>,
+/// and begins with the list that the previous agent has stored. All members run on the agent's scheduler.
+/// </summary>
+internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQueue queue, ILogger logger)
+{
+    // Longer than the pause between two attempts, with the calls that report the failure to the subscriber.
+    private static readonly TimeSpan Validity = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan DoubtfulValidity = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan StoreInterval = TimeSpan.FromSeconds(1);
+
+    private readonly Dictionary<(StreamId Stream, Guid Subscription), DeliveryNotes> _notes = [];
+    private bool _hasBegun;
+    private long _storedAt;
+
+    private DateTimeOffset Now => provider.Time.GetUtcNow();
+
+    /// <summary>A subscription's notes; null if all is well with it.</summary>
+    public DeliveryNotes? Find(StreamId stream, Guid subscription)
+    {
+        Begin();
+        return _notes.GetValueOrDefault((stream, subscription));
+    }
+
+    public DeliveryNotes Open(StreamId stream, Guid subscription) =>
+        Find(stream, subscription) ?? (_notes[(stream, subscription)] = new DeliveryNotes());
+
+    public void Remove(StreamId stream, Guid subscription) => _notes.Remove((stream, subscription));
+
+    /// <summary>An attempt has failed, or is still unanswered.</summary>
+    public void Confirm(DeliveryFailure failure)
+    {
+        var notes = Open(failure.Stream, failure.Id.Subscription);
+        notes.IsLogged &= notes.Failure?.Id == failure.Id;
+        (notes.Failure, notes.ValidUntil) = (failure, (Now + Validity).UtcTicks);
+        if (!notes.IsLogged && failure.AgeAt(Now) >= provider.Options.StuckAfter)
+        {
+            notes.IsLogged = true;
+            LogStuck(queue.Id, failure.Describe(provider.Name, Now));
+        }
+    }
+
+    /// <summary>The subscriber has answered with its token, which may or may not be beyond the failing event.</summary>
+    public void Doubt(DeliveryNotes notes) => notes.ValidUntil = (Now + DoubtfulValidity).UtcTicks;
+
+    /// <summary>Ends the failures that are over. Returns the row for the others, if it is time to store it and it has changed.</summary>
+    public byte[]? TakeChange(QueueCheckpoint checkpoint)
+    {
+        if (provider.Time.GetElapsedTime(_storedAt) < StoreInterval)
+        {
+            return null;
+        }
+
+        Begin();
+        _storedAt = provider.Time.GetTimestamp();
+        var (needs, now, failures) = (checkpoint.Needs(), Now.UtcTicks, new List<DeliveryFailure>());
+        foreach (var (key, notes) in _notes)
+        {
+            if (
+                notes.Failure is { } failure
+                && notes.ValidUntil > now
+                && needs(key.Stream, failure.Id.Number)
+                && !IsSkipped(failure)
+            )
+            {
+                failures.Add(failure);
+            }
+            else if (notes.HasSkipped)
+            {
+                notes.Failure = null;
+            }
+            else if (notes.ValidUntil <= now)
+            {
+                _notes.Remove(key);
+            }
+        }
+
+        var row = FailureList.Encode(failures);
+        return row.AsSpan().SequenceEqual(queue.Local.ReadFailures()) ? null : row;
+    }
+
+    /// <summary>Logs a new dead letter.</summary>
+    public void OnParked(DeliveryFailure failure) =>
+        LogParked(
+            queue.Id,
+            failure.Token,
+            failure.Stream,
+            failure.Subscriber,
+            failure.Id.Format(queue.Id.Index),
+            failure.Error
+        );
+
+    private bool IsSkipped(DeliveryFailure failure) =>
+        failure.HasEvent && queue.Local.ReadSkips(failure.Id.Number).Contains(failure.Id);
+
+    private void Begin()
+    {
+        if (!_hasBegun)
+        {
+            foreach (var failure in FailureList.Decode(queue.Local.ReadFailures()).Oldest)
+            {
+                _notes[(failure.Stream, failure.Id.Subscription)] = new()
+                {
+                    Failure = failure,
+                    ValidUntil = (Now + Validity).UtcTicks,
+                };
+            }
+
+            _hasBegun = true;
+        }
+    }
+
+    [LoggerMessage(
+        5,
+        LogLevel.Error,
+        "The queue {Group} has a stuck delivery. {Delivery} 'orleans-raft stream failing' lists such deliveries"
+    )]
+    private partial void LogStuck(RaftGroupId group, string delivery);
+
+    [LoggerMessage(
+        6,
+        LogLevel.Warning,
+        "The queue {Group} has parked the event {Token} of the stream {Stream}, which {Subscriber} keeps rejecting, as the "
+            + "dead letter {Id}. The last error: {Error}"
+    )]
+    private partial void LogParked(
+        RaftGroupId group,
+        string token,
+        StreamId stream,
+        GrainId subscriber,
+        string id,
+        string error
+    );
+}

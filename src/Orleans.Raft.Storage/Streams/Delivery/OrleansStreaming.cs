@@ -1,0 +1,148 @@
+using System.Collections.Frozen;
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Serialization.Invocation;
+using Orleans.Streaming.Diagnostics;
+using Orleans.Streams;
+
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>
+/// Everything internal to Orleans that Raft streams rely on. The call filter recognizes an agent's calls by their names and
+/// reads arguments by their position, and diagnostic events are chosen by name. If a release of Orleans renamed one, events
+/// could count as delivered although a subscriber has not got them, without any error. So a silo compares these names and
+/// signatures with the Orleans that it runs on, and does not start if they differ.
+/// </summary>
+internal static class OrleansStreaming
+{
+    /// <summary>Delivers events: (subscription, stream, batch, the subscriber's token as the agent knows it, …).</summary>
+    public const string Deliver = "DeliverBatch";
+
+    /// <summary>Asks a subscriber for its token: (subscription, …).</summary>
+    public const string AskForToken = "GetSequenceToken";
+
+    /// <summary>Registers an agent for a stream, and returns the stream's subscriptions: (stream, …).</summary>
+    public const string Register = "RegisterProducer";
+
+    private const string Consumer = "Orleans.Streams.IStreamConsumerExtension";
+    private const string Handshake = "Orleans.Streams.StreamHandshakeToken";
+    private const string CreateHandshake = "CreateDeliveyToken";
+    private const string Marker = "Orleans.Streams.SubscriptionMarker";
+    private const string IsImplicitName = "IsImplicitSubscription";
+    private const string Runtime = "Orleans.Streams.IStreamProviderRuntime";
+    private const string PubSub = "PubSub";
+    private const string Invoker = "Orleans.Runtime.OutgoingCallInvoker`1";
+    private const string RequestField = "request";
+    private const string TestedVersion = "10.4.2";
+    private const BindingFlags Any =
+        BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static;
+
+    private static readonly (string Type, string Method, string Parameters)[] Methods =
+    [
+        (Consumer, Deliver, "GuidId, QualifiedStreamId, IBatchContainer, StreamHandshakeToken, CancellationToken"),
+        (Consumer, AskForToken, "GuidId, CancellationToken"),
+        (
+            "Orleans.Streams.IPubSubRendezvousGrain",
+            Register,
+            "QualifiedStreamId, GrainId, MembershipVersion, CancellationToken"
+        ),
+        (Handshake, CreateHandshake, "StreamSequenceToken"),
+        (Marker, IsImplicitName, "Guid"),
+        (Runtime, PubSub, "StreamPubSubType"),
+    ];
+
+    private static readonly Lazy<FieldInfo> Request = new(static () =>
+        Find(Invoker)!.MakeGenericType(Find(Handshake)!).GetField(RequestField, Any)!
+    );
+
+    /// <summary>The diagnostic events that the provider takes.</summary>
+    public static FrozenSet<string> Events { get; } =
+    [
+        nameof(StreamingEvents.SubscriptionRegistered),
+        nameof(StreamingEvents.SubscriptionAdded),
+        nameof(StreamingEvents.SubscriptionAttached),
+        nameof(StreamingEvents.SubscriptionRemoved),
+        nameof(StreamingEvents.PullingAgentStreamRegistered),
+        nameof(StreamingEvents.PullingAgentStopped),
+        nameof(StreamingEvents.StreamInactive),
+    ];
+
+    /// <summary>Finds a type of the loaded Orleans by its full name.</summary>
+    public static Type? Find(string name) =>
+        typeof(IStreamPubSub).Assembly.GetType(name) ?? typeof(IClusterClient).Assembly.GetType(name);
+
+    /// <summary>Compares the names and signatures with Orleans' types.</summary>
+    /// <param name="find">Finds a type by its full name.</param>
+    /// <exception cref="OrleansConfigurationException">Something differs.</exception>
+    public static void Check(Func<string, Type?> find)
+    {
+        if (FindDifferences(find).ToArray() is [_, ..] differences)
+        {
+            var version = typeof(IStreamPubSub).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>();
+            throw new OrleansConfigurationException(
+                $"AddRaftStreams cannot give its guarantees on Orleans {version?.InformationalVersion}, whose internals differ "
+                    + $"from those that it relies on: {string.Join("; ", differences)}. Use Orleans {TestedVersion}, or a "
+                    + "release of Orleans.Raft that supports this version."
+            );
+        }
+    }
+
+    /// <summary>The answer to a delivery with which an agent continues after an event.</summary>
+    public static object ContinueAfter(StreamSequenceToken token) => Call(Handshake, CreateHandshake, null, token);
+
+    public static bool IsImplicit(Guid subscription) => (bool)Call(Marker, IsImplicitName, null, subscription);
+
+    /// <summary>Makes a call that a subscriber answers in its turn, and that changes nothing.</summary>
+    public static Task AskAsync(object subscriber, GuidId subscription) =>
+        (Task)Call(Consumer, AskForToken, subscriber, subscription, CancellationToken.None);
+
+    /// <summary>Where the agents of a provider register, and look up subscriptions.</summary>
+    public static IStreamPubSub PubSubOf(IServiceProvider services, string provider)
+    {
+        var kind = services.GetRequiredService<IOptionsMonitor<StreamPubSubOptions>>().Get(provider).PubSubType;
+        return (IStreamPubSub)Call(Runtime, PubSub, services.GetRequiredService(Find(Runtime)!), kind);
+    }
+
+    /// <summary>Lets a delivery that has not been sent yet send another request.</summary>
+    public static void Replace(IOutgoingGrainCallContext delivery, IInvokable request) =>
+        Request.Value.SetValue(delivery, request);
+
+    private static object Call(string type, string method, object? target, params object[] arguments) =>
+        Find(type)!.GetMethod(method, Any)!.Invoke(target, BindingFlags.DoNotWrapExceptions, null, arguments, null)!;
+
+    private static IEnumerable<string> FindDifferences(Func<string, Type?> find)
+    {
+        foreach (var (type, name, parameters) in Methods)
+        {
+            var found = find(type)?.GetMethods(Any).Where(method => method.Name == name).ToArray();
+            if (
+                found is not [var only]
+                || string.Join(", ", only.GetParameters().Select(static one => one.ParameterType.Name)) != parameters
+            )
+            {
+                yield return $"{type} lacks {name}({parameters}), or has overloads of it";
+            }
+        }
+
+        if (find(Invoker)?.GetField(RequestField, Any)?.FieldType != typeof(IInvokable))
+        {
+            yield return $"{Invoker} lacks the field {RequestField}";
+        }
+
+        // Orleans raises each event in a method that is named after it.
+        var events = find(typeof(StreamingEvents).FullName!);
+        foreach (var name in Events.Where(name => events?.GetMember($"Emit{name}", Any) is not [_, ..]).Order())
+        {
+            yield return $"{nameof(StreamingEvents)} does not raise {name}";
+        }
+    }
+
+    /// <summary>Runs the check when the silo starts.</summary>
+    public sealed class Validator : IConfigurationValidator
+    {
+        /// <inheritdoc/>
+        public void ValidateConfiguration() => Check(Find);
+    }
+}
