@@ -72,6 +72,9 @@ internal static class StateJson
         return (null, null, "The state's type is not known, because no grain class in this silo declares this state.");
     }
 
+    /// <summary>Any value of the application, shown as states are. Throws whatever its properties throw.</summary>
+    public static JsonElement Of(object value) => JsonSerializer.SerializeToElement(value, Options);
+
     /// <summary>Options that also read JSON, and turn grain ids into references.</summary>
     public static JsonSerializerOptions OptionsToRead(Func<string, Type, IAddressable> findGrain)
     {

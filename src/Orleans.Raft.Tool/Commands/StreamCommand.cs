@@ -11,11 +11,18 @@ internal sealed class StreamCommand : IRemoteCommand
 
     public int Order => 53;
 
-    public Command Create(RemoteCommands commands) =>
-        new("stream", "Shows the queues of streams, and how far their subscribers are behind.")
+    public Command Create(RemoteCommands commands)
+    {
+        var command = new Command(
+            "stream",
+            "Shows the queues of streams, and resolves failing deliveries and dead letters."
+        )
         {
             commands.Make("list", "Lists the queues with their sizes and lags.", [_provider], ListAsync),
         };
+        Array.ForEach(new StreamFailureCommands().Create(commands), command.Subcommands.Add);
+        return command;
+    }
 
     private static void Print(Session session, JsonNode[] queues)
     {
@@ -34,6 +41,16 @@ internal sealed class StreamCommand : IRemoteCommand
         foreach (var queue in queues.Where(static queue => queue["problem"] is not null))
         {
             session.Note($"{queue.Text("group")} did not answer: {queue.Text("problem")}");
+        }
+
+        if (queues.Sum(static queue => queue.Number("failing")) is > 0 and var failing)
+        {
+            session.Note($"Failing deliveries: {failing}. 'orleans-raft stream failing' lists them.");
+        }
+
+        if (queues.Sum(static queue => queue.Number("deadLetters")) is > 0 and var letters)
+        {
+            session.Note($"Dead letters: {letters}. 'orleans-raft stream letters' lists them.");
         }
 
         static Func<JsonNode, object> Known(Func<JsonNode, object> cell) =>
