@@ -115,3 +115,51 @@ tests:
       - expr: ALERTS
         eval_time: 75m
         exp_samples: []
+
+  - name: A stuck delivery fires at once, and its lag, its full queue and the outbox behind it follow
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x40
+      - series: orleans_raft_stream_stuck{job="orleans-raft", instance="s1", silo="s1", provider="events", queue="0", id="0.7.0.1", stream="orders/1", subscriber="counter/1", token="7.0", error="No.", type="parcel"}
+        values: 300+60x25 stale
+      - series: orleans_raft_stream_lag_age{job="orleans-raft", instance="s1", silo="s1", provider="events", queue="0"}
+        values: 300+60x25 0x14
+      - series: orleans_raft_stream_fill{job="orleans-raft", instance="s1", silo="s1", provider="events", queue="0"}
+        values: 0.5x5 1x19 0x14
+      - series: orleans_raft_outbox_pending{job="orleans-raft", instance="s1", silo="s1", provider="shop"}
+        values: 0x6 10+10x18 0x14
+      - series: orleans_raft_stream_dead_letters{job="orleans-raft", instance="s1", silo="s1", provider="events", queue="0"}
+        values: 0x25 1x5 0x8
+    promql_expr_test:
+      - expr: count by (alertname, stream, subscriber, token, error, type) (ALERTS{alertstate="firing"})
+        eval_time: 1m
+        exp_samples:
+          - labels: '{alertname="RaftStreamDeliveryStuck", stream="orders/1", subscriber="counter/1", token="7.0", error="No.", type="parcel"}'
+            value: 1
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="RaftStreamDeliveryStuck"}', value: 1 }
+          - { labels: '{alertname="RaftStreamLags"}', value: 1 }
+          - { labels: '{alertname="RaftStreamQueueFull"}', value: 1 }
+          - { labels: '{alertname="RaftOutboxPending"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 29m
+        exp_samples:
+          - { labels: '{alertname="RaftStreamDeadLetters"}', value: 1 }
+      - expr: ALERTS
+        eval_time: 38m
+        exp_samples: []
+
+  - name: A busy outbox that keeps up does not fire
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x20
+      - series: orleans_raft_outbox_pending{job="orleans-raft", instance="s1", silo="s1", provider="shop"}
+        values: 40 90 60 70 95 30 80 85 50 99 20 60 70 40 90 55 65 75 35 80 90
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples: []

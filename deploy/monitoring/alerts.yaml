@@ -235,3 +235,59 @@ groups:
           remedy: >-
             Look for a processor limit, blocked thread pool threads, long garbage collections or packet loss. If the
             pauses cannot be avoided, raise RaftOptions.ElectionTicks.
+
+  - name: orleans-raft-streams
+    rules:
+      - alert: RaftStreamDeliveryStuck
+        # The series exists once a delivery has been failing for RaftStreamOptions.StuckAfter.
+        expr: orleans_raft_stream_stuck > 0
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            The delivery of the stream {{ $labels.stream }} of {{ $labels.provider }} to {{ $labels.subscriber }} is stuck at
+            the token {{ $labels.token }}.{{ if $labels.type }} The type {{ $labels.type }} cannot be read.{{ end }}
+            The last error: {{ $labels.error }}
+          remedy: >-
+            'orleans-raft stream failing' lists the deliveries with their errors. Fix the subscribers, or skip or park the
+            events that they cannot handle.
+
+      - alert: RaftStreamLags
+        expr: max by (job, provider, queue) (orleans_raft_stream_lag_age) > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The queue {{ $labels.queue }} of {{ $labels.provider }} has an undelivered event that is over ten minutes old.
+          remedy: >-
+            'orleans-raft stream list' shows the lagging streams. Fix or speed up their subscribers.
+
+      - alert: RaftStreamQueueFull
+        expr: max by (job, provider, queue) (orleans_raft_stream_fill) > 0.8
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Undelivered events take over 80% of the queue {{ $labels.queue }} of {{ $labels.provider }}.
+          remedy: >-
+            'orleans-raft stream list' shows the lagging streams. Fix their subscribers, or raise
+            RaftStreamOptions.MaxQueueBytes.
+
+      - alert: RaftStreamDeadLetters
+        expr: sum by (job, provider) (orleans_raft_stream_dead_letters) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The stream provider {{ $labels.provider }} has {{ $value }} dead letters.
+          remedy: >-
+            'orleans-raft stream letters' lists them with their errors. Fix the subscribers and run
+            'orleans-raft stream republish --all', or give the events up with 'orleans-raft stream purge --all'.
+
+      - alert: RaftOutboxPending
+        # A busy outbox is never empty, but its number of events also falls.
+        expr: |
+          orleans_raft_outbox_pending > 0
+          and orleans_raft_outbox_pending >= max_over_time(orleans_raft_outbox_pending[5m])
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} events wait in the outboxes of {{ $labels.provider }} on {{ $labels.silo }}, and do not get fewer."
+          remedy: >-
+            'orleans-raft stream list' shows which queue is full or does not answer. The events are not lost, and are
+            published when it takes them.

@@ -149,7 +149,7 @@ public sealed partial class ConsoleTests
     private static async Task<int> CountAsync(Browser browser, string selector) =>
         (int)(await browser.EvaluateAsync($"return document.querySelectorAll('{selector}').length"))!;
 
-    private static async Task KeepAsync(Browser browser, string name)
+    internal static async Task KeepAsync(Browser browser, string name)
     {
         Directory.CreateDirectory(Artifacts);
         await File.WriteAllBytesAsync(Path.Combine(Artifacts, name), await browser.ScreenshotAsync());

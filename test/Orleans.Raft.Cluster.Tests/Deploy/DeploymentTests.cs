@@ -148,7 +148,10 @@ public sealed class DeploymentTests(ITestOutputHelper output) : IDisposable
     private static string[] FindUnknown(string job, string scraped)
     {
         var queries = new Queries(job, scraped);
-        var unknown = Queries.All.SelectMany(one => queries.FindUnknown(one.Query, one.Text)).Distinct();
+        var unknown = Queries
+            .All.Except(Queries.OfStreams)
+            .SelectMany(one => queries.FindUnknown(one.Query, one.Text))
+            .Distinct();
         var isLossReported = scraped
             .Split('\n')
             .Any(line =>

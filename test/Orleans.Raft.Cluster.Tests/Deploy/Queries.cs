@@ -47,6 +47,10 @@ internal sealed partial class Queries
             .Select(target => (target.Text("expr"), target.Text("legendFormat"))),
     ];
 
+    /// <summary>Those of them whose metrics only silos with streams have.</summary>
+    public static (string Query, string Text)[] OfStreams { get; } =
+    [.. All.Where(one => Selector().Match(one.Query).Value.Split('_') is [_, _, "stream" or "outbox", ..])];
+
     /// <summary>What a query or its text names, and the silos do not have.</summary>
     public IEnumerable<string> FindUnknown(string query, string text)
     {
