@@ -11,4 +11,5 @@ internal enum AdminEvent
     JobEnded = 6,
     SiloSilent = 7,
     NoSample = 8,
+    Uncounted = 18,
 }

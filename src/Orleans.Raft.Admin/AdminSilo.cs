@@ -23,6 +23,7 @@ internal sealed partial class AdminSilo : ISiloExtension
 
     private readonly ExtensionClient _others;
     private readonly SiloFigureReader _figures;
+    private readonly SiloWatch _watch;
     private readonly Lazy<RaftPrometheusExporter> _metrics;
 
     private AdminSilo(IServiceProvider services, RaftHost host)
@@ -36,7 +37,9 @@ internal sealed partial class AdminSilo : ISiloExtension
         _figures = new SiloFigureReader(services, host, Time);
         lifetime.ApplicationStarted.Register(() => Task.Run(_figures.Measure, stopping).Ignore());
         var meters = services.GetRequiredService<System.Diagnostics.Metrics.IMeterFactory>();
-        History = new SiloHistory(meters, Time, Logger, _figures.ReadLevels, stopping);
+        var watch = _watch = new SiloWatch(services, host, Logger, stopping);
+        lifetime.ApplicationStarted.Register(() => Task.Run(watch.FollowAsync, stopping).Ignore());
+        History = new SiloHistory(meters, Time, Logger, () => watch.Sample(_figures.ReadLevels()), stopping);
         Jobs = new JobBoard(host.Silo, Options.JobTimeout, Time, Logger, stopping);
         Status = new ClusterReader(this);
         _metrics = new(() =>
@@ -93,6 +96,10 @@ internal sealed partial class AdminSilo : ISiloExtension
     public async Task<Dictionary<string, T>> AskAllAsync<T>(SiloTopic topic, string argument = "")
         where T : class => (await PollAsync<T>(topic, argument)).Answers;
 
+    /// <summary>When silos have left and returned, as far as the silos that run have seen it.</summary>
+    public async Task<SiloComings> ReadComingsAsync() =>
+        SiloComings.Merge((await AskAllAsync<SiloComings>(SiloTopic.Comings)).Values);
+
     /// <summary>Like <see cref="AskAllAsync"/>, and also names the silos that failed or did not answer in time.</summary>
     public async Task<(Dictionary<string, T> Answers, string[] Silent)> PollAsync<T>(
         SiloTopic topic,
@@ -145,6 +152,8 @@ internal sealed partial class AdminSilo : ISiloExtension
         {
             SiloTopic.Figures => _figures.Read(),
             SiloTopic.History => History.Read(),
+            SiloTopic.Comings => _watch.ReadComings(),
+            SiloTopic.Groups => _watch.ReadGroups(),
             SiloTopic.Jobs => Jobs.List(),
             SiloTopic.Job => Jobs.Find(argument)?.View,
             SiloTopic.CancelJob => Jobs.Find(argument)?.Cancel(),
@@ -201,6 +210,8 @@ internal enum SiloTopic
 {
     Figures,
     History,
+    Comings,
+    Groups,
     Jobs,
     Job,
     CancelJob,

@@ -13,9 +13,12 @@ export function diskUse(disk, unit = '%') {
     meter(share, share > 0.9 ? 'bad' : share > 0.8 ? 'warn' : 'accent'), `${Math.round(100 * share)}${unit}`);
 }
 
+/** A silo's state, and for how long it has been down. */
+export const siloState = (silo, status) => [badge(silo.state), silo.downSince && h('span.soft.after', { title: `Since ${date(silo.downSince)}` }, `down for ${duration(silo.downSince, status.time)}`)];
+
 export const siloTable = status => table(status.silos, silo => silo.name, [
   { title: 'Silo', cell: silo => [h('b', siloLink(silo.name)), h('span.soft.minor.after', silo.address)] },
-  { title: 'State', cell: silo => badge(silo.state) },
+  { title: 'State', cell: silo => [siloState(silo, status), silo.replacement && h('div.wrap', h('p.soft', silo.replacement))] },
   { title: 'Roles', cell: roles, isMinor: true },
   status.silos.some(silo => silo.zone) && { title: 'Zone', cell: silo => silo.zone ?? '–', isMinor: true },
   { title: 'Replicas', cell: silo => number(silo.replicas), isNumber: true },
@@ -27,6 +30,8 @@ export const siloTable = status => table(status.silos, silo => silo.name, [
 ]);
 
 export const replicaRole = replica => replica.role === 'unknown' ? 'down' : replica.role;
+
+export const groupSize = group => `${group.counted ? '' : '≈ '}${bytes(group.bytes)}`;
 
 export const groupColumns = [
   { name: 'id', title: 'Group', cell: group => h('b', groupLink(group.id)) },
@@ -40,7 +45,10 @@ export const groupColumns = [
       return h(`span.tag.${note ? tone(note) : 'plain'}`, replica.silo, note && ` ${note}`);
     }),
   },
-  { name: 'bytes', title: 'Size', cell: group => bytes(group.bytes), isNumber: true, isMinor: true },
+  { name: 'writes', title: 'Writes/s', cell: group => number(group.writesPerSecond), isNumber: true, isMinor: true },
+  { name: 'reads', title: 'Reads/s', cell: group => number(group.readsPerSecond), isNumber: true, isMinor: true },
+  { name: 'states', title: 'States', cell: group => number(group.states), isNumber: true, isMinor: true },
+  { name: 'bytes', title: 'Size', cell: groupSize, isNumber: true, isMinor: true },
   { name: 'lag', title: 'Lag', cell: group => number(group.lag), isNumber: true, isMinor: true },
 ];
 

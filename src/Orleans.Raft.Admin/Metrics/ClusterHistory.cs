@@ -8,8 +8,8 @@ internal sealed class ClusterHistory
 {
     private readonly Dictionary<(string Silo, long Time), SiloSample> _samples = [];
 
-    /// <summary>Takes the silos' latest answers, and returns the last hour.</summary>
-    public HistoryPoint[] Update(Dictionary<string, SiloSample[]> answers, DateTimeOffset now)
+    /// <summary>Takes the silos' latest answers, and returns the last hour of one silo, or else of all.</summary>
+    public HistoryPoint[] Update(Dictionary<string, SiloSample[]> answers, DateTimeOffset now, string? only = null)
     {
         lock (_samples)
         {
@@ -20,7 +20,9 @@ internal sealed class ClusterHistory
 
             var oldest = now.ToUnixTimeSeconds() - SiloHistory.KeptSeconds;
             _samples.Keys.Where(key => key.Time < oldest).ToList().ForEach(key => _samples.Remove(key));
-            return HistoryPoint.Merge(_samples.Values);
+            return HistoryPoint.Merge(
+                _samples.Where(one => only is null || one.Key.Silo == only).Select(one => one.Value)
+            );
         }
     }
 }

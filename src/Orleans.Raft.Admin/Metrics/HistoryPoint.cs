@@ -14,6 +14,12 @@ internal sealed record HistoryPoint(
     long DataBytes
 )
 {
+    /// <summary>Of the busiest silo.</summary>
+    public double? ProcessorPercent { get; init; }
+
+    /// <summary>Of the silo that uses the most.</summary>
+    public long? MemoryBytes { get; init; }
+
     /// <summary>Adds up the samples of all silos, oldest first.</summary>
     public static HistoryPoint[] Merge(IEnumerable<SiloSample> samples) =>
         [
@@ -38,7 +44,11 @@ internal sealed record HistoryPoint(
             samples.Max(sample => sample.Levels.UnderReplicated),
             samples.Max(sample => sample.Levels.Unavailable),
             samples.Sum(sample => sample.Levels.DataBytes)
-        );
+        )
+        {
+            ProcessorPercent = samples.Max(sample => sample.Levels.ProcessorPercent),
+            MemoryBytes = samples.Max(sample => sample.Levels.MemoryBytes),
+        };
 
         double Rate(Func<SiloSample, long> count) =>
             Math.Round(samples.Sum(sample => count(sample) / sample.Seconds), 2);

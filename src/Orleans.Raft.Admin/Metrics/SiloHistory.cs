@@ -5,7 +5,14 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Admin;
 
 /// <summary>Figures of a silo that are read at a moment, unlike those that are counted over an interval.</summary>
-internal sealed record SiloLevels(int UnderReplicated, int Unavailable, long DataBytes);
+internal sealed record SiloLevels(int UnderReplicated, int Unavailable, long DataBytes)
+{
+    /// <summary>The process's share of its processors during the interval; null from silos of release 0.2.0.</summary>
+    public double? ProcessorPercent { get; init; }
+
+    /// <summary>The process's working set; null from silos of release 0.2.0.</summary>
+    public long? MemoryBytes { get; init; }
+}
 
 /// <summary>What a silo's callers did during one interval.</summary>
 /// <param name="Time">The end of the interval in Unix seconds, rounded to a multiple of the interval.</param>

@@ -6,10 +6,7 @@ internal sealed class AutopilotRoutes : IAdminRoutes
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("plan", ReadPlanAsync),
-            AdminRoute.Get("events", async call => new
-            {
-                Events = Enumerable.Reverse(await call.Silo.Management.GetEventsAsync()).Select(Describe),
-            }),
+            AdminRoute.Get("events", ReadEventsAsync),
             AdminRoute.Post($"{GroupRoutes.Group}/unpin", UnpinAsync),
             AdminRoute.Post("families/{family}/unpin", UnpinAsync),
         ];
@@ -32,10 +29,42 @@ internal sealed class AutopilotRoutes : IAdminRoutes
         };
     }
 
-    private static object Describe(RaftPlanStep step) =>
+    // The catalog's events keep their order, because the clocks of its leaders may differ.
+    private static async Task<object?> ReadEventsAsync(AdminCall call)
+    {
+        var asking = call.Silo.ReadComingsAsync();
+        var (steps, events) = (await call.Silo.Management.GetEventsAsync(), new List<object>());
+        var comings = new Stack<SiloEvent>((await asking).Events);
+        foreach (var step in Enumerable.Reverse(steps))
+        {
+            while (comings.TryPeek(out var newest) && newest.Time > step.Time)
+            {
+                events.Add(Describe(comings.Pop()));
+            }
+
+            events.Add(Describe(step));
+        }
+
+        return new { Events = events.Concat(comings.Select(Describe)) };
+    }
+
+    private static object Describe(SiloEvent coming) =>
+        Describe(
+            coming.IsReturn ? "rejoin" : "leave",
+            new RaftPlanStep
+            {
+                Reason = coming.Reason,
+                Time = coming.Time,
+                Silo = coming.Silo,
+            }
+        );
+
+    private static object Describe(RaftPlanStep step) => Describe(step.Kind, step);
+
+    private static object Describe(object kind, RaftPlanStep step) =>
         new
         {
-            step.Kind,
+            Kind = kind,
             step.Time,
             step.Group,
             step.From,

@@ -9,7 +9,7 @@ internal sealed class GroupRoutes : IAdminRoutes
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("groups", ListAsync),
-            AdminRoute.Get(Group, async call => await call.Silo.Status.ReadGroupAsync(GroupOf(call))),
+            AdminRoute.Get(Group, ShowAsync),
             AdminRoute.Post($"{Group}/transfer", TransferAsync),
             AdminRoute.Post($"{Group}/move", MoveAsync),
             AdminRoute.Post($"{Group}/split", SplitAsync),
@@ -37,15 +37,24 @@ internal sealed class GroupRoutes : IAdminRoutes
             call.Silo.Status.FindFamily(family);
         }
 
-        var groups = await call.Silo.Status.ReadGroupsAsync(call.Aborted);
+        var asking = GroupFigures.ReadAsync(call.Silo, call.Aborted);
+        var (groups, figures) = (await call.Silo.Status.ReadGroupsAsync(call.Aborted), await asking);
         return new
         {
-            Groups = groups.Where(group =>
-                (family is null || group.Family == family)
-                && (silo is null || group.On(silo) is not null)
-                && (call.Optional("problems") is not "true" || group.HasProblem)
-            ),
+            Groups = groups
+                .Select(group => GroupFigures.Complete(group, figures))
+                .Where(group =>
+                    (family is null || group.Family == family)
+                    && (silo is null || group.On(silo) is not null)
+                    && (call.Optional("problems") is not "true" || group.HasProblem)
+                ),
         };
+    }
+
+    private static async Task<object?> ShowAsync(AdminCall call)
+    {
+        var (id, asking) = (GroupOf(call), GroupFigures.ReadAsync(call.Silo, call.Aborted));
+        return GroupFigures.Complete(await call.Silo.Status.ReadGroupAsync(id), await asking);
     }
 
     private static async Task<object?> TransferAsync(AdminCall call)

@@ -42,7 +42,7 @@ internal sealed class StatusRoutes : IAdminRoutes
             Time = call.Silo.Time.GetUtcNow(),
             SiloHistory.IntervalSeconds,
             Silos = silos.Keys.Order(StringComparer.Ordinal),
-            Points = call.Silo.ClusterHistory.Update(silos, call.Silo.Time.GetUtcNow()),
+            Points = call.Silo.ClusterHistory.Update(silos, call.Silo.Time.GetUtcNow(), call.Optional("silo")),
         };
     }
 }

@@ -49,6 +49,10 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     public StateSerializers Serializers =>
         field ??= (StateSerializers)services.GetRequiredKeyedService<IMarkedSerializers>(provider);
 
+    /// <summary>Whether a family of groups stores grain states.</summary>
+    public static bool IsProvider(IServiceProvider services, string family) =>
+        services.GetKeyedService<IRaftStorageCatalog>(family) is not null;
+
     /// <summary>The provider with a name, or else all Raft providers of the silo, ordered by name.</summary>
     /// <exception cref="AdminException">There is no such provider.</exception>
     public static StateStore[] Select(IServiceProvider services, string? name)
@@ -56,7 +60,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         var all = services
             .GetServices<RaftGroupFamily>()
             .Select(family => family.Name)
-            .Where(family => services.GetKeyedService<IRaftStorageCatalog>(family) is not null)
+            .Where(family => IsProvider(services, family))
             .Distinct()
             .Order(StringComparer.Ordinal)
             .ToArray();

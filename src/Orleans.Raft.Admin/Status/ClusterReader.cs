@@ -3,6 +3,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
 
@@ -203,7 +204,8 @@ internal sealed class ClusterReader(AdminSilo silo)
     {
         var (askGroups, askSilos) = (SurveyAsync(cancellationToken), silo.Management.GetSilosAsync());
         var (askFigures, askVoters) = (silo.PollAsync<SiloFigures>(SiloTopic.Figures), TryReadVotersAsync());
-        await Task.WhenAll(askGroups, askSilos, askFigures, askVoters);
+        var askComings = silo.ReadComingsAsync();
+        await Task.WhenAll(askGroups, askSilos, askFigures, askVoters, askComings);
         var ((groups, copies), (figures, silent), voters) = (await askGroups, await askFigures, await askVoters);
         var health = silo.Host.GetHealth();
         var survey = voters is null ? health.Voters : null;
@@ -251,8 +253,23 @@ internal sealed class ClusterReader(AdminSilo silo)
             [.. findings.OrderByDescending(finding => finding.Severity)],
             GroupCounts.Of(groups),
             [.. groups.GroupBy(group => group.Family).Select(FamilyView.Of)],
-            [.. silos.Select(one => one with { DrainEffect = DrainForecast.Describe(one, silos, groups) })]
+            Forecast(silos, groups, await askComings)
         );
+    }
+
+    private SiloView[] Forecast(SiloView[] silos, GroupView[] groups, SiloComings comings)
+    {
+        var (now, seen) = (silo.Time.GetUtcNow(), silo.Host.Opened.Survey.Seen.Silos.Values);
+        var settings = ClusterPicture.MostCautious([.. seen.Select(one => one.Report?.Facts).OfType<SiloFacts>()]);
+        return
+        [
+            .. from one in silos
+            let absence = comings.Absent.GetValueOrDefault(one.Name)
+            select ReplacementForecast.Complete(one, absence, silos, groups, settings, now) with
+            {
+                DrainEffect = DrainForecast.Describe(one, silos, groups),
+            },
+        ];
     }
 
     // Membership does not show a silo that waits for the membership table, and the catalog of such a silo may lack groups.

@@ -63,8 +63,20 @@ internal sealed record GroupView(
     /// <summary>The lag of the slowest replica that answers, in log entries.</summary>
     public long Lag => Replicas.Max(replica => replica.Lag) ?? 0;
 
-    /// <summary>The approximate size of one copy on disk.</summary>
+    /// <summary>The size of one copy: its rows as <see cref="Counted"/>, or else an estimate of its files.</summary>
     public long Bytes { get; init; }
+
+    /// <summary>The grain states in it; null until they are counted, and for other data.</summary>
+    public long? States { get; init; }
+
+    /// <summary>When its leader last counted its content; null if it has not.</summary>
+    public DateTimeOffset? Counted { get; init; }
+
+    /// <summary>Successful writes of all silos' callers, during the last interval of the charts.</summary>
+    public double WritesPerSecond { get; init; }
+
+    /// <summary>Likewise, successful reads.</summary>
+    public double ReadsPerSecond { get; init; }
 
     /// <summary>True if a replica was placed by hand, so that the autopilot only repairs and drains the group.</summary>
     public bool IsPinned { get; init; }

@@ -42,6 +42,18 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
 
     public DiskView? Disk { get; init; }
 
+    /// <summary>True once it has been down for <c>RaftOptions.DeadAfter</c>, until it returns.</summary>
+    public bool IsLost { get; init; }
+
+    /// <summary>Since when it is down, as far as the running silos have seen; null if it runs.</summary>
+    public DateTimeOffset? DownSince { get; init; }
+
+    /// <summary>A sentence about the replacement of its replicas; null if it runs or has none.</summary>
+    public string? Replacement { get; init; }
+
+    /// <summary>When the autopilot will begin that replacement; null if it will not, or has begun.</summary>
+    public DateTimeOffset? ReplacementAt { get; init; }
+
     /// <summary>What draining the silo would do, to show before asking for confirmation.</summary>
     public string DrainEffect { get; init; } = "";
 
@@ -58,6 +70,7 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
         return new SiloView(silo.Silo, state, silo.Address?.Split('@')[0], silo.Leads, silo.Replicas, silo.Waits)
         {
             IsHolder = silo.IsHolder,
+            IsLost = silo.IsDead,
             IsVoter = isVoter,
             Version = figures?.Version,
             Started = figures?.Started,

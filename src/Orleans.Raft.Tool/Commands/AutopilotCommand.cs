@@ -17,7 +17,12 @@ internal sealed class AutopilotCommand : IRemoteCommand
                 [],
                 async session => session.Show(await session.Client.GetAsync("plan"), plan => Print(session, plan))
             ),
-            commands.Make("events", "Lists the latest steps and requests, newest first.", [], ListEventsAsync),
+            commands.Make(
+                "events",
+                "Lists the latest steps and requests, and the silos that left or returned, newest first.",
+                [],
+                ListEventsAsync
+            ),
         };
 
     private static void Print(Session session, JsonNode plan)

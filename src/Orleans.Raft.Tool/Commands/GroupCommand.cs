@@ -152,6 +152,8 @@ internal sealed class GroupCommand : IRemoteCommand
         session.Line(group["audit"] is { } audit ? DescribeAudit(audit) : "Last audit: none yet");
     }
 
+    private static long? RateOf(JsonNode? rate) => (long?)Math.Ceiling((double?)rate ?? 0);
+
     private static string DescribeAudit(JsonNode audit) =>
         $"Last audit: {audit.Time("time")}, {audit.Text("result")}"
         + (audit.Text("detail") is { Length: > 0 } detail ? $": {detail}" : "");
@@ -188,7 +190,10 @@ internal sealed class GroupCommand : IRemoteCommand
                 ("leader", group => group.Text("leader", "-")),
                 ("replicas", group => string.Join(',', group.Items("replicas").Select(Describe))),
                 ("lag", group => Figure.Of(group.Number("lag"))),
-                ("size", group => Figure.Bytes(group.Number("bytes")))
+                ("size", group => Figure.Bytes(group.Number("bytes"))),
+                ("states", group => Figure.Of(group.Number("states"))),
+                ("writes/s", group => Figure.Of(RateOf(group["writesPerSecond"]))),
+                ("reads/s", group => Figure.Of(RateOf(group["readsPerSecond"])))
             )
         );
     }

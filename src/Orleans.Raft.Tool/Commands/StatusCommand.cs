@@ -108,6 +108,13 @@ internal sealed class StatusCommand : IRemoteCommand
         }
 
         SiloCommand.PrintTable(session, silos);
+        foreach (var silo in silos.Where(silo => silo["downSince"] is not null))
+        {
+            session.Line(
+                $"{silo.Text("name")} is down since {silo.Time("downSince")}. {silo.Text("replacement")}".TrimEnd()
+            );
+        }
+
         var problems = status.Items("problems");
         foreach (var (place, problem) in problems.Index())
         {

@@ -185,6 +185,12 @@ internal sealed partial class RaftSilo
     /// <inheritdoc cref="SiloGauge.ReadVolume"/>
     public (long Free, long Size)? Volume => _gauge.ReadVolume();
 
+    /// <summary>The bytes of a replica's files, roughly.</summary>
+    public long EstimateBytes(Replica replica) => _gauge.BytesOf(replica);
+
+    /// <summary>The rows of a replica as of now.</summary>
+    public IStateView OpenView(Replica replica) => _states.OpenView(replica.Generation);
+
     /// <summary>Whether the silo is in full service: from then on it requests the leadership of its groups.</summary>
     public bool IsInService
     {

@@ -9,11 +9,13 @@ const modes = {
   off: 'It plans nothing. To turn it on, set RaftOptions.Autopilot.',
 };
 
+const kinds = { death: 'Lost', leave: 'Left', rejoin: 'Rejoined' };
+
 const move = step => step.group && [step.from.join(', ') || 'new', step.to.join(', ') || 'removed'].join(' → ');
 
-const steps = (list, hasTimes) => table(list, step => `${step.time} ${step.group}`, [
+const steps = (list, hasTimes) => table(list, step => `${step.time} ${step.group} ${step.silo}`, [
   hasTimes && { title: 'Time', cell: step => date(step.time), isMinor: true },
-  { title: 'Step', cell: step => h('span.tag', capital(step.kind)), isMinor: true },
+  { title: 'Step', cell: step => h('span.tag', kinds[step.kind] ?? capital(step.kind)), isMinor: true },
   { title: 'Group', cell: step => step.group ? groupLink(step.group) : '–' },
   { title: 'Replica', cell: step => move(step) ?? '–' },
   { title: 'Reason', cell: step => h('div.wrap', step.reason) },

@@ -2,7 +2,7 @@ import { h } from '../dom.js';
 import { get, groupRoute, post } from '../api.js';
 import { bytes, capital, count, date, number } from '../format.js';
 import { action, badge, card, confirm, empty, facts, heading, href, search, select, siloLink, table, tone } from '../parts.js';
-import { groupColumns, recentJobs, replicaRole } from '../tables.js';
+import { groupColumns, groupSize, recentJobs, replicaRole } from '../tables.js';
 
 const pageSize = 50;
 const worstFirst = ['unavailable', 'electing', 'under-replicated', 'moving', 'healthy'];
@@ -12,6 +12,9 @@ const orders = {
   id: () => 0,
   health: (left, right) => worstFirst.indexOf(left.health) - worstFirst.indexOf(right.health),
   leader: (left, right) => (left.leader ?? '').localeCompare(right.leader ?? ''),
+  writes: (left, right) => right.writesPerSecond - left.writesPerSecond,
+  reads: (left, right) => right.readsPerSecond - left.readsPerSecond,
+  states: (left, right) => (right.states ?? 0) - (left.states ?? 0),
   bytes: (left, right) => right.bytes - left.bytes,
   lag: (left, right) => right.lag - left.lag,
 };
@@ -45,7 +48,7 @@ function renderList({ jobs, groups }, view) {
       action(view, 'Verify all…', () => verify(view, 'verify', 'all groups'))),
     recentJobs(view, jobs),
     card(null, view.status.families.map(family => h('div.family',
-      h('div', h('b', family.name), h('p.soft', `${count(family.groups.total, 'group')} × ${count(family.copies, 'replica')}, ${bytes(family.bytes)}`)),
+      h('div', h('b', family.name), h('p.soft', `${count(family.groups.total, 'group')} × ${count(family.copies, 'replica')}, ${bytes((byFamily.get(family.name) ?? []).reduce((sum, group) => sum + group.bytes, 0))}`)),
 
       // The table below has the same for keyboards and screen readers.
       h('div.tiles', { 'aria-hidden': 'true' }, byFamily.get(family.name)?.map(group =>
@@ -83,6 +86,15 @@ function replicaActions(view, group, replica, free) {
       verb: 'Move',
       run: values => post(`${route}/move`, { from: silo, ...values }),
     })),
+    left > 0 && action(view, 'Rebuild…', () => confirm(view, {
+      title: `Rebuild the replica of ${group.id} on ${silo}?`,
+      text: `The copy on ${silo} is deleted, and ${silo} then receives a new one. Meanwhile the group has one copy fewer.`,
+      fields: group.audit?.result === 'disputed' ? [{ name: 'from', label: 'Silo whose replica is right', choices: group.replicas.map(one => one.silo).filter(name => name !== silo) }] : [],
+      phrase: silo,
+      verb: 'Rebuild',
+      isDangerous: true,
+      run: values => post(`${route}/rebuild`, { silo, ...values }),
+    }), 'risky'),
     left > 0 && action(view, 'Remove…', () => confirm(view, {
       title: `Remove the replica of ${group.id} from ${silo}?`,
       text: [
@@ -137,7 +149,11 @@ function renderOne({ jobs, group, plan }, view) {
       ['Leader', group.leader ? siloLink(group.leader) : '–'],
       ['Term', number(group.term)],
       ['Committed index', number(group.committed)],
-      ['Size', bytes(group.bytes)],
+      ['Writes per second', number(group.writesPerSecond)],
+      ['Reads per second', number(group.readsPerSecond)],
+      group.states != null && ['States', number(group.states)],
+      ['Size', groupSize(group)],
+      group.counted && ['Counted', date(group.counted)],
       ['Placement', group.isPinned ? 'Pinned by hand' : 'Automatic'],
       ['Last audit', group.audit ? date(group.audit.time) : 'None yet'],
       group.audit && ['Audit result', badge(group.audit.result)])),

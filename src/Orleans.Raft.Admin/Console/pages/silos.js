@@ -1,14 +1,15 @@
 import { h } from '../dom.js';
 import { get, post, siloRoute } from '../api.js';
 import { bytes, count, date, number } from '../format.js';
+import { lastHour, loadHistory, siloCharts } from '../history.js';
 import { action, badge, card, confirm, empty, facts, heading, href, siloLink, table } from '../parts.js';
-import { diskUse, recentJobs, roles, siloTable } from '../tables.js';
+import { diskUse, recentJobs, roles, siloState, siloTable } from '../tables.js';
 
 async function load({ parameters: { name } }) {
   // The list of silos must also appear while the membership table does not answer.
   const details = name ? get(`${siloRoute(name)}/checks`) : get('voters').catch(error => ({ problem: error.message }));
-  const [jobs, more] = await Promise.all([get('jobs'), details]);
-  return { jobs, ...more };
+  const [jobs, more, history] = await Promise.all([get('jobs'), details, name && loadHistory(name)]);
+  return { jobs, history, ...more };
 }
 
 const successorFields = choices => [
@@ -18,7 +19,7 @@ const successorFields = choices => [
 
 const nonVoters = view => view.status.silos.filter(silo => silo.state === 'live' && !silo.isVoter).map(silo => silo.name);
 
-const add = (view, silo) => confirm(view, {
+export const add = (view, silo) => confirm(view, {
   title: silo.isHolder ? `Give ${silo.name} its share?` : `Add ${silo.name}?`,
   text: silo.isHolder
     ? `${silo.name} receives replicas from the silos that have the most, if it has fewer than its share.`
@@ -27,7 +28,7 @@ const add = (view, silo) => confirm(view, {
   run: () => post(`${siloRoute(silo.name)}/add`),
 });
 
-const drain = (view, silo) => confirm(view, {
+export const drain = (view, silo) => confirm(view, {
   title: `Drain ${silo.name}?`,
   text: silo.drainEffect,
   phrase: silo.name,
@@ -36,7 +37,7 @@ const drain = (view, silo) => confirm(view, {
   run: () => post(`${siloRoute(silo.name)}/drain`),
 });
 
-const remove = (view, silo) => confirm(view, {
+export const remove = (view, silo) => confirm(view, {
   title: `Remove ${silo.name}?`,
   text: [
     silo.drainEffect,
@@ -58,12 +59,18 @@ const replaceVoter = (view, voter) => confirm(view, {
   run: values => post(`voters/${encodeURIComponent(voter.name)}/replace`, values),
 });
 
+function voterState(view, voter) {
+  const silo = view.status.silos.find(one => one.name.toLowerCase() === voter.name.toLowerCase());
+  return silo ? siloState(silo, view.status) : badge('dead');
+}
+
 const renderList = ({ jobs, voters, spares, problem }, view) => [
   heading('Silos', 'Holders store replicas, workers only run grains, and voters store the membership table.'),
   recentJobs(view, jobs),
   card(null, siloTable(view.status)),
   card('Voters', voters?.length ? table(voters, voter => voter.replica, [
     { title: 'Voter', cell: voter => h('b', siloLink(voter.name)) },
+    { title: 'State', cell: voter => voterState(view, voter) },
     { title: 'Address', cell: voter => voter.address },
     { title: 'Data directory id', cell: voter => h('code', voter.store), isMinor: true },
     view.access.canChange && { title: 'Actions', cell: voter => action(view, 'Replace…', () => replaceVoter(view, voter)) },
@@ -75,7 +82,7 @@ const renderList = ({ jobs, voters, spares, problem }, view) => [
   ])),
 ];
 
-function renderOne({ jobs, canStop, canRemove }, view, silo) {
+function renderOne({ jobs, history, canStop, canRemove }, view, silo) {
   const check = ({ isSafe, description }) => [h(`span.badge.${isSafe ? 'good' : 'warn'}`, isSafe ? 'Yes' : 'No'), h('p.soft', description)];
   return [
     heading(silo.name, silo.address,
@@ -85,6 +92,8 @@ function renderOne({ jobs, canStop, canRemove }, view, silo) {
     recentJobs(view, jobs),
     card(null, facts(
       ['State', badge(silo.state)],
+      silo.downSince && ['Down since', date(silo.downSince)],
+      silo.replacementAt && ['Replacement begins', date(silo.replacementAt)],
       ['Roles', roles(silo)],
       ['Zone', silo.zone ?? '–'],
       ['Replicas', h('a', { href: href('groups', { silo: silo.name }) }, count(silo.replicas, 'replica'))],
@@ -94,7 +103,9 @@ function renderOne({ jobs, canStop, canRemove }, view, silo) {
       ['Started', date(silo.started)],
       ['Version', silo.version ?? '–'],
       silo.waits && ['Waits for', silo.waits])),
+    h('div', silo.replacement && card('Its replicas', h('p.padded', silo.replacement))),
     card('Safety', h('div.wide', facts(['Can it be stopped now?', check(canStop)], ['Can it be shut down for good?', check(canRemove)]))),
+    lastHour(view, history, siloCharts),
   ];
 }
 

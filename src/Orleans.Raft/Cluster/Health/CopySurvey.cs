@@ -53,6 +53,9 @@ internal sealed class CopySurvey(
     private Dictionary<RaftGroupId, TimeSpan> _firstAsked = [];
     private volatile HashSet<RaftGroupId> _established = [];
 
+    /// <summary>The silos as the last round has found them.</summary>
+    public Observations Seen => _seen;
+
     /// <summary>Surveys until the silo stops.</summary>
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(

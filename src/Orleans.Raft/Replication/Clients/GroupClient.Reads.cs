@@ -179,6 +179,7 @@ internal sealed partial class GroupClient
     private void End_NeedsGate(OpenRead read, string outcome)
     {
         Remove_NeedsGate(read);
+        _done.Reads += outcome is "done" ? 1 : 0;
         _settings.Metrics.Read(_group.Name, outcome, AgeOf(read.Deadline, _clock.Now));
     }
 

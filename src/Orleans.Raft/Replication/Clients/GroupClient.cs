@@ -52,6 +52,7 @@ internal sealed partial class GroupClient : IGroupClientPort
     private TimeSpan _registerAgainAt;
 
     private long _nextRead;
+    private (long Writes, long Reads) _done;
 
     // When the silo's own replica last answered a read.
     private TimeSpan _localAnswerAt;
@@ -83,6 +84,9 @@ internal sealed partial class GroupClient : IGroupClientPort
             }
         }
     }
+
+    /// <summary>The commands and reads that have succeeded. Read from any thread.</summary>
+    public (long Writes, long Reads) Done => (Volatile.Read(ref _done.Writes), Volatile.Read(ref _done.Reads));
 
     /// <summary>Commands without an answer.</summary>
     public int WaitingCount => Volatile.Read(ref _waiting);
@@ -182,6 +186,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             if (!isExpired)
             {
                 Finish_NeedsGate(command, "done");
+                _done.Writes++;
                 Tasks.CommandBacklog.OnAnswer();
                 command.Answer.TrySetResult(answer);
                 while (Tasks.ByDeadline.TryPeek(out var oldest) && oldest.IsFinished)

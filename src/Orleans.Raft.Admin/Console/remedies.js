@@ -1,0 +1,35 @@
+// Gives each command in a problem's remedy the console's own button for it, or a link to the page that has the button.
+
+import { h } from './dom.js';
+import { action, href } from './parts.js';
+import { add, drain, remove } from './pages/silos.js';
+
+const link = (label, page, parameters) => h('a.button', { href: href(page, parameters) }, label);
+
+const onSilo = (verb, ask, kind) => (view, problem) => {
+  const silo = view.status.silos.find(one => one.name === problem.silo);
+  return silo && action(view, `${verb} ${silo.name}…`, () => ask(view, silo), kind);
+};
+
+const backups = view => view.access.canReadStates && link('Backups', 'backups');
+const group = (_, problem) => problem.group && link(`Show ${problem.group}`, 'groups', { id: problem.group });
+
+// By the first words of the command. Commands for stopped silos have no button.
+const buttons = {
+  'silo add': onSilo('Add', add),
+  'silo drain': onSilo('Drain', drain, 'risky'),
+  'silo remove': onSilo('Remove', remove, 'risky'),
+  'silo can-stop': (_, problem) => problem.silo && link(`Show ${problem.silo}`, 'silos', { name: problem.silo }),
+  'group recover': () => link('Groups to recover', 'groups', { health: 'unavailable' }),
+  'group': group,
+  'autopilot': () => link('Autopilot', 'autopilot'),
+  'backup': backups,
+  'restore': backups,
+  'stream': view => view.access.canReadStates && link('Streams', 'streams'),
+};
+
+export function remedyButtons(view, problem) {
+  const names = (problem.commands ?? []).map(command => Object.keys(buttons).find(words => command.startsWith(`orleans-raft ${words} `) || command === `orleans-raft ${words}`));
+  const found = [...new Set(names.filter(Boolean))].map(name => buttons[name](view, problem)).filter(Boolean);
+  return found.length > 0 && h('div.actions', found);
+}

@@ -1,0 +1,162 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Provider;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>The content of a group, as its leader has counted it.</summary>
+/// <param name="Bytes">Keys and values of its rows, uncompressed.</param>
+/// <param name="States">The grain states that exist; null for a group that stores something else.</param>
+/// <param name="Time">When it was counted.</param>
+internal sealed record GroupContent(long Bytes, long? States, DateTimeOffset Time);
+
+/// <summary>
+/// Counts the states and bytes of the groups that this silo leads. The state store can only estimate a size, and that estimate
+/// includes overwritten rows and those that a split has moved away. An exact figure takes reading the group. So that is done
+/// only while the figures are asked for, on a thread of its own that rests nine tenths of the time once it has worked for a
+/// second. A large group is counted again only rarely, unless it has split or its estimated size has changed.
+/// </summary>
+internal sealed partial class GroupCensus(
+    IServiceProvider services,
+    RaftHost host,
+    ILogger logger,
+    CancellationToken stopping
+)
+{
+    private const int RestFactor = 10;
+    private const int RepeatFactor = 1000;
+    private const double NotableChange = 0.1;
+
+    private static readonly TimeSpan UnpacedWork = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan LeastAge = TimeSpan.FromSeconds(2);
+
+    // Counting ends when the figures have not been asked for this long.
+    private static readonly TimeSpan Interest = TimeSpan.FromMinutes(1);
+
+    private readonly ConcurrentDictionary<RaftGroupId, Count> _counts = [];
+    private readonly Lock _gate = new();
+    private Task _counting = Task.CompletedTask;
+    private long _askedAt;
+
+    /// <summary>The last counts by group, and whether more are under way. Starts those that are due.</summary>
+    public (Dictionary<string, GroupContent> Counts, bool IsCounting) Read()
+    {
+        var (raft, counts, due) = (host.Opened, new Dictionary<string, GroupContent>(), new List<(Replica, int)>());
+        foreach (var group in raft.Groups.All)
+        {
+            var id = group.Descriptor.Id;
+            if (group.Replica is not { IsLeader: true, Fault: null } replica || SlotsOf(raft, id) is not { } slots)
+            {
+                _counts.TryRemove(id, out _);
+                continue;
+            }
+
+            var last = _counts.GetValueOrDefault(id) is { } known && known.Slots == slots ? known : null;
+            if (last is not null)
+            {
+                counts[id.ToString()] = last.Content;
+            }
+
+            if (last is null || IsOutdated(last, replica, raft))
+            {
+                due.Insert(last is null ? 0 : due.Count, (replica, slots));
+            }
+        }
+
+        lock (_gate)
+        {
+            _askedAt = host.Time.GetTimestamp();
+            if (_counting.IsCompleted && due.Count > 0)
+            {
+                _counting = Task.Factory.StartNew(
+                    () => CountAll(raft, due),
+                    stopping,
+                    TaskCreationOptions.LongRunning,
+                    TaskScheduler.Default
+                );
+            }
+
+            return (counts, !_counting.IsCompleted);
+        }
+    }
+
+    // Null during a split, when both groups have some of the rows. Other families keep their state in other forms.
+    private int? SlotsOf(RaftSilo raft, RaftGroupId id) =>
+        host.HasSlots(id.Name)
+        && raft.Catalog.Current?.Families.FirstOrDefault(one => one.Name == id.Name) is { } family
+        && id.Index < family.Count
+        && !family.IsSplitting(id.Index)
+            ? family.Slots()[id.Index].Count
+            : null;
+
+    private bool IsOutdated(Count last, Replica replica, RaftSilo raft)
+    {
+        var age = host.Time.GetElapsedTime(last.At);
+        return replica.ReportBriefly().Applied != last.Index
+            && age >= LeastAge
+            && (
+                age >= RepeatFactor * last.Took
+                || Math.Abs(raft.EstimateBytes(replica) - last.Estimate) > NotableChange * last.Estimate
+            );
+    }
+
+    private void CountAll(RaftSilo raft, List<(Replica Replica, int Slots)> due)
+    {
+        var began = host.Time.GetTimestamp();
+        foreach (var (replica, slots) in due)
+        {
+            try
+            {
+                var count = _counts[replica.Group] = CountOne(raft, replica, slots);
+                var rest = host.Time.GetElapsedTime(began) < UnpacedWork ? TimeSpan.Zero : RestFactor * count.Took;
+                if (
+                    stopping.WaitHandle.WaitOne(rest)
+                    || host.Time.GetElapsedTime(Volatile.Read(ref _askedAt)) > Interest
+                )
+                {
+                    return;
+                }
+            }
+            catch (Exception exception)
+            {
+                // The silo stops, or the group cannot be read, which the audit reports. It keeps its estimated size.
+                LogUncounted(logger, exception, replica.Group);
+            }
+        }
+    }
+
+    private Count CountOne(RaftSilo raft, Replica replica, int slots)
+    {
+        var (began, bytes, states) = (host.Time.GetTimestamp(), 0L, 0L);
+        var hasStates = StateStore.IsProvider(services, replica.Group.Name);
+        using var view = raft.OpenView(replica);
+        foreach (var row in GenerationRows.Scan(view, default, default))
+        {
+            stopping.ThrowIfCancellationRequested();
+            bytes += row.Key.Length + row.Value.Length;
+            states += hasStates && RecordRow.IsRecord(row.Key) && RecordRow.Decode(row.Value).Exists ? 1 : 0;
+        }
+
+        var content = new GroupContent(bytes, hasStates ? states : null, host.Time.GetUtcNow());
+        return new(
+            content,
+            slots,
+            view.Applied.Position.Index,
+            raft.EstimateBytes(replica),
+            began,
+            host.Time.GetElapsedTime(began)
+        );
+    }
+
+    [LoggerMessage(
+        EventId = (int)AdminEvent.Uncounted,
+        Level = LogLevel.Debug,
+        Message = "The rows of {Group} were not counted"
+    )]
+    private static partial void LogUncounted(ILogger logger, Exception exception, RaftGroupId group);
+
+    private sealed record Count(GroupContent Content, int Slots, long Index, long Estimate, long At, TimeSpan Took);
+}

@@ -1,0 +1,48 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Hosting;
+using Orleans.Runtime;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>What a silo observes for diagnosis: the other silos' absences, the use of groups, and its own process.</summary>
+internal sealed class SiloWatch(IServiceProvider services, RaftHost host, ILogger logger, CancellationToken stopping)
+{
+    private readonly AbsenceLog _absences = new();
+    private readonly GroupCensus _census = new(services, host, logger, stopping);
+    private readonly GroupRates _rates = new(host.Time);
+    private readonly ProcessUse _process = new(host.Time);
+
+    private IClusterMembershipService Membership => field ??= services.GetRequiredService<IClusterMembershipService>();
+
+    /// <summary>Follows Orleans' membership until the silo stops.</summary>
+    public async Task FollowAsync()
+    {
+        await foreach (var membership in Membership.MembershipUpdates.WithCancellation(stopping))
+        {
+            ReadComings(membership);
+        }
+    }
+
+    /// <summary>Ends an interval of the charts, and adds the process's figures to its sample.</summary>
+    public SiloLevels Sample(SiloLevels levels)
+    {
+        ReadComings();
+        _rates.Sample(host.Opened.Groups.All);
+        return levels with { ProcessorPercent = _process.TakeProcessorPercent(), MemoryBytes = Environment.WorkingSet };
+    }
+
+    /// <summary>Null while the silo's store is not open.</summary>
+    public SiloComings? ReadComings(ClusterMembershipSnapshot? membership = null) =>
+        host.IsOpen
+            ? _absences.Observe(
+                membership ?? Membership.CurrentSnapshot,
+                host.Opened.Survey.Seen,
+                host.Time.GetUtcNow()
+            )
+            : null;
+
+    /// <inheritdoc cref="ReadComings"/>
+    public GroupFigures? ReadGroups() =>
+        host.IsOpen && _census.Read() is var (counts, isCounting) ? new(_rates.Last, counts, isCounting) : null;
+}
