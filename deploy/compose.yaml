@@ -7,7 +7,7 @@ x-settings: &settings
   Orleans__Endpoints__SiloPort: "11111"
   # CHANGE: 30000, if Orleans clients connect to the silos.
   Orleans__Endpoints__GatewayPort: "0"
-  # List every silo that you add, up to nine. Those that do not vote are spares, which replace a dead voter.
+  # List every silo that you add, up to nine. Those that do not vote are spares, which replace a lost voter.
   Orleans__Clustering__Voters: s1=s1:11311,s2=s2:11311,s3=s3:11311
   Orleans__Clustering__VoterCount: "3"
   Orleans__Clustering__Secret: ${CLUSTERING_SECRET:?set it in deploy/.env}

@@ -72,7 +72,7 @@ spec:
             # CHANGE: 30000, if Orleans clients connect to the silos. Let them through the NetworkPolicy, too.
             - name: Orleans__Endpoints__GatewayPort
               value: "0"
-            # List every pod that you add, up to nine. Those that do not vote are spares, which replace a dead voter.
+            # List every pod that you add, up to nine. Those that do not vote are spares, which replace a lost voter.
             - name: Orleans__Clustering__Voters
               value: shop-0=shop-0.shop-silos:11311,shop-1=shop-1.shop-silos:11311,shop-2=shop-2.shop-silos:11311
             - name: Orleans__Clustering__VoterCount

@@ -43,7 +43,7 @@ public sealed class GrowingClusterTests(ITestOutputHelper output) : IAsyncLifeti
         await _silos.ExpectAsync('1', "raft-can-stop", "Healthy");
         await Until.AsyncTrue(
             () => _silos['1'].AskAsync("events"),
-            static events => events.Contains("table moves from s5 to s3: s5 is dead", StringComparison.Ordinal)
+            static events => events.Contains("table moves from s5 to s3: s5 is lost", StringComparison.Ordinal)
         );
 
         await _silos.StartAsync("5", list: "1235");

@@ -76,7 +76,7 @@ public sealed class AutopilotTests : IDisposable
             ],
             events.Select(static step => step.Kind).Distinct()
         );
-        Assert.Contains(events, static step => step.ToString() == "$meta/0 moves from s2 to s5: s2 is dead");
+        Assert.Contains(events, static step => step.ToString() == "$meta/0 moves from s2 to s5: s2 is lost");
         Assert.All(await management.GetGroupsAsync(), static group => Assert.True(group.Bytes > 0));
         Assert.All((await management.GetSilosAsync()).Where(static silo => silo.IsAnswering), static silo =>
             Assert.InRange(silo.FreeBytes!.Value, 1, silo.DiskBytes!.Value)

@@ -161,7 +161,7 @@ internal static class VoterPlanner
             return new();
         }
 
-        var reason = dead is null ? $"there are only {picture.Voters.Length} voters" : $"{dead.Name} is dead";
+        var reason = dead is null ? $"there are only {picture.Voters.Length} voters" : $"{dead.Name} is lost";
         return FindSuccessor(picture, living) is { } spare
             ? Move([spare], dead is null ? [] : [dead], reason)
             : VoterPlan.Wait(
@@ -180,7 +180,7 @@ internal static class VoterPlanner
         var lost = Array.Find(picture.Voters, picture.IsDead)
             ?? Array.Find(picture.Voters, one => isOverdue && Lags(picture, one));
         return lost is null ? new()
-            : picture.IsDead(lost) ? CallOff(picture, lost, $"{lost.Name} is dead")
+            : picture.IsDead(lost) ? CallOff(picture, lost, $"{lost.Name} is lost")
             : CallOff(picture, lost, $"{lost.Name} does not catch up") with
             {
                 Lagging = lost.IsRunning ? lost.Binding : null,

@@ -75,7 +75,7 @@ internal sealed class PlanDraft(ClusterPicture picture)
     {
         if (CanWait(described.Kind) && Unsteady is { } silo)
         {
-            var state = silo.IsRunning ? "has run for" : "is dead, or has returned and run for";
+            var state = silo.IsRunning ? "has run for" : "is lost, or has returned and run for";
             Hinder(
                 $"steps that are not urgent wait until {silo.Name} {state} RaftOptions.SettleTime",
                 described.Change?.Group

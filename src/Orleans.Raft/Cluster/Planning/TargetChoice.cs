@@ -7,7 +7,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="Obstacle">Why there is none; null if the candidates are only busy with other moves.</param>
 internal readonly record struct TargetChoice(PlannedSilo? Silo, string? Obstacle)
 {
-    private const string NoHolder = "every other holder is dead or has a replica of the group. Start another holder";
+    private const string NoHolder = "every other holder is lost or has a replica of the group. Start another holder";
 
     /// <summary>There is no candidate, and there will be none until a holder joins or returns.</summary>
     public bool IsExhausted => Obstacle is NoHolder;

@@ -80,7 +80,7 @@ public sealed class VoterPlannerTests(ITestOutputHelper output)
 
         group.Start("b", "abcd");
         group.Run(Long);
-        Assert.Equal(["the membership table moves from b to d: b is dead"], group.Moves);
+        Assert.Equal(["the membership table moves from b to d: b is lost"], group.Moves);
         group['c'].HasFaulted = true;
         group.Run(Long);
         Assert.Equal("abd", group.Voters);
@@ -108,7 +108,7 @@ public sealed class VoterPlannerTests(ITestOutputHelper output)
         group.Stop('c');
         group.Run(Long);
         Assert.Equal("abc", group.Voters);
-        Assert.StartsWith("c is dead, and no spare", group.Plan.Obstacle, StringComparison.Ordinal);
+        Assert.StartsWith("c is lost, and no spare", group.Plan.Obstacle, StringComparison.Ordinal);
         group.Start("d", "abd");
         group.Run(SettleTime + 3);
         Assert.Equal("abd", group.Voters);
@@ -210,7 +210,7 @@ public sealed class VoterPlannerTests(ITestOutputHelper output)
         group.Run(Long);
         Assert.Empty(group.Plan.Steps);
         Assert.Contains(
-            "from b to d: b is dead, once RaftOptions.Autopilot is On",
+            "from b to d: b is lost, once RaftOptions.Autopilot is On",
             group.Plan.Obstacle,
             StringComparison.Ordinal
         );

@@ -228,7 +228,7 @@ public sealed class PlannerScheduleTests
         cluster.Stop("s2");
         cluster.Settle();
         Assert.Empty(cluster.Moves);
-        Assert.Contains("s2 is dead, but its replica can't move", cluster.Obstacles, StringComparison.Ordinal);
+        Assert.Contains("s2 is lost, but its replica can't move", cluster.Obstacles, StringComparison.Ordinal);
         cluster.Add();
         cluster.Settle();
         cluster.AssertWhole(Orders, 3);

@@ -4,7 +4,8 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Records which silos are dead. A silo is dead when it has been down for <c>DeadAfter</c>, and either membership has
-/// given it up too, or it reports its failure itself. The record lets a later leader continue the repairs at once.
+/// given it up too, or it reports its failure itself. The record lets a later leader continue the repairs at once. Messages
+/// call such a silo "lost", because to users "dead" is the status in Orleans' membership.
 /// </summary>
 internal static class DeathRule
 {
@@ -30,11 +31,11 @@ internal static class DeathRule
         var trouble = seen.Report is null ? "it does not answer" : seen.Failure;
         if (seen.DownFor < limit)
         {
-            draft.Hinder($"{silo.Name} is down ({trouble}), and counts as dead after RaftOptions.DeadAfter, {limit}");
+            draft.Hinder($"{silo.Name} is down ({trouble}), and counts as lost after RaftOptions.DeadAfter, {limit}");
         }
         else if (seen is { Report: null, IsGone: false })
         {
-            draft.Hinder($"{silo.Name} does not answer, but is not dead while Orleans' membership shows it as running");
+            draft.Hinder($"{silo.Name} does not answer, but is not lost while Orleans' membership shows it as running");
         }
         else
         {
@@ -42,7 +43,7 @@ internal static class DeathRule
                 draft,
                 silo,
                 StepKind.Death,
-                $"{silo.Name} is dead: it has been down for {limit} ({trouble})"
+                $"{silo.Name} is lost: it has been down for {limit} ({trouble})"
             );
         }
     }

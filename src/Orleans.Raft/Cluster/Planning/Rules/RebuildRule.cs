@@ -91,7 +91,7 @@ internal static class RebuildRule
             // The silo of the damaged replica can take the copy once that replica has left.
             if (replica is { IsComing: true, Silo.IsDead: true } && group.Replicas.Any(IsDamagedAndLeaving))
             {
-                return (replica, $"{replica.Silo.Name} was to replace a damaged replica, and is dead");
+                return (replica, $"{replica.Silo.Name} was to replace a damaged replica, and is lost");
             }
         }
 

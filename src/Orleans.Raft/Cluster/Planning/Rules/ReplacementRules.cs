@@ -21,7 +21,7 @@ internal static class ReplacementRules
                 { } lost
             )
             {
-                Replace(draft, StepKind.Repair, group, lost.Silo, $"{lost.Silo.Name} is dead");
+                Replace(draft, StepKind.Repair, group, lost.Silo, $"{lost.Silo.Name} is lost");
             }
         }
     }

@@ -195,7 +195,7 @@ internal static class SplitRule
             var silos = target.Staying.Concat(source.Staying);
             if (silos.FirstOrDefault(static silo => silo is { IsDead: false, Seen.IsDown: true }) is { } away)
             {
-                draft.Hinder($"the split can't be completed until {away.Name} has returned, or is dead", target.Id);
+                draft.Hinder($"the split can't be completed until {away.Name} has returned, or is lost", target.Id);
             }
         }
     }
