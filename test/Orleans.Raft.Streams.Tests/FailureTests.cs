@@ -27,6 +27,11 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
     public async Task Delivered_events_behind_a_stuck_one_give_their_room_back()
     {
         var (stuck, other) = (Reject("implicit-pinned", "0"), Silo.Inboxes["implicit-neighbour"]);
+        await Silo.PublishAsync("implicit-first", ["0"], Small);
+        await Silo.Inboxes["implicit-first"].ExpectAsync("0");
+        var rows = Silo.Queues(Small).Found[0].Local;
+        var paused = new QueueCache(rows, Silo.Services.GetRequiredService<Serializer>(), false, error => throw error);
+        paused.Read(rows.ReadHead());
         await Silo.PublishAsync("implicit-pinned", ["0", "1"], Small);
         foreach (var one in Numbers(0, 40, 1000))
         {
@@ -42,7 +47,10 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         await other.ExpectAsync(Numbers(0, 40, 1000));
         await Wait.UntilAsync(() => Silo.Measure("orleans-raft-stream-fill") < 0.1, () => "The queue counts as full.");
 
-        // The next agent finds the two events before the queue's front.
+        // A former leader's reader and the next agent both find the two events before the queue's front.
+        Assert.Contains(paused.Read(rows.ReadHead()), static notice =>
+            notice.StreamId.GetNamespace() == "implicit-pinned"
+        );
         await Silo.RestartAgentsAsync(Small);
         stuck.Before = static _ => Task.CompletedTask;
         await stuck.ExpectAsync("0", "1");
@@ -186,6 +194,31 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         release.SetResult();
         await inbox.ExpectAsync("0", "1");
         Assert.Empty(inbox.Errors);
+    }
+
+    [Fact]
+    [Trait("Suite", "Slow")]
+    public async Task An_event_whose_handler_hangs_can_be_parked()
+    {
+        var (release, inbox) = (
+            new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously),
+            new Inbox()
+        );
+        inbox.Before = one => one.Text == "1" ? release.Task : Task.CompletedTask;
+        using var client = await Silo.ConnectAsync(static builder => builder.AddRaftStreams(Parking));
+        var handle = await StreamOf(client.Services, "hanging", Parking).SubscribeAsync(inbox);
+        await Silo.PublishAsync("hanging", ["0"], Parking);
+        await inbox.ExpectAsync("0");
+        await Silo.PublishAsync("hanging", ["1", "2"], Parking);
+        var hanging = await FailingAsync(Parking, "hanging", static one => one.IsStuck);
+        await Manage(Parking).ParkAsync(hanging.Id);
+        await FailingAsync(Parking, "hanging", one => one.Token!.Newer(hanging.Token!));
+
+        release.SetException(new InvalidOperationException("Given up."));
+        await inbox.ExpectAsync("0", "2");
+        Assert.Equal(hanging.Id, Assert.Single(await LettersAsync("hanging")).Id);
+        await handle.UnsubscribeAsync();
+        await client.StopAsync();
     }
 
     [Fact]

@@ -21,20 +21,7 @@ public sealed class ForgettingTests
         );
         var silo = new StreamSilo
         {
-            Providers = builder =>
-                builder
-                    .AddRaftStreams(
-                        Events,
-                        static options => options.Groups = 1,
-                        static stream =>
-                            stream.ConfigurePullingAgent(static agent =>
-                                agent.Configure(static options =>
-                                    options.StreamInactivityPeriod = TimeSpan.FromSeconds(1)
-                                )
-                            )
-                    )
-                    .AddRaftGrainStorage("PubSubStore", storage => storage.Groups = 1)
-                    .AddOutgoingGrainCallFilter(DelayAsync),
+            Providers = builder => AddForgetful(builder.AddOutgoingGrainCallFilter(DelayAsync)),
         };
         await silo.InitializeAsync();
         try
@@ -99,4 +86,55 @@ public sealed class ForgettingTests
             await call.Invoke();
         }
     }
+
+    [Fact]
+    [Trait("Suite", "Slow")]
+    public async Task The_registrations_of_a_dead_silo_are_removed_and_those_of_a_live_one_stay()
+    {
+        using var folder = new Folder();
+        var (left, kept) = (
+            new QualifiedStreamId(Events, StreamId.Create("a", "left")),
+            new QualifiedStreamId(Events, StreamId.Create("a", "kept"))
+        );
+        var silo = new StreamSilo { Providers = AddForgetful, Data = folder.Path };
+        await silo.InitializeAsync();
+        try
+        {
+            await RegisterAsync(left);
+            await silo.DisposeAsync();
+            await silo.InitializeAsync();
+            await RegisterAsync(kept);
+            var storage = silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>("PubSubStore");
+            await Wait.UntilAsync(
+                async () => await storage.ExportAsync(null, default).CountAsync() == 1,
+                () => "Both states stay."
+            );
+            Assert.Equal(1, await OrleansStreaming.PubSubOf(silo.Services, Events).ProducerCount(kept));
+        }
+        finally
+        {
+            await silo.DisposeAsync();
+        }
+
+        // For an agent that does not unregister when its silo stops, as after a crash.
+        Task RegisterAsync(QualifiedStreamId stream) =>
+            OrleansStreaming
+                .PubSubOf(silo.Services, Events)
+                .RegisterProducer(
+                    stream,
+                    SystemTargetGrainId.Create(SystemTargetGrainId.CreateGrainType("agent"), silo.Address).GrainId
+                );
+    }
+
+    private static void AddForgetful(ISiloBuilder builder) =>
+        builder
+            .AddRaftStreams(
+                Events,
+                static options => options.Groups = 1,
+                static stream =>
+                    stream.ConfigurePullingAgent(static agent =>
+                        agent.Configure(static options => options.StreamInactivityPeriod = TimeSpan.FromSeconds(1))
+                    )
+            )
+            .AddRaftGrainStorage("PubSubStore", storage => storage.Groups = 1);
 }

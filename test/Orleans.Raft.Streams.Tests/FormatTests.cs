@@ -50,6 +50,51 @@ public sealed class FormatTests
     }
 
     [Fact]
+    public void The_rows_for_failing_deliveries_keep_their_bytes()
+    {
+        var (keys, id) = (QueueKeys.Of(1, 3), new DeliveryId(1, 2, Guid.AllBitsSet));
+        var failure = new DeliveryFailure(id, Stream, GrainId.Create("t", "k"), 3)
+        {
+            LastPlace = 4,
+            Attempts = 5,
+            Rejections = 6,
+            Parked = 7,
+            Error = "e",
+            UnreadableType = "u",
+        };
+        byte[][] all =
+        [
+            [.. keys.Failures, .. keys.LetterTotals, .. keys.Held("abc"u8), .. keys.Skips(3)],
+            keys.Letter(id),
+            keys.LetterEntry(id),
+            new HeldStream(Stream, 1, 2).Encode(),
+            new SkippedEvents(null).With(id, 3),
+            new LetterTotals(1, 2).Encode(),
+            FailureList.Encode([failure]),
+            new QueueHead
+            {
+                HeldEntries = 1,
+                HeldBytes = 2,
+                HeldFrom = 3,
+            }.Encode()[88..],
+        ];
+        Assert.Equal(failure, Assert.Single(FailureList.Decode(all[6]).Oldest));
+        Assert.Equal(
+            """
+            0155600000100155600000110B55600000016162630D556000000000000000000003
+            0F5560000000000000000000000100000002FFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFF
+            115560000000000000000000000100000002FFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFF
+            010000000000000002000000000000000200000061620100000063
+            000000000000000100000002FFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFF0000000000000003
+            00000000000000010000000000000002
+            0100000057000000000000000000000100000002FFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFF02000000616201000000630100000074010000006B0300000000000000040000000500000006000000070000000000000001000000650100000075
+            010000000000000002000000000000000300000000000000
+            """.ReplaceLineEndings("\n"),
+            string.Join('\n', all.Select(static bytes => Convert.ToHexString(bytes)))
+        );
+    }
+
+    [Fact]
     public void A_checkpoint_with_too_many_open_streams_goes_back_to_the_first_that_it_omits()
     {
         var open = Enumerable.Range(1, 10_000).Select(static n => new OpenStream(StreamId.Create("s", n), n)).Reverse();

@@ -108,6 +108,31 @@ public sealed class OperatingTests : IAsyncLifetime
 
     [Fact]
     [Trait("Suite", "Slow")]
+    public async Task A_backup_has_the_dead_letters()
+    {
+        using var folder = new Folder();
+        var parking =
+            Queues(1)
+            + (builder => builder.AddRaftStreams(Events, static options => options.DeadLetterAfterRejections = 1));
+        var (source, sink) = (await StartAsync(parking), new RaftBackupDirectory(folder.Path));
+        source.Inboxes["implicit-a"].Before = static one =>
+            one.Text == "0" ? throw new InvalidOperationException("No.") : Task.CompletedTask;
+        await source.PublishAsync("implicit-a", ["0", "1"]);
+        await source.Inboxes["implicit-a"].ExpectAsync("1");
+        await source.UntilQueueAsync(Events, static queue => queue is { Lag: 0, DeadLetters: 1 });
+        await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
+
+        var target = await StartAsync(parking);
+        await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
+        var streams = target.Services.GetRequiredKeyedService<IRaftStreamManagement>(Events);
+        Assert.True(
+            await streams.RepublishDeadLetterAsync(Assert.Single(await streams.ListDeadLettersAsync().ToListAsync()).Id)
+        );
+        await target.Inboxes["implicit-a"].ExpectAsync("0");
+    }
+
+    [Fact]
+    [Trait("Suite", "Slow")]
     public async Task Lag_shows_in_the_metrics_and_the_tool_until_the_subscriber_has_caught_up()
     {
         var url = $"http://127.0.0.1:{LoopbackPorts.Take(1)[0]}/admin";

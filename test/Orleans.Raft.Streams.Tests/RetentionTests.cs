@@ -108,6 +108,19 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
     }
 
     [Fact]
+    [Trait("Suite", "Slow")]
+    public async Task A_subscriber_that_fails_on_an_event_which_is_dropped_is_told_and_continues()
+    {
+        var (events, inbox) = (Numbers(0, 20, 1000), silo.Inboxes["implicit-failing"]);
+        inbox.Before = one => one.Text == events[0] ? throw new InvalidOperationException("No.") : Task.CompletedTask;
+        await silo.PublishAsync("implicit-failing", events[..1], "dropping-failed");
+        await Wait.UntilAsync(() => !inbox.Errors.IsEmpty, inbox.ToString);
+        await silo.PublishAsync("implicit-failing", events[1..], "dropping-failed");
+        await Wait.UntilAsync(() => inbox.Texts.Contains(events[^1]), inbox.ToString);
+        Assert.NotEmpty(inbox.Errors.OfType<DataNotAvailableException>());
+    }
+
+    [Fact]
     public async Task A_queue_that_forgets_a_stream_assumes_that_it_has_lost_everything_up_to_there()
     {
         var own = new StreamSilo

@@ -141,6 +141,9 @@ public sealed class StreamSilo : IAsyncLifetime
         Add("brief", static options => options.Retention = TimeSpan.FromSeconds(1));
         Add("small", static options => options.MaxQueueBytes = 16 << 10);
         Add("dropping", static options => (options.MaxQueueBytes, options.DropUndeliveredEvents) = (16 << 10, true));
+        Add("dropping-failed", static options =>
+            (options.MaxQueueBytes, options.DropUndeliveredEvents) = (16 << 10, true)
+        );
         Add("joining", static _ => { }, entriesPerBatch: 10);
         silo.AddRaftGrainStorage("PubSubStore", storage => storage.Groups = 1);
 

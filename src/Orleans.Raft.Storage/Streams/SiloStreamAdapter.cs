@@ -30,6 +30,7 @@ internal sealed partial class SiloStreamAdapter
     private readonly SubscriptionWatch _watch;
     private readonly ConcurrentDictionary<int, Agent> _agents = new();
     private readonly ForgottenStreams _forgotten;
+    private readonly CancellationTokenSource _stopping = new();
     private volatile bool _isDisposed;
 
     public SiloStreamAdapter(IServiceProvider services, StreamQueues queues)
@@ -46,6 +47,8 @@ internal sealed partial class SiloStreamAdapter
         );
         _watch = new SubscriptionWatch(queues.Name, silo, OnSubscriptionEvent);
         services.GetRequiredService<StreamMetrics>().Add(queues);
+        var (abandoned, stopping) = (new AbandonedRegistrations(services, queues, _logger), _stopping.Token);
+        Task.Run(() => abandoned.RunAsync(stopping), stopping).Ignore();
     }
 
     /// <inheritdoc/>
@@ -141,7 +144,13 @@ internal sealed partial class SiloStreamAdapter
     /// <inheritdoc/>
     public void Dispose()
     {
-        _isDisposed = true;
+        if (Interlocked.Exchange(ref _isDisposed, true))
+        {
+            return;
+        }
+
+        _stopping.Cancel();
+        _stopping.Dispose();
         _watch.Dispose();
         _forgotten.Stop();
     }

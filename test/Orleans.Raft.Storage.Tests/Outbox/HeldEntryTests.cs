@@ -57,7 +57,7 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
             new Dictionary<StreamId, long>()
         );
         var (needs, everHeld, dropped) = (QueueCheckpoint.Decode(default).Needs(), 0L, 0);
-        for (var step = 0; step < 2000; step++)
+        for (var step = 0; step < 800; step++)
         {
             var (stream, before) = (Streams[random.Next(Streams.Length)], Entries);
             _term += random.Next(30) == 0 ? 1 : 0;

@@ -35,6 +35,9 @@ internal static class OrleansStreaming
     private const string PubSub = "PubSub";
     private const string Invoker = "Orleans.Runtime.OutgoingCallInvoker`1";
     private const string RequestField = "request";
+    private const string State = "Orleans.Streams.PubSubGrainState";
+    private const string Publisher = "Orleans.Streams.PubSubPublisherState";
+    private const string Rendezvous = "pubsubrendezvous";
     private const string TestedVersion = "10.4.2";
     private const BindingFlags Any =
         BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static;
@@ -51,6 +54,14 @@ internal static class OrleansStreaming
         (Handshake, CreateHandshake, "StreamSequenceToken"),
         (Marker, IsImplicitName, "Guid"),
         (Runtime, PubSub, "StreamPubSubType"),
+    ];
+
+    private static readonly (string Type, string Member)[] Members =
+    [
+        (State, "Producers"),
+        (State, "Consumers"),
+        (Publisher, "Stream"),
+        (Publisher, "Producer"),
     ];
 
     private static readonly Lazy<FieldInfo> Request = new(static () =>
@@ -109,6 +120,29 @@ internal static class OrleansStreaming
     public static void Replace(IOutgoingGrainCallContext delivery, IInvokable request) =>
         Request.Value.SetValue(delivery, request);
 
+    /// <summary>The agents in the state of a stream without explicit subscriptions; none for any other state.</summary>
+    public static IEnumerable<(QualifiedStreamId Stream, GrainId Agent)> AgentsOf(RaftStateRecord record)
+    {
+        if (record.GrainId.Type.ToString() != Rendezvous)
+        {
+            return [];
+        }
+
+        var read = typeof(RaftStateRecord).GetMethod(nameof(RaftStateRecord.GetState))!.MakeGenericMethod(Find(State)!);
+        var state = read.Invoke(record, BindingFlags.DoNotWrapExceptions, null, null, null)!;
+        return Get<IEnumerable<object>>(state, "Consumers").Any()
+            ? []
+            : Get<IEnumerable<object>>(state, "Producers")
+                .Select(static one => (Get<QualifiedStreamId>(one, "Stream"), Get<GrainId>(one, "Producer")));
+
+        static T Get<T>(object target, string name) =>
+            (T)
+                (
+                    target.GetType().GetField(name)?.GetValue(target)
+                    ?? target.GetType().GetProperty(name)!.GetValue(target)
+                )!;
+    }
+
     private static object Call(string type, string method, object? target, params object[] arguments) =>
         Find(type)!.GetMethod(method, Any)!.Invoke(target, BindingFlags.DoNotWrapExceptions, null, arguments, null)!;
 
@@ -124,6 +158,15 @@ internal static class OrleansStreaming
             {
                 yield return $"{type} lacks {name}({parameters}), or has overloads of it";
             }
+        }
+
+        foreach (
+            var (type, name) in Members.Where(one =>
+                find(one.Type)?.GetMember(one.Member) is not [FieldInfo or PropertyInfo]
+            )
+        )
+        {
+            yield return $"{type} lacks {name}";
         }
 
         if (find(Invoker)?.GetField(RequestField, Any)?.FieldType != typeof(IInvokable))
