@@ -41,12 +41,12 @@ public sealed class Order(
         if (order.State.Cents == 0)
         {
             var stream = this.GetStreamProvider("events").GetStream<OrderPlaced>("orders", day);
-            outbox.Add(stream, new OrderPlaced(this.GetPrimaryKeyString(), cents));
-            order.State.Cents = cents; // After Add, which can throw.
-        }
+            order.State.Cents = cents;
 
-        // One Raft command stores the order and its event, so a crash can't separate them.
-        await order.WriteStateAsync();
+            // One Raft command stores the order and its event, so a crash can't separate them. If it fails, the next
+            // call finds the state as it is stored.
+            await outbox.WriteAsync(stream, new OrderPlaced(this.GetPrimaryKeyString(), cents));
+        }
     }
 
     public Task<int> GetCentsAsync() => Task.FromResult(order.State.Cents);

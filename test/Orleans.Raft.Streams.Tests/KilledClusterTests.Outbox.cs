@@ -11,7 +11,7 @@ namespace Orleans.Raft.Streams.Tests;
 public sealed partial class KilledClusterTests
 {
     [Fact]
-    public async Task Streams_and_the_change_feed_equal_the_states_through_splits_kills_and_a_migration()
+    public async Task Streams_and_changes_equal_the_states_and_a_bank_keeps_its_money_through_splits_kills_and_a_restore()
     {
         _moreSettings =
         [
@@ -31,10 +31,17 @@ public sealed partial class KilledClusterTests
             .. Enumerable.Range(0, 2).Select(n => new Writer(grains.GetGrain<IReentrantListGrain>($"shared{n}"))),
         ];
         using var ending = new CancellationTokenSource();
-        var writing = Task.WhenAll(writers.Concat(writers[6..]).Select(writer => writer.RunAsync(ending.Token)));
+        using var backups = new Folder();
+        var writing = Task.WhenAll(
+            writers
+                .Concat(writers[6..])
+                .Select(writer => writer.RunAsync(ending.Token))
+                .Append(Bank.RunAsync(grains, output, ending.Token))
+        );
         try
         {
             await SplitAndKillAsync(grains.GetGrain<IRaftManagementGrain>(0), writers);
+            Assert.Equal("yes", await _silos[0].AskAsync($"backup {backups.Path}"));
         }
         finally
         {
@@ -46,7 +53,17 @@ public sealed partial class KilledClusterTests
         output.WriteLine(
             $"{writers.Sum(static one => one.Done.Count)} writes were done, and {writers.Sum(static one => one.Failed)} calls failed."
         );
+        await Bank.ExpectAllMoneyAsync(grains);
         await client.StopAsync();
+        Array.ForEach(_silos, static silo => silo.Kill());
+
+        // The backup was taken while transfers were under way.
+        var restored = await Bank.StartAsync(queues: 3);
+        await restored
+            .Services.GetRequiredService<IRaftBackups>()
+            .RestoreAsync("b", new RaftBackupDirectory(backups.Path));
+        await Bank.ExpectAllMoneyAsync(restored.Grains);
+        await restored.DisposeAsync();
     }
 
     private static async Task MigrateWithAnEventAsync(IHost client)
@@ -63,7 +80,7 @@ public sealed partial class KilledClusterTests
         var other = silos.Keys.First(silo => silo.ToParsableString() != home);
         await grain.MigrateAsync(other);
         await Wait.UntilAsync(async () => await grain.MigrateAsync(null) != home, () => "The grain stays.");
-        await grain.AppendAsync("after");
+        await grain.CommitAsync("after");
         var events = await new Replay<string>().UntilAsync(StreamOf(client.Services, "migrant"), static one =>
             one == "after"
         );

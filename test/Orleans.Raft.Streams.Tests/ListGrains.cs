@@ -19,6 +19,8 @@ public interface IPlainListGrain : IListGrain
 
     Task ClearAsync(string item);
 
+    Task CommitAsync(string item);
+
     Task LeaveAsync();
 
     Task<string> MigrateAsync(SiloAddress? to);
@@ -78,6 +80,12 @@ public sealed class PlainListGrain(
         return Task.CompletedTask;
     }
 
+    public Task CommitAsync(string item)
+    {
+        list.State.Add(item);
+        return outbox.WriteAsync(this.OwnStream(), item);
+    }
+
     public Task ClearAsync(string item)
     {
         outbox.Add(this.OwnStream(), item);
@@ -112,9 +120,8 @@ public sealed class ReentrantListGrain(
 {
     public async Task<int> AppendAsync(string item)
     {
-        outbox.Add(this.OwnStream(), item);
         list.State.Add(item);
-        await list.WriteStateAsync();
+        await outbox.WriteAsync(this.OwnStream(), item);
         return list.State.Count;
     }
 
@@ -137,6 +144,15 @@ public sealed class TwoListsGrain(
         await other.WriteStateAsync();
         Xunit.Assert.Equal((1, 0), (first.Count, second.Count));
         await WriteStateAsync();
+        State.Add("own");
+        await first.WriteAsync(this.OwnStream(), "own");
+        await second.ClearAsync([
+            RaftOutboxEvent.Create(this.OwnStream(), "x"),
+            RaftOutboxEvent.Create(this.OwnStream(), "y"),
+        ]);
+        await ReadStateAsync();
+        await other.ReadStateAsync();
+        Xunit.Assert.Equal(("own", false), (State.Single(), other.RecordExists));
     }
 }
 

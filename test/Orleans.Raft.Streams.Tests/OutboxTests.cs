@@ -29,7 +29,7 @@ public sealed class OutboxTests : IAsyncLifetime
 
         inbox = await silo.SubscribeAsync("events/b/1");
         await silo.Grains.GetGrain<ITwoListsGrain>("b").RunAsync();
-        await inbox.ExpectAsync("second", "first");
+        await inbox.ExpectAsync("second", "first", "own", "x", "y");
 
         // Orleans merges the writes that wait.
         (var reentrant, inbox) = (

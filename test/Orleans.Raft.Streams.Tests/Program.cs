@@ -9,7 +9,7 @@ namespace Orleans.Raft.Streams.Tests;
 
 /// <summary>
 /// A silo that takes all its settings from the command line. It prints each event that a subscriber gets, and answers a
-/// line of its input: "ready" once it has started, and "stop" once it has stopped.
+/// line of its input: "ready" once it has started, "backup PATH" once it has taken one, and "stop" once it has stopped.
 /// </summary>
 internal static class Program
 {
@@ -29,8 +29,13 @@ internal static class Program
         );
         using var host = builder.Build();
         await host.StartAsync();
-        while (await Console.In.ReadLineAsync() == "ready")
+        while (await Console.In.ReadLineAsync() is { } line and not "stop")
         {
+            if (line.Split(' ', 2) is ["backup", var path])
+            {
+                await host.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", new RaftBackupDirectory(path));
+            }
+
             Console.WriteLine("> yes");
         }
 

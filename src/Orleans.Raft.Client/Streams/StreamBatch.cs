@@ -128,14 +128,14 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
     public bool ImportRequestContext()
     {
         _isUsed = true;
-        if (_context.IsEmpty)
-        {
-            return false;
-        }
-
         try
         {
-            RequestContextExtensions.Import(EventReader.ReadContext(_serializer, _context));
+            if (!_context.IsEmpty)
+            {
+                RequestContextExtensions.Import(EventReader.ReadContext(_serializer, _context));
+            }
+
+            DeliveryMark.Set();
             return true;
         }
         catch (InvalidDataException exception)

@@ -1,42 +1,52 @@
-using System.Reflection;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Serialization;
-using Orleans.Storage;
 using Orleans.Streams;
 
 namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>An activation's outbox for one state. It turns events into bytes, which the provider finds when it writes.</summary>
-internal sealed class GrainOutbox(ProviderOutbox provider, StagedEvents staged, Serializer serializer)
-    : IRaftOutbox,
-        IGrainMigrationParticipant
+/// <param name="provider">The state's provider.</param>
+/// <param name="staged">The activation's events for the state.</param>
+/// <param name="serializer">For the events.</param>
+/// <param name="onInterleavedAdd">Is told of each <see cref="Add"/> in a grain that interleaves.</param>
+internal sealed class GrainOutbox(
+    ProviderOutbox provider,
+    StagedEvents staged,
+    Serializer serializer,
+    Action onInterleavedAdd
+) : IRaftOutbox, IGrainMigrationParticipant
 {
     /// <inheritdoc/>
-    public int Count => staged.Events.Count;
+    public int Count => staged.Count;
 
     private string MigrationKey => $"raft-outbox.{provider.Name}/{staged.StateName}";
 
     /// <inheritdoc/>
+    public Task WriteAsync(IEnumerable<RaftOutboxEvent> events, CancellationToken cancellationToken = default) =>
+        CommitAsync(events, isClear: false, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task WriteAsync<T>(IAsyncStream<T> stream, T item, CancellationToken cancellationToken = default) =>
+        CommitAsync(One(stream, item), isClear: false, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task ClearAsync(IEnumerable<RaftOutboxEvent> events, CancellationToken cancellationToken = default) =>
+        CommitAsync(events, isClear: true, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task ClearAsync<T>(IAsyncStream<T> stream, T item, CancellationToken cancellationToken = default) =>
+        CommitAsync(One(stream, item), isClear: true, cancellationToken);
+
+    /// <inheritdoc/>
     public void Add<T>(IAsyncStream<T> stream, T item)
     {
-        ArgumentNullException.ThrowIfNull(stream);
-        if (!staged.HasState)
-        {
-            throw new InvalidOperationException(
-                $"This grain has not loaded a state '{staged.StateName}' from the storage '{provider.Name}', so no write "
-                    + "would store the event. Give [RaftOutbox] the same names as [PersistentState], and add events no "
-                    + "earlier than in OnActivateAsync."
-            );
-        }
-
-        var payload = EventPayload.Encode(serializer, [item], RequestContext.Entries.ToDictionary());
-        provider.QueuesOf(stream.ProviderName).RequireFit(stream.StreamId, payload.Length);
-        var encoded = new PendingEvent(IsChange: false, stream.StreamId, payload).Encode();
-        var added = new StagedEvent(stream.ProviderName, stream.StreamId, encoded);
+        var one = RaftOutboxEvent.Create(stream, item);
+        RequireState();
+        var added = Encode(one);
         if (staged.Size + added.Size > provider.Options.MaxStateSize)
         {
+            staged.OnTooLarge();
             throw new RaftException(
                 $"The event was not added: with the {Count} others for state '{staged.StateName}' it has "
                     + $"{staged.Size + added.Size} bytes, and one write of provider '{provider.Name}' takes up to "
@@ -46,6 +56,10 @@ internal sealed class GrainOutbox(ProviderOutbox provider, StagedEvents staged, 
         }
 
         staged.Add(added);
+        if (staged.Interleaves)
+        {
+            onInterleavedAdd();
+        }
     }
 
     /// <inheritdoc/>
@@ -64,39 +78,57 @@ internal sealed class GrainOutbox(ProviderOutbox provider, StagedEvents staged, 
             staged.OnMigrated(rehydrationContext.TryGetValue<byte[]>(MigrationKey, out var encoded) ? encoded : null);
         }
     }
-}
 
-/// <summary>Creates the argument for a parameter with <see cref="RaftOutboxAttribute"/>.</summary>
-internal sealed class GrainOutboxMapper : IAttributeToFactoryMapper<RaftOutboxAttribute>
-{
-    /// <inheritdoc/>
-    public Factory<IGrainContext, object> GetFactory(ParameterInfo parameter, RaftOutboxAttribute metadata) =>
-        parameter.ParameterType == typeof(IRaftOutbox)
-            ? context => Create(context, metadata)
-            : throw new ArgumentException(
-                $"The parameter '{parameter.Name}' of {parameter.Member.DeclaringType} has [RaftOutbox], so its type must be "
-                    + $"{nameof(IRaftOutbox)}.",
-                nameof(parameter)
-            );
-
-    private static GrainOutbox Create(IGrainContext context, RaftOutboxAttribute names)
+    // Lazy, so that a null stream gives up the change like any other mistake in the events.
+    private static IEnumerable<RaftOutboxEvent> One<T>(IAsyncStream<T> stream, T item)
     {
-        var services = context.ActivationServices;
-        var storage = string.IsNullOrWhiteSpace(names.StorageName)
-            ? services.GetService<IGrainStorage>()
-            : services.GetKeyedService<IGrainStorage>(names.StorageName);
-        if (storage is not RaftGrainStorage { Outbox: var provider })
+        yield return RaftOutboxEvent.Create(stream, item);
+    }
+
+    private async Task CommitAsync(
+        IEnumerable<RaftOutboxEvent> events,
+        bool isClear,
+        CancellationToken cancellationToken
+    )
+    {
+        RequireState();
+        try
         {
-            throw new OrleansConfigurationException(
-                $"The grain type {context.GrainId.Type} has an outbox for the state '{names.StateName}' in the storage "
-                    + $"'{names.StorageName ?? "Default"}', which is {(storage is null ? "not registered" : $"a {storage.GetType().Name}")}. "
-                    + "Events can commit only with a state in a storage that AddRaftGrainStorage has added."
+            ArgumentNullException.ThrowIfNull(events);
+            cancellationToken.ThrowIfCancellationRequested();
+            var state = staged.FindState()
+                ?? throw new InvalidOperationException(
+                    $"The outbox can't write the state '{staged.StateName}', because that is neither the state of a Grain<TState> "
+                        + "nor a [PersistentState] parameter of the same constructor. Make it one of them, or use Add."
+                );
+            await staged.CommitAsync(state, [.. events.Select(Encode)], isClear).WaitAsync(cancellationToken);
+        }
+        catch (Exception)
+        {
+            // Also if the state has been read again since the failure: the caller may be about to undo its change in it.
+            staged.OnCommitFailed();
+            throw;
+        }
+    }
+
+    private void RequireState()
+    {
+        if (!staged.HasState)
+        {
+            throw new InvalidOperationException(
+                $"This grain has not loaded a state '{staged.StateName}' from the storage '{provider.Name}', so no write "
+                    + "would store the event. Give [RaftOutbox] the same names as [PersistentState], and use the outbox no "
+                    + "earlier than in OnActivateAsync."
             );
         }
+    }
 
-        var staged = provider.Attach(context, names.StateName);
-        var outbox = new GrainOutbox(provider, staged, services.GetRequiredService<Serializer>());
-        context.ObservableLifecycle.AddMigrationParticipant(outbox);
-        return outbox;
+    private StagedEvent Encode(RaftOutboxEvent one)
+    {
+        ArgumentNullException.ThrowIfNull(one);
+        var payload = EventPayload.Encode(serializer, [one.Item], RequestContext.Entries.ToDictionary());
+        provider.QueuesOf(one.ProviderName).RequireFit(one.StreamId, payload.Length);
+        var encoded = new PendingEvent(IsChange: false, one.StreamId, payload).Encode();
+        return new StagedEvent(one.ProviderName, one.StreamId, encoded);
     }
 }

@@ -3,30 +3,79 @@ using Orleans.Streams;
 namespace Orleans.Raft;
 
 /// <summary>
-/// Publishes stream events in one step with a grain's state. An added event is stored by the state's next write or
-/// clear, in the same Raft command. It enters its stream exactly once if that operation is applied, and otherwise not
-/// at all. A grain gets its outbox through a constructor parameter with <see cref="RaftOutboxAttribute"/>.
+/// Publishes stream events in one step with a grain's state. The events are stored in the same Raft command as the state.
+/// Each enters its stream exactly once if that command is applied, and otherwise not at all. A grain gets its outbox through
+/// a constructor parameter with <see cref="RaftOutboxAttribute"/>.
 /// </summary>
 /// <remarks>
-/// Added events behave like changes to the state in memory. After a write that fails or has an unknown outcome they remain,
-/// and the next write stores those that are not stored yet. <c>ReadStateAsync</c> and deactivation discard them. Like the
-/// state, the outbox must be used only on the grain's own scheduler.
+/// Change the state, and then call <c>WriteAsync</c> with the events of that change, without an <c>await</c> between the two.
+/// If it fails, the change and its events are given up together: the state is read again before the grain's next call, and
+/// can't be written until it has been read. This also holds in reentrant grains. Like the state, the outbox must be used only
+/// on the grain's own scheduler.
 /// </remarks>
 /// <example>
 /// With the constructor parameters <c>[PersistentState("order", "raft")] IPersistentState&lt;Order&gt; order</c> and
 /// <c>[RaftOutbox("order", "raft")] IRaftOutbox outbox</c>:
 /// <code>
-/// outbox.Add(stream, new OrderPlaced(id));
 /// order.State.IsPlaced = true;
-/// await order.WriteStateAsync();
+/// await outbox.WriteAsync(stream, new OrderPlaced(id));
 /// </code>
 /// </example>
 public interface IRaftOutbox
 {
-    /// <summary>The number of added events that are not known to be stored.</summary>
+    /// <summary>The number of events that the outbox has got and that are not known to be stored.</summary>
     int Count { get; }
 
+    /// <summary>
+    /// Writes the state together with events, which are serialized at once with the current request context. The task succeeds
+    /// only if they are stored. Concurrent calls may share one write.
+    /// </summary>
+    /// <param name="events">The events in their order; may be empty.</param>
+    /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
+    /// <exception cref="RaftException">Neither the state nor the events were stored, and they never will be. For example,
+    /// the outbox is full, a stream is not a Raft stream, or state and events exceed
+    /// <c>RaftGrainStorageOptions.MaxStateSize</c>.</exception>
+    /// <exception cref="OutcomeUnknownException">Both were stored, or neither. The state as it is read next tells which.</exception>
+    /// <exception cref="Orleans.Storage.InconsistentStateException">Nothing was stored, because another activation has changed the
+    /// state, or because this call has not read the state since its last failure.</exception>
+    /// <exception cref="InvalidOperationException">The grain has not loaded a state with the outbox's name.</exception>
+    Task WriteAsync(IEnumerable<RaftOutboxEvent> events, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType()} does not implement {nameof(WriteAsync)}.");
+
+    /// <summary>Writes the state together with one event.</summary>
+    /// <typeparam name="T">The type of the stream's events.</typeparam>
+    /// <param name="stream">A stream of a provider that <c>AddRaftStreams</c> has added.</param>
+    /// <param name="item">The event.</param>
+    /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
+    /// <inheritdoc cref="WriteAsync(IEnumerable{RaftOutboxEvent}, CancellationToken)" path="/exception"/>
+    Task WriteAsync<T>(IAsyncStream<T> stream, T item, CancellationToken cancellationToken = default) =>
+        WriteAsync([RaftOutboxEvent.Create(stream, item)], cancellationToken);
+
+    /// <summary>
+    /// Clears the state together with events. The state in memory is replaced by a new one at once, so calls that interleave
+    /// with this one see the cleared state. The task succeeds only if the events are stored.
+    /// </summary>
+    /// <param name="events">The events in their order; may be empty.</param>
+    /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
+    /// <inheritdoc cref="WriteAsync(IEnumerable{RaftOutboxEvent}, CancellationToken)" path="/exception"/>
+    Task ClearAsync(IEnumerable<RaftOutboxEvent> events, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType()} does not implement {nameof(ClearAsync)}.");
+
+    /// <summary>Clears the state together with one event.</summary>
+    /// <typeparam name="T">The type of the stream's events.</typeparam>
+    /// <param name="stream">A stream of a provider that <c>AddRaftStreams</c> has added.</param>
+    /// <param name="item">The event.</param>
+    /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
+    /// <inheritdoc cref="WriteAsync(IEnumerable{RaftOutboxEvent}, CancellationToken)" path="/exception"/>
+    Task ClearAsync<T>(IAsyncStream<T> stream, T item, CancellationToken cancellationToken = default) =>
+        ClearAsync([RaftOutboxEvent.Create(stream, item)], cancellationToken);
+
     /// <summary>Serializes an event with the current request context, and keeps it for the state's next write or clear.</summary>
+    /// <remarks>
+    /// This is for grains whose calls don't interleave. After a failed write the event remains, like the changes in memory, and
+    /// goes with the next write. After a failed clear it goes only with a repetition of that clear. <c>ReadStateAsync</c> and
+    /// deactivation discard it.
+    /// </remarks>
     /// <typeparam name="T">The type of the stream's events.</typeparam>
     /// <param name="stream">A stream of a provider that <c>AddRaftStreams</c> has added.</param>
     /// <param name="item">The event.</param>
@@ -37,8 +86,9 @@ public interface IRaftOutbox
     void Add<T>(IAsyncStream<T> stream, T item);
 
     /// <summary>
-    /// Discards the added events, for a grain that undoes its changes in memory. It can't withdraw events of a write
-    /// that is under way or has an unknown outcome; read the state after such a write instead.
+    /// Discards the added events, for a grain that undoes its changes in memory. In a grain that interleaves, the
+    /// events of other calls remain. If the events may be stored already, the state is read again before the grain's next call,
+    /// and can't be written until it has been read.
     /// </summary>
     void Discard();
 }

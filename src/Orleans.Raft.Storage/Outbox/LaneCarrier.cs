@@ -8,6 +8,9 @@ namespace Orleans.Raft.Storage.Outbox;
 /// <summary>A stream provider's queues, as a relay uses them.</summary>
 internal interface IRelayQueues : IEventQueues
 {
+    /// <summary>The same queues, which are full only when their reserve is used up too (docs/safety.md#cycles).</summary>
+    IRelayQueues WithReserve { get; }
+
     /// <summary>Proposes a <see cref="QueueCommandKind.Relay"/>; false if the queue is full.</summary>
     ValueTask<bool> TryRelayAsync(int queue, byte[] content, CancellationToken cancellationToken);
 }

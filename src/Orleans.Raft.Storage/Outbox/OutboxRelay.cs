@@ -2,6 +2,8 @@ using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
@@ -226,18 +228,38 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         {
             // During a restore a lane has gaps, and the queue would take the missing events for repeats.
             _ledger.RequireOpen();
-            return await _carrier.CarryAsync(
-                _host.Groups.GetGroup(group.Name, group.Index),
-                lane,
-                queues,
-                maxEvents,
-                cancellationToken
-            );
+            var source = _host.Groups.GetGroup(group.Name, group.Index);
+            var carried = await _carrier.CarryAsync(source, lane, queues, maxEvents, cancellationToken);
+
+            // One event is enough to let a subscriber go on, and leaves the reserve to other lanes.
+            return carried is Carried.Blocked && await RejectsDeliveriesAsync(group, lane)
+                ? await _carrier.CarryAsync(source, lane, queues.WithReserve, 1, cancellationToken)
+                : carried;
         }
         finally
         {
             pages.Release();
         }
+    }
+
+    // Whether the lane is so full that it holds up subscribers, which may be those that have to empty its queue.
+    private async Task<bool> RejectsDeliveriesAsync(RaftGroupId group, OutboxLane lane)
+    {
+        if (!_host.TryFind(group, out var runtime) || runtime.Replica is not { } replica)
+        {
+            return false;
+        }
+
+        var options = _services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(group.Name);
+        var page = OutboxPage.Decode(
+            group,
+            await replica.QueryAsync(new OutboxMessage(OutboxMessageKind.Lanes).Encode())
+        );
+        return page.Rows.Any(row =>
+            OutboxKeys.LaneOf(row.Key.Span) == lane
+            && OutboxHead.Decode(row.Value.ToArray(), page.Slots).Bytes
+                >= EventOperation.LimitOf(options, WriteOrigin.Delivery)
+        );
     }
 
     private IEnumerable<Measurement<long>> ObservePending() =>

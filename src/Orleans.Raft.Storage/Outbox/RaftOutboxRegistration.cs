@@ -14,8 +14,28 @@ internal static class RaftOutboxRegistration
     /// <summary>Lets grains have outboxes.</summary>
     public static void AddOutboxes(this IServiceCollection services)
     {
-        services.TryAddSingleton<OutboxSignal>();
+        if (services.Any(static service => service.ServiceType == typeof(OutboxSignal)))
+        {
+            return;
+        }
+
+        services.AddSingleton<OutboxSignal>();
+        services.AddSingleton<OutboxCallFilter>();
         services.TryAddSingleton<IAttributeToFactoryMapper<RaftOutboxAttribute>, GrainOutboxMapper>();
+        var former = services.LastOrDefault(static service =>
+            service.ServiceType == typeof(IAttributeToFactoryMapper<PersistentStateAttribute>)
+            && !service.IsKeyedService
+        );
+        services.AddSingleton<IAttributeToFactoryMapper<PersistentStateAttribute>>(provider => new OutboxStates(
+            (IAttributeToFactoryMapper<PersistentStateAttribute>)(
+                former?.ImplementationInstance
+                ?? former?.ImplementationFactory?.Invoke(provider)
+                ?? ActivatorUtilities.CreateInstance(
+                    provider,
+                    former?.ImplementationType ?? typeof(PersistentStateAttributeMapper)
+                )
+            )
+        ));
     }
 
     /// <summary>Lets outboxes and change feeds publish to a stream provider.</summary>
@@ -32,14 +52,17 @@ internal static class RaftOutboxRegistration
         {
             services.AddSummarizedLog<OutboxRelay>(["Name", "Lane"]);
             services.AddSingleton<OutboxRelay>();
+            services.AddSingleton<IIncomingGrainCallFilter>(static one => one.GetRequiredService<OutboxCallFilter>());
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static provider =>
                 provider.GetRequiredService<OutboxRelay>()
             );
         }
     }
 
-    private sealed class Queues(StreamQueues queues) : IRelayQueues
+    private sealed class Queues(StreamQueues queues, bool usesReserve = false) : IRelayQueues
     {
+        public IRelayQueues WithReserve => new Queues(queues, usesReserve: true);
+
         public void RequireFit(StreamId stream, int bytes) => queues.RequireFit(stream, bytes);
 
         public async ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken) =>
@@ -47,6 +70,6 @@ internal static class RaftOutboxRegistration
 
         public async ValueTask<bool> TryRelayAsync(int queue, byte[] content, CancellationToken cancellationToken) =>
             await (await queues.FindAsync(cancellationToken))[queue]
-                .ProposeAsync(QueueCommandKind.Relay, 0, content, cancellationToken);
+                .AddAsync(QueueCommandKind.Relay, content, usesReserve, cancellationToken);
     }
 }

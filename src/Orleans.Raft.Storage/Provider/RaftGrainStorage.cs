@@ -26,7 +26,10 @@ internal sealed partial class RaftGrainStorage(
 {
     private const int LargeStatePercent = 80;
 
+    private static readonly object Unsettled = new();
+
     // States whose last operation was lost, and that were not read since.
+    // The value is Unsettled if a read has begun to make the outcome final, and has not ended.
     private readonly ConditionalWeakTable<object, object> _doubtful = [];
 
     /// <summary>Keeps grains away during a restore; null where there is no catalog.</summary>
@@ -55,7 +58,11 @@ internal sealed partial class RaftGrainStorage(
         CancellationToken cancellationToken
     ) =>
         router.RejectEarly(grainId, stateName, isRead: true)
-        ?? ReadAsync(stateName, grainId, grainState, cancellationToken);
+        ?? (
+            outbox.Find(grainId, stateName) is { } staged
+                ? ReadWithEventsAsync(staged, grainId, grainState, cancellationToken)
+                : ReadAsync(stateName, grainId, grainState, staged: null, cancellationToken)
+        );
 
     /// <inheritdoc/>
     public Task WriteStateAsync<T>(
@@ -64,8 +71,10 @@ internal sealed partial class RaftGrainStorage(
         IGrainState<T> grainState,
         CancellationToken cancellationToken
     ) =>
-        router.RejectEarly(grainId, stateName, isRead: false)
-        ?? WriteAsync(stateName, grainId, grainState, cancellationToken);
+        outbox.Find(grainId, stateName) is { } staged
+            ? StoreWithEventsAsync(staged, grainId, grainState, isClear: false, cancellationToken)
+            : router.RejectEarly(grainId, stateName, isRead: false)
+                ?? WriteAsync(stateName, grainId, grainState, taken: null, cancellationToken);
 
     /// <inheritdoc/>
     public Task ClearStateAsync<T>(
@@ -74,28 +83,87 @@ internal sealed partial class RaftGrainStorage(
         IGrainState<T> grainState,
         CancellationToken cancellationToken
     ) =>
-        router.RejectEarly(grainId, stateName, isRead: false)
-        ?? ClearAsync(stateName, grainId, grainState, cancellationToken);
+        outbox.Find(grainId, stateName) is { } staged
+            ? StoreWithEventsAsync(staged, grainId, grainState, isClear: true, cancellationToken)
+            : router.RejectEarly(grainId, stateName, isRead: false)
+                ?? ClearAsync(stateName, grainId, grainState, taken: null, cancellationToken);
 
-    private async Task ReadAsync<T>(
-        string stateName,
+    private async Task ReadWithEventsAsync<T>(
+        StagedEvents staged,
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
     )
     {
+        staged.OnReading(true);
+        try
+        {
+            await ReadAsync(staged.StateName, grainId, grainState, staged, cancellationToken);
+        }
+        finally
+        {
+            staged.OnReading(false);
+        }
+    }
+
+    // The events are taken before anything can fail, so that every failure tells them whose they are.
+    private async Task StoreWithEventsAsync<T>(
+        StagedEvents staged,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        bool isClear,
+        CancellationToken cancellationToken
+    )
+    {
+        var isOwn = StagedEvents.IsOwn(cancellationToken);
+        if (staged.Take(isClear, isOwn) is not { } taken)
+        {
+            return;
+        }
+
+        try
+        {
+            var token = isOwn ? CancellationToken.None : cancellationToken;
+            await (
+                router.RejectEarly(grainId, staged.StateName, isRead: false)
+                ?? (
+                    taken.IsClear
+                        ? ClearAsync(staged.StateName, grainId, grainState, taken, token)
+                        : WriteAsync(staged.StateName, grainId, grainState, taken, token)
+                )
+            );
+        }
+        catch (Exception exception)
+        {
+            staged.OnFailed(taken, exception);
+            throw;
+        }
+
+        staged.OnStored(taken);
+    }
+
+    private async Task ReadAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        StagedEvents? staged,
+        CancellationToken cancellationToken
+    )
+    {
         var id = new StateId(stateName, grainId);
-        using var events = outbox.BeginRead(grainId, stateName);
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
         Ledger?.RequireOpen();
         var expectation = Expectation.Parse(grainState.ETag);
         var found = await router.ReadAsync(location, options.ReadMode, cancellationToken);
         if (
-            events is { FollowsLostEvents: true }
-            || (expectation.Operations.IsEmpty && _doubtful.TryGetValue(grainState, out _))
+            staged is { FollowsLostEvents: true }
+            || (
+                _doubtful.TryGetValue(grainState, out var doubt)
+                && (expectation.Operations.IsEmpty || doubt == Unsettled)
+            )
         )
         {
-            found = await SettleAsync(found, location, id, cancellationToken);
+            found = await SettleAsync(found, location, id, grainState, staged, cancellationToken);
         }
 
         // A restore may have begun during the read.
@@ -113,23 +181,30 @@ internal sealed partial class RaftGrainStorage(
             throw;
         }
 
+        if (staged is { IsOnlyWaiting: true } && expectation.Holds(found))
+        {
+            staged.OnRead(isReplaced: false);
+            return;
+        }
+
         // The three members are set together and last, so a failed read leaves the caller's state unchanged.
         grainState.State = state;
         grainState.RecordExists = found is { Exists: true };
         grainState.ETag = expectation.AfterReading(found).ToETag();
         _doubtful.Remove(grainState);
-        events?.OnReplaced();
+        staged?.OnRead(isReplaced: true);
     }
 
     private async Task WriteAsync<T>(
         string stateName,
         GrainId grainId,
         IGrainState<T> grainState,
+        TakenEvents? taken,
         CancellationToken cancellationToken
     )
     {
         var id = new StateId(stateName, grainId);
-        using var events = outbox.BeginWrite(grainId, stateName);
+        var events = outbox.BeginWrite(grainId, stateName, taken);
         BinaryData data;
         StateSerializer writer;
         try
@@ -162,7 +237,6 @@ internal sealed partial class RaftGrainStorage(
         await (events?.PrepareAsync(command, cancellationToken) ?? default);
         var answer = await DecideAsync(command, location, id, grainState, events, cancellationToken);
         RequireVerdict(answer is { Verdict: GrainVerdict.Written, Record: not null }, answer, location, id);
-        events?.OnWritten();
         grainState.ETag = answer.Record?.Version.ToString();
         grainState.RecordExists = true;
     }
@@ -171,6 +245,7 @@ internal sealed partial class RaftGrainStorage(
         string stateName,
         GrainId grainId,
         IGrainState<T> grainState,
+        TakenEvents? taken,
         CancellationToken cancellationToken
     )
     {
@@ -178,7 +253,7 @@ internal sealed partial class RaftGrainStorage(
 
         // Created first, so that a failing constructor throws before the stored state is cleared.
         var cleared = CreateState<T>();
-        using var events = outbox.BeginWrite(grainId, stateName);
+        var events = outbox.BeginWrite(grainId, stateName, taken);
         var expectation = Expectation.Parse(grainState.ETag);
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
         Ledger?.RequireOpen();
@@ -201,9 +276,8 @@ internal sealed partial class RaftGrainStorage(
             await DeleteTombstoneAsync(location, id, grainState, cancellationToken);
         }
 
-        grainState.State = cleared;
+        grainState.State = taken is { ResetsState: false } ? grainState.State : cleared;
         grainState.RecordExists = false;
-        events?.OnReplaced();
     }
 
     private async Task DeleteTombstoneAsync<T>(
@@ -236,10 +310,12 @@ internal sealed partial class RaftGrainStorage(
     /// the record is rewritten under a new version, to which the lost operation can no longer apply. A lost operation with
     /// events needs the same, or they could be published for a change that the grain has given up.
     /// </summary>
-    private async Task<GrainRecord?> SettleAsync(
+    private async Task<GrainRecord?> SettleAsync<T>(
         GrainRecord? found,
         StateLocation location,
         StateId id,
+        IGrainState<T> grainState,
+        StagedEvents? staged,
         CancellationToken cancellationToken
     )
     {
@@ -253,14 +329,36 @@ internal sealed partial class RaftGrainStorage(
                 found?.Checksum ?? 0,
                 found?.Payload ?? default
             );
-            var answer = await router.ProposeAsync(location, command, cancellationToken);
+            GrainAnswer answer;
+            try
+            {
+                answer = await router.ProposeAsync(location, command, cancellationToken);
+            }
+            catch (Exception exception) when (exception is not (RaftBusyException or RaftUnavailableException))
+            {
+                Accept(command.Operation);
+                throw;
+            }
+
             if (answer is { Verdict: GrainVerdict.Written or GrainVerdict.Cleared, Record: { } settled })
             {
+                Accept(command.Operation);
                 return settled with { Checksum = command.Checksum, Payload = command.Payload };
             }
 
             RequireVerdict(answer.Verdict is GrainVerdict.Conflict, answer, location, id);
             found = await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
+        }
+
+        // If the read fails from here on, the grain may write again. That write accepts the copy if it accepts the original.
+        void Accept(OperationId copy)
+        {
+            if (Expectation.Parse(grainState.ETag) is var known && known.Holds(found))
+            {
+                grainState.ETag = known.OrWrittenBy(copy, deletes: false).ToETag();
+                _doubtful.AddOrUpdate(grainState, Unsettled);
+                staged?.OnRewritten(copy, found?.Operation);
+            }
         }
     }
 

@@ -8,6 +8,8 @@ namespace Orleans.Raft.Storage.Streams;
 /// <summary>One queue of a provider, as any silo sees it.</summary>
 internal sealed class StreamQueue
 {
+    private const long MaxReserve = 64 << 20;
+
     private readonly RowFamily _family;
     private readonly RaftHost _host;
     private readonly QueueLimits _limits;
@@ -40,24 +42,33 @@ internal sealed class StreamQueue
     /// <summary>Lets the group decide a command. False if its condition does not hold.</summary>
     /// <exception cref="OutcomeUnknownException">It may have been applied.</exception>
     /// <exception cref="RaftException">It was not applied.</exception>
-    public async ValueTask<bool> ProposeAsync(
+    public ValueTask<bool> ProposeAsync(
         QueueCommandKind kind,
         ulong argument,
         ReadOnlyMemory<byte> content,
         CancellationToken cancellationToken
+    ) => ProposeAsync(new QueueCommand(kind, _limits, argument, content), cancellationToken);
+
+    /// <summary>Proposes a command that adds entries. False if the queue is full.</summary>
+    /// <param name="kind">The command's kind.</param>
+    /// <param name="content">Its content.</param>
+    /// <param name="usesReserve">Whether the queue may exceed its limit, so that a subscriber can go on
+    /// (docs/safety.md#cycles).</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public ValueTask<bool> AddAsync(
+        QueueCommandKind kind,
+        ReadOnlyMemory<byte> content,
+        bool usesReserve,
+        CancellationToken cancellationToken
     )
     {
-        await _family.RequireOpenAsync(cancellationToken);
-        if (
-            kind is QueueCommandKind.Append or QueueCommandKind.Relay
-            && _host.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.RisingTokens
-        )
-        {
-            argument = QueueCommand.WithGaps;
-        }
-
-        var command = new QueueCommand(kind, _limits with { MayHold = CanSetAside }, argument, content).For(Keys);
-        return (await _family.ProposeAsync(command, cancellationToken)).Verdict is RowVerdict.Done;
+        var reserve = usesReserve
+            ? Math.Min(Math.Min(_limits.MaxBytes, MaxReserve), long.MaxValue - _limits.MaxBytes)
+            : 0;
+        return ProposeAsync(
+            new QueueCommand(kind, _limits with { MaxBytes = _limits.MaxBytes + reserve }, 0, content),
+            cancellationToken
+        );
     }
 
     /// <summary>A linearizable read of one row; empty if there is none.</summary>
@@ -79,4 +90,19 @@ internal sealed class StreamQueue
         QueueEntry? letter,
         CancellationToken cancellationToken
     ) => ProposeAsync(QueueCommandKind.Skip, 0, DeadLetters.EncodeSkip(failure, letter?.Encode()), cancellationToken);
+
+    private async ValueTask<bool> ProposeAsync(QueueCommand command, CancellationToken cancellationToken)
+    {
+        await _family.RequireOpenAsync(cancellationToken);
+        if (
+            command.Kind is QueueCommandKind.Append or QueueCommandKind.Relay
+            && _featureLevel() >= FeatureLevels.RisingTokens
+        )
+        {
+            command = command with { Argument = QueueCommand.WithGaps };
+        }
+
+        command = command with { Limits = command.Limits with { MayHold = CanSetAside } };
+        return (await _family.ProposeAsync(command.For(Keys), cancellationToken)).Verdict is RowVerdict.Done;
+    }
 }

@@ -86,7 +86,7 @@ internal sealed class StreamQueues(
         var entry = EntryOf(stream, payload);
         var queues = await FindAsync(cancellationToken);
         var queue = queues[QueueKeys.QueueOf(stream, queues.Length)];
-        for (var pauses = 0; !await queue.ProposeAsync(QueueCommandKind.Append, 0, entry, cancellationToken); pauses++)
+        for (var pauses = 0; !await TryAppendAsync(); pauses++)
         {
             if (pauses == MaxPauses)
             {
@@ -99,5 +99,13 @@ internal sealed class StreamQueues(
 
             await Task.Delay(FirstPause * (1 << pauses), time, cancellationToken);
         }
+
+        // A subscriber that publishes may be the one that has to empty this queue.
+        async ValueTask<bool> TryAppendAsync() =>
+            await queue.AddAsync(QueueCommandKind.Append, entry, usesReserve: false, cancellationToken)
+            || (
+                DeliveryMark.IsSet
+                && await queue.AddAsync(QueueCommandKind.Append, entry, usesReserve: true, cancellationToken)
+            );
     }
 }

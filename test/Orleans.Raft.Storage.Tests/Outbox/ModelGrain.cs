@@ -1,5 +1,7 @@
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Core;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 using Orleans.Storage;
@@ -10,7 +12,7 @@ namespace Orleans.Raft.Storage.Tests.Outbox;
 /// An activation on a real provider, without a silo. Its state is a list of numbers, and it announces each number that it
 /// adds. So its stream must equal its stored state.
 /// </summary>
-internal sealed class ModelGrain
+internal sealed class ModelGrain : IOutboxState, IStorage
 {
     private readonly RaftGrainStorage _storage;
     private readonly Contexts _contexts;
@@ -23,6 +25,7 @@ internal sealed class ModelGrain
         _contexts = (Contexts)silo.GetRequiredService<IGrainContextAccessor>();
         ((ModelContext)_context).Id = Id;
         Staged = _storage.Outbox.Attach(_context, "s");
+        Staged.FindState = () => this;
     }
 
     public GrainId Id { get; }
@@ -35,6 +38,12 @@ internal sealed class ModelGrain
 
     public List<int> Numbers => State.State!;
 
+    IStorage IOutboxState.Storage => this;
+
+    string? IStorage.Etag => State.ETag;
+
+    bool IStorage.RecordExists => State.RecordExists;
+
     /// <summary>Adds what such grains need to a silo.</summary>
     public static Action<IServiceCollection> Services(ModelQueues queues) =>
         services =>
@@ -45,10 +54,21 @@ internal sealed class ModelGrain
     public void Add(int number)
     {
         Numbers.Add(number);
-        Staged.Add(
-            new(ModelQueues.Name, Stream, new PendingEvent(false, Stream, ModelQueues.PayloadOf(number)).Encode())
-        );
+        Staged.Add(EventOf(number));
     }
+
+    public StagedEvent EventOf(int number) =>
+        new(ModelQueues.Name, Stream, new PendingEvent(false, Stream, ModelQueues.PayloadOf(number)).Encode());
+
+    /// <summary>Adds a number, and lets the outbox write or clear the state.</summary>
+    public Task CommitAsync(int number, bool isClear = false)
+    {
+        Numbers.Add(number);
+        return Staged.CommitAsync(this, [EventOf(number)], isClear);
+    }
+
+    /// <summary>Runs some code as one call of the grain.</summary>
+    public Task CallAsync(Func<Task> code) => new OutboxCallFilter(TimeProvider.System).InvokeAsync([Staged], code);
 
     public Task AddAndWriteAsync(int number)
     {
@@ -61,6 +81,22 @@ internal sealed class ModelGrain
     public Task WriteAsync() => Storage().WriteStateAsync("s", Id, State);
 
     public Task ClearAsync() => Storage().ClearStateAsync("s", Id, State);
+
+    Action IOutboxState.Reset()
+    {
+        var former = Numbers;
+        State.State = [];
+        return () => State.State = former;
+    }
+
+    Task IStorage.ReadStateAsync() => ReadAsync();
+
+    Task IStorage.WriteStateAsync() => WriteAsync();
+
+    Task IStorage.WriteStateAsync(CancellationToken cancellationToken) =>
+        Storage().WriteStateAsync("s", Id, State, cancellationToken);
+
+    Task IStorage.ClearStateAsync() => ClearAsync();
 
     private RaftGrainStorage Storage()
     {

@@ -48,6 +48,8 @@ internal sealed class ModelQueues(int count = 2, int maxRuns = 1000) : IRelayQue
     /// <summary>Every command so far.</summary>
     public List<(int Queue, byte[] Content)> Sent { get; } = [];
 
+    public IRelayQueues WithReserve => this;
+
     public int CountRows => _groups.Sum(static group => group.Rows.Count);
 
     public static byte[] PayloadOf(object item) => EventPayload.Encode(Serializer, [item], null);

@@ -139,8 +139,7 @@ public sealed class OutboxMoveTests
             grain.Add(3);
             await reading;
 
-            // The write of that event may come after a further read, and after another call's write.
-            await grain.ReadAsync();
+            // The write of that event may come after another call's write.
             await Assert.ThrowsAsync<InconsistentStateException>(() => grain.AddAndWriteAsync(4));
             await Assert.ThrowsAsync<InconsistentStateException>(grain.WriteAsync);
             await grain.ReadAsync();

@@ -14,7 +14,7 @@ using Fate = Orleans.Raft.Storage.Tests.Provider.FakeRaftGroups.Fate;
 namespace Orleans.Raft.Storage.Tests.Outbox;
 
 /// <summary>What becomes of added events when writes fail, conflict, end unknown or are never made.</summary>
-public sealed class OutboxWriteTests : IDisposable
+public sealed partial class OutboxWriteTests : IDisposable
 {
     private readonly FakeRaftGroups _groups = new() { Count = 1, FeatureLevel = FeatureLevels.Outbox };
     private readonly ModelQueues _queues = new();
@@ -31,7 +31,7 @@ public sealed class OutboxWriteTests : IDisposable
         var grain = Activate();
         grain.Add(1);
         await grain.AddAndWriteAsync(2);
-        Assert.Equal((1, 0), (_groups.Applied, grain.Staged.Events.Count));
+        Assert.Equal((1, 0), (_groups.Applied, grain.Staged.Count));
         await grain.WriteAsync();
         await ExpectAsync(1, 2);
         Assert.Empty(await ModelQueues.LanesOfAsync(Group));

@@ -1,46 +1,50 @@
 using Orleans.Configuration;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>The events of one read, write or clear, from its beginning until it is disposed.</summary>
-internal sealed class EventOperation : IDisposable
+/// <summary>The events of one write or clear.</summary>
+/// <param name="outbox">The provider's outbox.</param>
+/// <param name="taken">What the operation has taken, if the activation has an outbox for the state.</param>
+/// <param name="change">The stream of its change, if the change feed is to have it.</param>
+internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, StreamId? change)
 {
-    private readonly ProviderOutbox _outbox;
-    private readonly StagedEvents? _staged;
-    private readonly StagedEvent[] _added;
-    private readonly StreamId? _change;
-    private readonly LostWrite[] _lost;
-    private readonly long _end;
+    private readonly StagedEvent[] _added = taken?.Events ?? [];
+    private readonly LostWrite[] _lost = taken?.Lost ?? [];
     private readonly List<(OutboxLane Lane, ReadOnlyMemory<byte> Event)> _events = [];
+    private readonly WriteOrigin _origin = taken?.Origin
+        ?? (DeliveryMark.IsSet ? WriteOrigin.Delivery : WriteOrigin.Outside);
 
-    /// <summary>Begins an operation.</summary>
-    /// <param name="outbox">The provider's outbox.</param>
-    /// <param name="staged">The activation's events, if it has an outbox for the state.</param>
-    /// <param name="added">Those that the operation takes.</param>
-    /// <param name="change">The stream of its change, if the change feed is to have it.</param>
-    public EventOperation(ProviderOutbox outbox, StagedEvents? staged, StagedEvent[] added, StreamId? change)
-    {
-        (_outbox, _staged, _added, _change) = (outbox, staged, added, change);
-        (_lost, _end) = (staged?.Lost ?? [], staged?.End ?? 0);
-        staged?.OnBegun();
-    }
-
-    /// <summary>Whether it takes events that the grain has added.</summary>
+    /// <summary>Whether it takes events of the grain.</summary>
     public bool HasAdded => _added.Length > 0;
 
     /// <summary>Whether an earlier write with such events has an unknown outcome.</summary>
     public bool FollowsLostEvents => _lost.Length > 0;
 
+    private int MaxBytes => LimitOf(outbox.Options, _origin);
+
+    /// <summary>
+    /// The size at which a lane is full for a write (docs/safety.md#cycles). A lane that is not full takes a whole write, so
+    /// each limit is far enough below the next one that its writes can't reach that.
+    /// </summary>
+    public static int LimitOf(RaftGrainStorageOptions options, WriteOrigin origin) =>
+        origin is WriteOrigin.Outside
+            ? options.MaxOutboxBytes
+            : int.CreateSaturating(
+                (origin is WriteOrigin.Mixed ? 2L : 4L) * Math.Max(options.MaxOutboxBytes, options.MaxStateSize)
+            );
+
     /// <summary>Checks that the events can go with a command, and finds their lanes.</summary>
     /// <exception cref="RaftException">They can't.</exception>
     public async ValueTask PrepareAsync(GrainCommand command, CancellationToken cancellationToken)
     {
-        var (options, size) = (_outbox.Options, command.Payload.Length + _added.Sum(static one => (long)one.Size));
+        var (options, size) = (outbox.Options, command.Payload.Length + _added.Sum(static one => (long)one.Size));
         if (size > options.MaxStateSize)
         {
+            taken?.Staged.OnTooLarge();
             throw new RaftException(
-                $"State '{_staged?.StateName}' and its {_added.Length} events are {size} bytes serialized; provider "
-                    + $"'{_outbox.Name}' takes up to {nameof(RaftGrainStorageOptions.MaxStateSize)} = "
+                $"State '{taken?.Staged.StateName}' and its {_added.Length} events are {size} bytes serialized; provider "
+                    + $"'{outbox.Name}' takes up to {nameof(RaftGrainStorageOptions.MaxStateSize)} = "
                     + $"{options.MaxStateSize} for both together. Nothing was written. ReadStateAsync discards the "
                     + "events and the changes that are not stored."
             );
@@ -51,10 +55,10 @@ internal sealed class EventOperation : IDisposable
             await AddAsync(provider, stream, encoded);
         }
 
-        if (_change is { } changes)
+        if (change is { } changes)
         {
             var provider = options.ChangeFeedProvider!;
-            _outbox
+            outbox
                 .QueuesOf(provider)
                 .RequireFit(changes, command.Key.Length + command.Payload.Length + ChangeContent.Overhead);
             await AddAsync(provider, changes, new PendingEvent(IsChange: true, changes, default).Encode());
@@ -62,46 +66,50 @@ internal sealed class EventOperation : IDisposable
 
         if (_events.Count > 0)
         {
-            await _outbox.RequireLevelAsync(cancellationToken);
+            await outbox.RequireLevelAsync(cancellationToken);
         }
 
         async ValueTask AddAsync(string provider, StreamId stream, ReadOnlyMemory<byte> encoded)
         {
-            var queue = await _outbox.QueuesOf(provider).QueueOfAsync(stream, cancellationToken);
+            var queue = await outbox.QueuesOf(provider).QueueOfAsync(stream, cancellationToken);
             _events.Add((new OutboxLane(provider, (ushort)queue), encoded));
         }
     }
 
     /// <summary>A command with the events, if there are any.</summary>
-    public byte[] Encode(in GrainCommand command) =>
-        _events.Count == 0
-            ? command.Encode()
-            : new OutboxWrite(command.Encode(), _outbox.Options.MaxOutboxBytes, _lost, _events).Encode();
-
-    /// <summary>The exception for <see cref="GrainVerdict.OutboxFull"/>.</summary>
-    public RaftBusyException Full(RaftGroupId group) =>
-        new(
-            $"The outbox of group {group} is full for {string.Join(" or ", _events.Select(static one => one.Lane).Distinct())}: "
-                + $"{nameof(RaftGrainStorageOptions)}.{nameof(RaftGrainStorageOptions.MaxOutboxBytes)} = "
-                + $"{_outbox.Options.MaxOutboxBytes} bytes of events wait for that queue, which is full, unavailable or "
-                + "overloaded. Nothing was written. 'orleans-raft stream list' shows the queues."
-        );
-
-    /// <summary>The command was accepted.</summary>
-    public void OnWritten() => _staged?.OnWritten(_end);
-
-    /// <summary>The command has an unknown outcome.</summary>
-    public void OnUnknown(OperationId operation)
+    public byte[] Encode(GrainCommand command)
     {
-        if (HasAdded)
+        // Such a clear has published its events if it was applied, and the state must not come back.
+        foreach (var abandoned in _lost.Where(static one => one.Events == LostWrite.Abandoned))
         {
-            _staged!.OnUnknown(operation, _end);
+            var accepted = command.Expectation.Operations.RemoveAll(one => one == abandoned.Operation);
+            command = command with { Expectation = command.Expectation with { Operations = accepted } };
         }
+
+        return _events.Count == 0
+            ? command.Encode()
+            : new OutboxWrite(command.Encode(), MaxBytes, _lost, _events).Encode(
+                outbox.FeatureLevel >= FeatureLevels.CountedLanes
+                    ? OutboxMessageKind.CountingWrite
+                    : OutboxMessageKind.Write
+            );
     }
 
-    /// <inheritdoc cref="StagedEvents.OnReplaced"/>
-    public void OnReplaced() => _staged?.OnReplaced();
+    /// <summary>The exception for <see cref="GrainVerdict.OutboxFull"/>.</summary>
+    public RaftBusyException Full(RaftGroupId group)
+    {
+        taken?.IsLaneFull = true;
+        var limit =
+            $"{nameof(RaftGrainStorageOptions)}.{nameof(RaftGrainStorageOptions.MaxOutboxBytes)} = "
+            + $"{outbox.Options.MaxOutboxBytes}"
+            + (_origin is WriteOrigin.Outside ? "" : $" and the reserve for subscribers, together {MaxBytes}");
+        return new(
+            $"The outbox of group {group} is full for {string.Join(" or ", _events.Select(static one => one.Lane).Distinct())}: "
+                + $"{limit} bytes of events wait for that queue, which is full, unavailable or "
+                + "overloaded. Nothing was written. 'orleans-raft stream list' shows the queues."
+        );
+    }
 
-    /// <inheritdoc/>
-    public void Dispose() => _staged?.OnEnded();
+    /// <summary>The command has an unknown outcome.</summary>
+    public void OnUnknown(OperationId operation) => taken?.Unknown = operation;
 }

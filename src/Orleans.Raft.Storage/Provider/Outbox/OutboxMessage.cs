@@ -22,6 +22,12 @@ internal enum OutboxMessageKind : byte
 
     /// <summary>A query for the events after its key, in the view whose id is its body.</summary>
     Export = 6,
+
+    /// <summary>
+    /// A <see cref="Write"/> that stores the lanes which it has counted also if it is rejected, from
+    /// <see cref="Wire.FeatureLevels.CountedLanes"/> on.
+    /// </summary>
+    CountingWrite = 7,
 }
 
 /// <summary>
@@ -39,6 +45,9 @@ internal readonly record struct OutboxMessage(
 
     /// <summary>The bytes before the key.</summary>
     public const int HeaderSize = 2 + sizeof(int);
+
+    /// <summary>Whether its body is an <see cref="OutboxWrite"/>.</summary>
+    public bool IsWrite => Kind is OutboxMessageKind.Write or OutboxMessageKind.CountingWrite;
 
     /// <summary>Decodes a message; false if the bytes are none.</summary>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out OutboxMessage message)
@@ -67,7 +76,11 @@ internal readonly record struct OutboxMessage(
 }
 
 /// <summary>An earlier write of unknown outcome, and how many of a later write's first events it had too.</summary>
-internal readonly record struct LostWrite(OperationId Operation, int Events);
+internal readonly record struct LostWrite(OperationId Operation, int Events)
+{
+    /// <summary>In place of that number: the grain has given up the write's events, so no write may follow it.</summary>
+    public const int Abandoned = -1;
+}
 
 /// <summary>
 /// A write or clear with events. Little-endian: the <see cref="GrainCommand"/> (4 + n), the limit (4), the number of lost
@@ -87,7 +100,7 @@ internal sealed record OutboxWrite(
     /// <summary>The write or clear in a command for a group of states, with or without events; empty if it has none.</summary>
     public static ReadOnlyMemory<byte> Unwrap(ReadOnlyMemory<byte> command) =>
         !OutboxMessage.TryDecode(command, out var message) ? command
-        : message.Kind is OutboxMessageKind.Write ? new ByteReader(message.Body).Bytes()
+        : message.IsWrite ? new ByteReader(message.Body).Bytes()
         : default;
 
     /// <summary>Decodes a message's body; null if it is malformed.</summary>
@@ -112,14 +125,14 @@ internal sealed record OutboxWrite(
     }
 
     /// <summary>Encodes the whole message.</summary>
-    public byte[] Encode()
+    public byte[] Encode(OutboxMessageKind kind = OutboxMessageKind.Write)
     {
         var events = Events.Select(static one => (Lane: one.Lane.Encode(), one.Event)).ToArray();
         var size = Command.Length + (2 * sizeof(int)) + 1 + (Lost.Count * (OperationId.Size + sizeof(int)));
         size += events.Sum(static one => (2 * sizeof(int)) + one.Lane.Length + one.Event.Length);
         var bytes = new byte[OutboxMessage.HeaderSize + size];
         var writer = new ByteWriter(bytes);
-        writer.Rest(new OutboxMessage(OutboxMessageKind.Write).Encode());
+        writer.Rest(new OutboxMessage(kind).Encode());
         writer.Bytes(Command.Span);
         writer.Int32(MaxBytes);
         writer.Byte((byte)Lost.Count);

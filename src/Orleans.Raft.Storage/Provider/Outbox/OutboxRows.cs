@@ -38,12 +38,14 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
     /// <param name="command">The write or clear.</param>
     /// <param name="stored">The record that it replaces.</param>
     /// <param name="write">Its events.</param>
+    /// <param name="storesCounts">Whether a rejected write stores what it has counted, which spares the next one that work.</param>
     public bool TryAdd(
         IScannedRows rows,
         CommandPosition position,
         in GrainCommand command,
         GrainRecord? stored,
-        OutboxWrite write
+        OutboxWrite write,
+        bool storesCounts
     )
     {
         // A lost write that has made the stored record has added its events already (docs/safety.md#outbox-retries).
@@ -56,6 +58,15 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
             .ToDictionary(static lane => lane, lane => HeadOf(rows, lane, own.Slots[0]));
         if (heads.Values.Any(head => head.Bytes >= write.MaxBytes))
         {
+            foreach (var (lane, head) in heads)
+            {
+                var (key, row) = (OutboxKeys.HeadOf(lane), head.Encode());
+                if (storesCounts && !row.AsSpan().SequenceEqual(rows.Get(key)))
+                {
+                    rows.Put(key, row);
+                }
+            }
+
             return false;
         }
 

@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
-using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -37,6 +36,11 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
 
     public RaftGrainStorageOptions Options => options;
 
+    public int FeatureLevel => _catalog?.FeatureLevel ?? 0;
+
+    /// <summary>The staged events of all states of an activation; null if it has no outbox.</summary>
+    public static IEnumerable<StagedEvents>? AllOf(IGrainContext context) => context.GetComponent<Attached>()?.Values;
+
     /// <summary>The staged events of an activation's state.</summary>
     public StagedEvents Attach(IGrainContext context, string stateName)
     {
@@ -46,27 +50,17 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
         return all.GetValueOrDefault((name, stateName)) ?? (all[(name, stateName)] = new StagedEvents(stateName));
     }
 
-    /// <summary>Begins a read; null if the state has no outbox.</summary>
-    public EventOperation? BeginRead(GrainId grain, string stateName) =>
-        Find(grain, stateName) is { } staged ? new EventOperation(this, staged, [], change: null) : null;
+    /// <summary>Those of the activation that is running; null if it has no outbox for the state.</summary>
+    public StagedEvents? Find(GrainId grain, string stateName) =>
+        _contexts?.GrainContext is { } context && context.GrainId == grain
+            ? context.GetComponent<Attached>()?.GetValueOrDefault((name, stateName))
+            : null;
 
-    /// <summary>Begins a write or clear, at the moment at which it takes the state; null if it can't have events.</summary>
-    /// <exception cref="InconsistentStateException">The events that it was to take were discarded.</exception>
-    public EventOperation? BeginWrite(GrainId grain, string stateName)
+    /// <summary>Begins a write or clear; null if it can't have events.</summary>
+    public EventOperation? BeginWrite(GrainId grain, string stateName, TakenEvents? taken)
     {
         var change = options.ChangeFeedProvider is null ? null : ChangeStreamOf(grain, stateName);
-        if (Find(grain, stateName) is not { } staged)
-        {
-            return change is null ? null : new EventOperation(this, null, [], change);
-        }
-
-        return staged.TryTake(out var events)
-            ? new EventOperation(this, staged, events, change)
-            : throw new InconsistentStateException(
-                $"State '{stateName}' of grain {grain} was replaced by a read or a clear while another call was changing "
-                    + "it. Those changes and their events are discarded, and nothing was written. Let this exception "
-                    + "deactivate the grain, or read the state while no other call changes it. Then repeat that call."
-            );
+        return change is null && taken is null ? null : new EventOperation(this, taken, change);
     }
 
     /// <summary>The queues of a stream provider.</summary>
@@ -105,11 +99,6 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
         grain.Type == Subscriptions ? null
         : options.ChangeFeedStream is { } choose ? choose(grain, stateName)
         : RaftStateChange.StreamOf(grain.Type);
-
-    private StagedEvents? Find(GrainId grain, string stateName) =>
-        _contexts?.GrainContext is { } context && context.GrainId == grain
-            ? context.GetComponent<Attached>()?.GetValueOrDefault((name, stateName))
-            : null;
 
     /// <summary>The outboxes of an activation.</summary>
     private sealed class Attached : Dictionary<(string Provider, string State), StagedEvents>;

@@ -89,17 +89,17 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     private GrainAnswer Decide(IScannedRows rows, CommandPosition position, in OutboxMessage message)
     {
         if (
-            message.Kind is OutboxMessageKind.Write
+            message.IsWrite
             && OutboxWrite.TryDecode(message.Body) is { } events
             && GrainCommand.TryDecode(events.Command, out var command)
         )
         {
-            return Decide(rows, position, command, events);
+            return Decide(rows, position, command, events, message.Kind is OutboxMessageKind.CountingWrite);
         }
 
         var verdict = message.Kind switch
         {
-            OutboxMessageKind.Write => GrainVerdict.Malformed,
+            OutboxMessageKind.Write or OutboxMessageKind.CountingWrite => GrainVerdict.Malformed,
             OutboxMessageKind.Remove => Outbox.Remove(rows, message),
             OutboxMessageKind.Restore => Outbox.Restore(rows, message),
             _ => throw new NotSupportedException(
@@ -113,7 +113,8 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         IScannedRows rows,
         CommandPosition position,
         in GrainCommand command,
-        OutboxWrite? events = null
+        OutboxWrite? events = null,
+        bool storesCounts = false
     )
     {
         var facts = _facts.Of(rows);
@@ -131,7 +132,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             return new GrainAnswer(GrainVerdict.Conflict, facts.Groups, stored);
         }
 
-        if (events is not null && !Outbox.TryAdd(rows, position, command, stored, events))
+        if (events is not null && !Outbox.TryAdd(rows, position, command, stored, events, storesCounts))
         {
             return new GrainAnswer(GrainVerdict.OutboxFull, facts.Groups, null);
         }

@@ -1,0 +1,91 @@
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Core;
+using Orleans.Providers;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Serialization.Serializers;
+
+namespace Orleans.Raft.Storage.Outbox;
+
+/// <summary>
+/// Finds the state of an outbox, so that the outbox can write it through Orleans' own queue of operations. Orleans has no list
+/// of an activation's states. So this notes the <c>[PersistentState]</c> arguments of constructors that also have an outbox.
+/// </summary>
+/// <param name="inner">Creates those arguments.</param>
+internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttribute> inner)
+    : IAttributeToFactoryMapper<PersistentStateAttribute>
+{
+    /// <summary>A state that the activation has loaded; null if it is no constructor's argument and not the grain's own.</summary>
+    public static IOutboxState? Find(IGrainContext context, string provider, string stateName)
+    {
+        var storage = context.GetComponent<Noted>()?.GetValueOrDefault((provider, stateName))
+            ?? (stateName == "state" ? OwnStateOf(context.GrainInstance) : null);
+        var typed = storage?.GetType().GetInterfaces().FirstOrDefault(static one => Is(one, typeof(IStorage<>)));
+        return typed is null
+            ? null
+            : (IOutboxState?)
+                Activator.CreateInstance(
+                    typeof(State<>).MakeGenericType(typed.GenericTypeArguments),
+                    storage,
+                    context.ActivationServices.GetRequiredService<IActivatorProvider>()
+                );
+    }
+
+    /// <inheritdoc/>
+    public Factory<IGrainContext, object> GetFactory(ParameterInfo parameter, PersistentStateAttribute metadata)
+    {
+        var create = inner.GetFactory(parameter, metadata);
+        if (
+            parameter.Member is not MethodBase constructor
+            || !constructor.GetParameters().Any(static one => one.IsDefined(typeof(RaftOutboxAttribute)))
+        )
+        {
+            return create;
+        }
+
+        var key = (
+            string.IsNullOrWhiteSpace(metadata.StorageName)
+                ? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME
+                : metadata.StorageName,
+            string.IsNullOrEmpty(metadata.StateName) ? parameter.Name! : metadata.StateName
+        );
+        return context =>
+        {
+            var noted = context.GetComponent<Noted>() ?? [];
+            context.SetComponent(noted);
+            return noted[key] = create(context);
+        };
+    }
+
+    // Grain<TState> shows its storage to no other class. It is that class's only field of its type.
+    private static object? OwnStateOf(object? grain)
+    {
+        var type = grain?.GetType();
+        while (type is not null && !Is(type, typeof(Grain<>)))
+        {
+            type = type.BaseType;
+        }
+
+        return type
+            ?.GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
+            .FirstOrDefault(static field => Is(field.FieldType, typeof(IStorage<>)))
+            ?.GetValue(grain);
+    }
+
+    private static bool Is(Type type, Type definition) =>
+        type.IsGenericType && type.GetGenericTypeDefinition() == definition;
+
+    private sealed class Noted : Dictionary<(string Provider, string State), object>;
+
+    private sealed class State<T>(IStorage<T> storage, IActivatorProvider activators) : IOutboxState
+    {
+        public IStorage Storage => storage;
+
+        public Action Reset()
+        {
+            var former = storage.State;
+            storage.State = activators.GetActivator<T>().Create();
+            return () => storage.State = former;
+        }
+    }
+}

@@ -1,0 +1,62 @@
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What has happened to a call's events without its doing.</summary>
+internal enum CallFate
+{
+    /// <summary>Nothing.</summary>
+    None,
+
+    /// <summary>Another call's write has stored them, so they can't be discarded.</summary>
+    Stored,
+
+    /// <summary>They are discarded together with the call's changes, and the call does not know it.</summary>
+    Lost,
+
+    /// <summary>They are discarded together with the call's changes, and the call has got an exception.</summary>
+    Failed,
+}
+
+/// <summary>
+/// One call to a grain that has an outbox. The calls of a grain that interleaves share its state and its outbox, and this
+/// tells whose events are whose. It flows with the call's code, also into the provider.
+/// </summary>
+internal sealed class OutboxCall
+{
+    private static readonly AsyncLocal<OutboxCall?> Flow = new();
+
+    private Dictionary<StagedEvents, CallFate>? _fates;
+    private TaskCompletionSource? _ended;
+
+    /// <summary>The call whose code is running; null during an activation or deactivation.</summary>
+    public static OutboxCall? Current
+    {
+        get => Flow.Value;
+        set => Flow.Value = value;
+    }
+
+    /// <summary>False once the call has returned.</summary>
+    public bool IsRunning { get; private set; } = true;
+
+    /// <summary>Completes when the call returns.</summary>
+    public Task Ended =>
+        IsRunning ? (_ended ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task : Task.CompletedTask;
+
+    /// <summary>An outbox that has lost events of this call without telling it.</summary>
+    public StagedEvents? Loser => _fates?.FirstOrDefault(static one => one.Value is CallFate.Lost).Key;
+
+    /// <summary>The fate of its events in an outbox, since the call last read that state.</summary>
+    public CallFate this[StagedEvents outbox]
+    {
+        get => _fates?.GetValueOrDefault(outbox) ?? CallFate.None;
+        set => (_fates ??= [])[outbox] = value;
+    }
+
+    public void End()
+    {
+        IsRunning = false;
+        _ended?.SetResult();
+    }
+
+    /// <summary>Notes a fate, unless a graver one is noted.</summary>
+    public void Note(StagedEvents outbox, CallFate fate) => this[outbox] = fate > this[outbox] ? fate : this[outbox];
+}
