@@ -77,7 +77,7 @@ internal sealed class StateRoutes : IAdminRoutes
                 ? store.ToRecord(key.ToArray(), mark, stored.Payload)
                 : await store.ReadAsync(key.ToArray(), call.Aborted);
             states.AddRange(record is null ? [] : [ShownState.Of(view, record, keys, isBrief: true)]);
-            bytes += view.Bytes;
+            bytes += record?.Payload.Length ?? 0;
         }
 
         return new { States = states, Next = (string?)null };

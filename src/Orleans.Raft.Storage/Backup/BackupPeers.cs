@@ -111,7 +111,8 @@ internal sealed class BackupPeers(BackupSilo silo)
         return copies.Length == 0 ? throw NotFound(id is null ? $"'{name}'" : $"'{name}' with the id {id}", places)
             : different.Length > 1
                 ? throw new RaftException(
-                    $"Several backups have the name '{name}': {string.Join("; ", different)}. Choose one with --id."
+                    $"Several backups have the name '{name}': {string.Join("; ", different)}. Choose one with --id, "
+                        + "or with --backup-id in a command for a state."
                 )
             : copies;
     }
@@ -149,7 +150,7 @@ internal sealed class BackupPeers(BackupSilo silo)
                     )
                 )
                 + (places.Length == 0 ? "No silo has the setting Orleans:Raft:Backup:Directory. " : "")
-                + "If the backup is on your own machine, add '--from DIRECTORY' to the command."
+                + "If the backup is on your own machine, give the path of its folder, such as ./backups/NAME."
         );
 
     private async Task<BackupAnswer> FollowHereAsync(long version, CancellationToken cancellationToken)

@@ -97,6 +97,10 @@ public sealed class BackupToolTests
         // A copy by hand can still give two backups one name.
         await scene.ExpectAsync($"backup create --name nightly --to {laptop}/../s1");
         await scene.ExpectAsync("restore nightly --yes", 1, "Choose one with --id");
+        await scene.ExpectAsync("state get basket 0 --from nightly", 1, "--backup-id");
+        await scene.ExpectAsync(
+            $"state get basket 0 --from nightly --backup-id {listing.Items("backups")[0].Text("id")}"
+        );
         await scene.ExpectAsync("backup delete nightly --yes", 1, "Choose one with --id");
         await scene.ExpectAsync($"backup delete nightly --yes --id {listing.Items("backups")[0].Text("id")}");
         var left = (await scene.ExpectAsync("backup list --json")).Json;
