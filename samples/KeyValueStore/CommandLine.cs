@@ -105,6 +105,8 @@ internal sealed record CommandLine
             case "--from":
                 options = this with { From = value };
                 return null;
+            case "--data" when value.Contains("://", StringComparison.Ordinal):
+                return "--data takes a directory of this machine, not a URL.";
             case "--data":
                 // What an earlier start has made stays where it is.
                 options = this with { Data = Directory.Exists(value) ? value : FromUser(value) };

@@ -221,6 +221,15 @@ public sealed class RaftOptionsTests
     }
 
     [Fact]
+    public void A_url_is_refused_as_the_data_directory()
+    {
+        var refusal = Assert.Throws<OrleansConfigurationException>(() =>
+            Validate(new() { ["InMemory"] = "false", ["DataDirectory"] = "s3://bucket/silo" })
+        );
+        Assert.Contains("is a URL", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_name_that_misses_its_data_directory_only_by_letter_case_is_refused()
     {
         var name = $"silo-{Guid.NewGuid():N}";
