@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 
@@ -33,6 +34,12 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
                 silo.Time.GetElapsedTime(_started),
                 silo.Options
             );
+
+    /// <summary>What to do if there is no recent backup.</summary>
+    public Remedy Remedy =>
+        Sink is null ? Remedies.BackupWithoutPlace()
+        : silo.Options.Interval is not null && silo.Ledger.Known.Turn?.Failure is not null ? Remedies.BackupFailing()
+        : Remedies.BackupOverdue();
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)

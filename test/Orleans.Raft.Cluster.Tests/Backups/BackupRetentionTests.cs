@@ -18,6 +18,8 @@ public sealed class BackupRetentionTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Remedy", "backup-failing: backup list")]
+    [Trait("Remedy", "backup-failing: backup delete")]
     public async Task A_full_volume_recovers_when_a_backup_is_deleted_or_Keep_is_lowered()
     {
         const int Room = 3;
@@ -29,7 +31,8 @@ public sealed class BackupRetentionTests : IDisposable
             orleans.ConfigureRaftBackups(options => (options.Interval, options.Keep) = (TimeSpan.FromSeconds(1), keep));
         });
         await scene.StartAsync(0);
-        await UntilFullAsync();
+        var status = await UntilFullAsync();
+        Assert.Contains(Remedies.BackupFailing().Text, status.Output, StringComparison.Ordinal);
         var full = await GoodAsync();
         Assert.Equal(Room, full.Length);
         await scene.ExpectAsync("backup list", 0, full[^1].Name);

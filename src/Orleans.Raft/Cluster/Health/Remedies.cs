@@ -269,6 +269,23 @@ internal static class Remedies
                 + "Directory and Interval in the section Orleans:Raft:Backup set the schedule."
         );
 
+    /// <summary>There is no recent backup, and the silo has neither a directory nor a sink for one.</summary>
+    public static Remedy BackupWithoutPlace() =>
+        new(
+            "backup-without-place",
+            "Run 'orleans-raft backup create --to DIRECTORY', which brings a backup to your own machine. Directory and "
+                + "Interval in the section Orleans:Raft:Backup let the silos take backups by themselves."
+        );
+
+    /// <summary>The schedule fails, for a cause that its message names.</summary>
+    public static Remedy BackupFailing() =>
+        new(
+            "backup-failing",
+            "Fix the cause, and the schedule continues by itself. If the backups' volume is full, choose old ones from "
+                + "'orleans-raft backup list', and run 'orleans-raft backup delete NAME'. To keep it from filling again, "
+                + "enlarge it or lower Orleans:Raft:Backup:Keep."
+        );
+
     /// <summary>The cluster rejects grains until a backup has been restored, or its restore has been completed.</summary>
     public static Remedy Restore(string backup) =>
         new(

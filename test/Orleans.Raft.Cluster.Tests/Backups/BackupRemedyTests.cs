@@ -1,0 +1,84 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Admin;
+using Orleans.Raft.Tool;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Backups;
+
+/// <summary>What the health check and the messages of backups recommend is run, and makes the check pass.</summary>
+[Trait("Pace", "Light")]
+public sealed class BackupRemedyTests : IDisposable
+{
+    private readonly TemporaryDirectory _directory = new();
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    [Trait("Remedy", "backup-without-place: backup create")]
+    [Trait("Remedy", "backup-overdue: backup create")]
+    [Trait("Remedy", "restore: backup list")]
+    [Trait("Remedy", "restore: restore")]
+    public async Task A_cluster_without_a_backup_gets_one_and_an_interrupted_restore_is_completed()
+    {
+        await using (var old = Scene(orleans => orleans.AddRaftGrainStorage("extra", extra => extra.Groups = 1)))
+        {
+            await old.StartAsync(0);
+            await old.Grains.GetGrain<IBasketGrain>("alice").AddAsync("tea");
+            await RecommendsAsync(old, Remedies.BackupWithoutPlace());
+            await old.ExpectAsync("backup create", 1, "'orleans-raft backup create --to DIRECTORY'");
+            await old.ExpectAsync($"backup create --to {_directory.Path}");
+            await PassesAsync(old);
+        }
+
+        // The first read of the file verifies it, and the second one writes its states.
+        var reads = 0;
+        var sink = new WatchedSink(_directory.Path)
+        {
+            BeforeRead = (_, file, _) =>
+                file == "3-shop.bak" && ++reads == 2
+                    ? throw new IOException("The volume is gone.")
+                    : Task.CompletedTask,
+        };
+        await using var fresh = Scene(orleans =>
+            orleans
+                .Configure<RaftBackupOptions>(options => options.WaitForRestore = true)
+                .Services.AddSingleton<IRaftBackupSink>(sink)
+        );
+        await fresh.StartAsync(0);
+        await RecommendsAsync(fresh, Remedies.Restore("BACKUP"));
+        var name = Assert.Single((await fresh.ExpectAsync("backup list --json")).Json.Items("backups")).Text("name");
+        await fresh.ExpectAsync($"restore {name} --yes", 1, "--skip extra");
+        await fresh.ExpectAsync($"restore {name} --yes --skip extra", 1, "The volume is gone");
+        await RecommendsAsync(fresh, Remedies.Restore(name));
+        await fresh.ExpectAsync($"restore {name} --yes", 1, "--skip extra");
+        await fresh.ExpectAsync($"restore {name} --yes --skip extra");
+        Assert.Equal(1, await fresh.Grains.GetGrain<IBasketGrain>("alice").CountAsync());
+
+        await RecommendsAsync(fresh, Remedies.BackupOverdue());
+        await fresh.ExpectAsync("backup create");
+        await PassesAsync(fresh);
+    }
+
+    private static AdminScene Scene(Action<ISiloBuilder> more) => new(silos: 1, founders: 1, groups: 1, (orleans, _) =>
+        {
+            orleans.Services.AddHealthChecks().AddRaftBackup();
+            more(orleans);
+        });
+
+    private static async Task<HealthReportEntry> CheckAsync(AdminScene scene) =>
+        (await scene.Silos[0].GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["raft-backup"];
+
+    private static Task<HealthReportEntry> RecommendsAsync(AdminScene scene, Remedy remedy) =>
+        Until.AsyncTrue(
+            () => CheckAsync(scene),
+            check =>
+                check.Status != HealthStatus.Healthy
+                && check.Description!.Contains(remedy.Text, StringComparison.Ordinal)
+        );
+
+    private static Task<HealthReportEntry> PassesAsync(AdminScene scene) =>
+        Until.AsyncTrue(() => CheckAsync(scene), check => check.Status == HealthStatus.Healthy);
+}
