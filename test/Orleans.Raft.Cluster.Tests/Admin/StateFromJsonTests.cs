@@ -153,6 +153,7 @@ public sealed class Shelf
     [Id(3)]
     public List<ShelfPlace> Places { get; init; } = [];
 
+    [field: NonSerialized]
     public int Cache { get; set; }
 
     public bool IsOpen => _opened != default;
