@@ -3,17 +3,20 @@ namespace Orleans.Raft.Admin;
 /// <summary>Lists and cancels the jobs of all silos.</summary>
 internal sealed class JobRoutes : IAdminRoutes
 {
+    private const int MaxAttempts = 8;
+
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("jobs", ListAsync),
-            AdminRoute.Get("jobs/{id}", async call => await FindAsync(call)),
+            AdminRoute.Get("jobs/{id}", async call => await AskAsync(call, SiloTopic.Job, job => job.View)),
             AdminRoute.Post("jobs/{id}/cancel", async call =>
                 await AskAsync(call, SiloTopic.CancelJob, job => job.Cancel())
             ),
         ];
 
-    /// <summary>The job that a request names, whichever silo runs it.</summary>
-    public static Task<JobView> FindAsync(AdminCall call) => AskAsync(call, SiloTopic.Job, job => job.View);
+    /// <summary>The job that a request names. A transfer must not fail because its silo is slow to answer once.</summary>
+    public static Task<JobView> FindAsync(AdminCall call) =>
+        AskAsync(call, SiloTopic.Job, job => job.View, MaxAttempts);
 
     private static async Task<object?> ListAsync(AdminCall call)
     {
@@ -21,16 +24,26 @@ internal sealed class JobRoutes : IAdminRoutes
         return new { Jobs = silos.Values.SelectMany(jobs => jobs).OrderByDescending(job => job.Started) };
     }
 
-    private static async Task<JobView> AskAsync(AdminCall call, SiloTopic topic, Func<Job, JobView> locally)
+    private static async Task<JobView> AskAsync(
+        AdminCall call,
+        SiloTopic topic,
+        Func<Job, JobView> locally,
+        int attempts = 1
+    )
     {
         var id = call.Required("id");
-        return call.Silo.Jobs.Find(id) is { } job
-            ? locally(job)
-            : (await call.Silo.AskAllAsync<JobView>(topic, id)).Values.FirstOrDefault()
-                ?? throw new AdminException(
-                    404,
-                    $"No silo that answers knows the job '{id}'. A silo forgets its jobs when it stops, but changes "
-                        + "that they had requested continue."
-                );
+        if (call.Silo.Jobs.Find(id) is { } job)
+        {
+            return locally(job);
+        }
+
+        var (answers, silent) = await call.Silo.PollAsync<JobView>(topic, id);
+        return answers.Count > 0 ? answers.Values.First()
+            : silent.Length > 0 && attempts > 1 ? await AskAsync(call, topic, locally, attempts - 1)
+            : throw new AdminException(
+                404,
+                $"No silo that answers knows the job '{id}'. A silo forgets its jobs when it stops, but changes that "
+                    + "they had requested continue."
+            );
     }
 }
