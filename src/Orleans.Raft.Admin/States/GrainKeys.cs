@@ -16,8 +16,8 @@ internal enum KeyKind
 
 /// <summary>
 /// Translates between the two forms of a grain's key. The stored form is that of a <see cref="GrainId"/>, in which 42 is
-/// <c>2A</c> and a GUID has no hyphens. The program's form is what <c>GetGrain</c> was given. In both, the extension of a
-/// compound key follows a plus sign. Only the grain's class tells whether the stored <c>42</c> is a text or 66.
+/// <c>2A</c> and a GUID has no hyphens. The program's form is what <c>GetGrain</c> was given. In both, the extension
+/// of a compound key follows a plus sign. Only the grain's class tells whether the stored <c>42</c> is a text or 66.
 /// </summary>
 internal sealed class GrainKeys(IServiceProvider services)
 {

@@ -30,7 +30,7 @@ public sealed partial class ConsoleTests
         );
         await scene.StartAsync(0, 1, 2);
         await scene.Grains.GetGrain<IBasketGrain>(Markup).AddAsync(Markup);
-        await scene.Grains.GetGrain<ITillGrain>(1).SetAsync(long.MaxValue);
+        await scene.Grains.GetGrain<ITillGrain>(42).SetAsync(long.MaxValue);
         AdminSilo.Of(scene.Silos[0]).History.Sample();
 
         await browser.OpenAsync(new Uri(scene.Url(0)));
