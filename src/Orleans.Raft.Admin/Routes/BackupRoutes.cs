@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Admin;
@@ -33,7 +32,7 @@ internal sealed class BackupRoutes : IAdminRoutes
         admin.Services.GetService<BackupService>() switch
         {
             { Silo.Ledger.Closure: var (reason, remedy) } => [Finding.Unavailable(reason, remedy)],
-            { Condition: { IsOverdue: true } late } => [Finding.Degraded(late.Description, Remedies.BackupOverdue())],
+            { Condition: { IsOverdue: true } late } service => [Finding.Degraded(late.Description, service.Remedy)],
             _ => [],
         };
 

@@ -19,7 +19,7 @@ internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
             return Task.FromResult(
                 service is null ? new(failure, "This silo has neither Raft grain storage nor Raft reminders.")
                 : service.Silo.Ledger.Closure is var (reason, remedy) ? new(failure, $"{reason} {remedy}")
-                : service.Condition is { } condition ? ResultOf(condition, failure)
+                : service.Condition is { } condition ? ResultOf(condition, service.Remedy, failure)
                 : new(failure, "This silo has not joined its cluster yet.")
             );
         }
@@ -29,15 +29,13 @@ internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
         }
     }
 
-    private static HealthCheckResult ResultOf(BackupCondition condition, HealthStatus failure) =>
-        condition.Age is { } age
-            ? new(
-                condition.IsOverdue ? failure : HealthStatus.Healthy,
-                Describe(condition),
-                data: new Dictionary<string, object> { ["ageSeconds"] = age.TotalSeconds }
-            )
-            : new(failure, Describe(condition));
-
-    private static string Describe(BackupCondition condition) =>
-        condition.IsOverdue ? $"{condition.Description} {Remedies.BackupOverdue()}" : condition.Description;
+    private static HealthCheckResult ResultOf(BackupCondition condition, Remedy remedy, HealthStatus failure)
+    {
+        var data = condition.Age is { } age
+            ? new Dictionary<string, object> { ["ageSeconds"] = age.TotalSeconds }
+            : null;
+        return condition is { Age: not null, IsOverdue: false }
+            ? new(HealthStatus.Healthy, condition.Description, data: data)
+            : new(failure, $"{condition.Description} {remedy}", data: data);
+    }
 }
