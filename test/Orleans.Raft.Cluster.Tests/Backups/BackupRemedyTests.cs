@@ -4,6 +4,8 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Admin;
 using Orleans.Raft.Tool;
+using Orleans.Runtime;
+using Orleans.Storage;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Backups;
@@ -27,6 +29,9 @@ public sealed class BackupRemedyTests : IDisposable
         {
             await old.StartAsync(0);
             await old.Grains.GetGrain<IBasketGrain>("alice").AddAsync("tea");
+            await old.Silos[0]
+                .GetRequiredKeyedService<IGrainStorage>("extra")
+                .WriteStateAsync("count", GrainId.Create("visits", "all"), new GrainState<int>(1));
             await RecommendsAsync(old, Remedies.BackupWithoutPlace());
             await old.ExpectAsync("backup create", 1, "'orleans-raft backup create --to DIRECTORY'");
             await old.ExpectAsync($"backup create --to {_directory.Path}");

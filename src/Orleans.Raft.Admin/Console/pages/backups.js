@@ -104,7 +104,7 @@ export default {
       notices(data),
       recentJobs(view, { jobs: data.jobs.filter(job => /^(backup-|restore)/.test(job.kind)) }),
       card(null, summary(view, data)),
-      card(null, data.backups.length > 0 ? list(view, data) : empty('No running silo stores a backup.')),
+      card(null, data.backups.length > 0 ? list(view, data) : empty('No running silo has a backup.')),
       data.lastGood && !data.isLastGoodListed && h('p.soft', `The last good backup, ${data.lastGood.name}, is not listed here. It was brought to another machine with the tool, or its silo does not run, or its files were moved.`),
     ],
   ],
