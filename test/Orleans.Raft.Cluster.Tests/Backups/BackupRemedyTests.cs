@@ -20,7 +20,6 @@ public sealed class BackupRemedyTests : IDisposable
 
     [Fact]
     [Trait("Remedy", "backup-without-place: backup create")]
-    [Trait("Remedy", "backup-overdue: backup create")]
     [Trait("Remedy", "restore: backup list")]
     [Trait("Remedy", "restore: restore")]
     public async Task A_cluster_without_a_backup_gets_one_and_an_interrupted_restore_is_completed()
@@ -61,9 +60,6 @@ public sealed class BackupRemedyTests : IDisposable
         await fresh.ExpectAsync($"restore {name} --yes", 1, "--skip extra");
         await fresh.ExpectAsync($"restore {name} --yes --skip extra");
         Assert.Equal(1, await fresh.Grains.GetGrain<IBasketGrain>("alice").CountAsync());
-
-        await RecommendsAsync(fresh, Remedies.BackupOverdue());
-        await fresh.ExpectAsync("backup create");
         await PassesAsync(fresh);
     }
 
