@@ -39,10 +39,10 @@ groups:
         annotations:
           summary: The catalog has no majority, so the cluster can repair nothing. Most states are probably unavailable.
           remedy: >-
-            If the missing silos still have their data directories, start them with those, and nothing is lost. If not,
-            stop all silos and run 'orleans-raft recover --from-survivor DIRECTORY', with one --from-survivor for each
-            silo that still has its data. That can lose the latest writes. Then start all silos, the lost ones with
-            empty directories.
+            If the missing silos still have their data directories, restart them with those, and nothing is lost. If
+            not, stop all silos and run 'orleans-raft recover --from-survivor DIRECTORY', with one --from-survivor for
+            each silo that still has its data. That can lose the latest writes. Then empty the directories of all other
+            silos, and start all silos.
 
       - alert: RaftMembershipLost
         expr: max by (job) (orleans_raft_membership_lost) > 0 unless max by (job) (orleans_raft_catalog_lost) > 0
@@ -52,8 +52,8 @@ groups:
           summary: The membership table has no majority, so no silo can join, leave or be declared dead.
           remedy: >-
             Start the voters that are down. If a majority of the voters is gone for good or has lost the folder
-            clustering, stop all silos, empty that folder on each, take the silos that are gone out of Voters, and start
-            all silos together. The folder holds no states.
+            clustering, stop all silos, empty that folder on each, take the silos that are gone out of Voters, lower
+            VoterCount to match, and start all silos together. The folder holds no states.
 
       - alert: RaftMajorityLost
         expr: |
@@ -64,8 +64,8 @@ groups:
         annotations:
           summary: "{{ $value }} groups have no majority. Their states cannot be read or written."
           remedy: >-
-            If the missing silos still have their data directories, start them with those, and nothing is lost. If not,
-            run 'orleans-raft group recover --all'. That can lose the latest writes.
+            If the missing silos still have their data directories, restart them with those, and nothing is lost. If
+            not, run 'orleans-raft group recover --all'. That can lose the latest writes.
 
       - alert: RaftCopiesLacking
         expr: max by (job) (orleans_raft_under_replicated) > 0
@@ -75,7 +75,7 @@ groups:
         annotations:
           summary: "{{ $value }} groups lack a working copy. One more failure may make them unavailable."
           remedy: >-
-            Start the silos that are down, and do not stop another one. 'orleans-raft autopilot plan' shows what the
+            Start any silo that is down, and do not stop another one. 'orleans-raft autopilot plan' shows what the
             cluster repairs by itself, and what keeps it from doing so.
 
       - alert: RaftSiloDown
@@ -149,7 +149,7 @@ groups:
           summary: Only {{ $value | humanizePercentage }} of the volume of {{ $labels.silo }} is free.
           remedy: >-
             Enlarge the volume of {{ $labels.silo }}, or delete the files of other programs from it. The silo needs no
-            restart. Never delete files in the data directory.
+            restart. While writes still succeed, a further holder helps too. Never delete files in the data directory.
 
       - alert: RaftDiskAlmostFull
         # With the default ReserveBytes, a silo rejects writes below 128 MiB or a tenth of its volume, whichever is less.
@@ -162,7 +162,7 @@ groups:
           summary: Only {{ $value | humanizePercentage }} of the volume of {{ $labels.silo }} is free. It will soon reject writes.
           remedy: >-
             Enlarge the volume of {{ $labels.silo }}, or delete the files of other programs from it. The silo needs no
-            restart. Never delete files in the data directory.
+            restart. While writes still succeed, a further holder helps too. Never delete files in the data directory.
 
       - alert: RaftDiskHangs
         expr: orleans_raft_log_oldest_write_milliseconds > 500

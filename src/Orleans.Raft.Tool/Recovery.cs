@@ -34,8 +34,9 @@ internal static class Recovery
         """;
 
     private const string NextSteps =
-        "With UseRaftClustering, that start creates a new membership table and needs every silo in Voters, so take those "
-        + "out that you cannot start. Then 'orleans-raft status' says what is left to do.";
+        "That includes silos that have been started with empty directories since the loss: empty those again. "
+        + "With UseRaftClustering, that start creates a new membership table and needs every silo in Voters, so take those "
+        + "out that you cannot start, and lower VoterCount to match. Then 'orleans-raft status' says what is left to do.";
 
     private const string Directory = "--from-survivor";
     private const string Service = "--service";
@@ -143,7 +144,9 @@ internal static class Recovery
                 ? await RaftRecovery.FromSurvivorAsync(engine, engine, survivors[0], typed, none)
                 : await RaftRecovery.FromSurvivorsAsync(engine, engine, survivors, typed, none);
             Array.ForEach(survivors, static silo => ResetMembership(silo.Directory));
-            await output.WriteLineAsync(done);
+
+            // The second line asks for what has just been done.
+            await output.WriteLineAsync(done.Split(Environment.NewLine)[0]);
             await output.WriteLineAsync(NextSteps);
             return ExitCode.Done;
         }

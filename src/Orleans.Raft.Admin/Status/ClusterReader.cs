@@ -235,13 +235,15 @@ internal sealed class ClusterReader(AdminSilo silo)
             .. Diagnosis.OfMajorities(situation),
             .. Diagnosis.OfDamage(groups, copies),
             .. silos.SelectMany(one => Diagnosis.OfSilo(one, situation)),
-            .. Diagnosis.OfGroups(groups),
+            .. Diagnosis.OfGroups(groups, copies),
             .. Diagnosis.OfUnreported(silos.IntersectBy(silent, one => one.Name)),
             .. StreamFindings.Of(figures.Values.SelectMany(one => one.StuckDeliveries)),
             .. Diagnosis.OfFullQueues([.. figures.Values.SelectMany(one => one.FullQueues).Distinct()]),
             .. BackupRoutes.Diagnose(silo),
             .. figures.SelectMany(one => one.Value.Diagnose(one.Key)),
-            .. silos.IntersectBy(copies.NonHolders, one => one.Name).Select(Diagnosis.OfNonHolder),
+            .. silos
+                .IntersectBy(copies.NonHolders.Intersect(copies.Answering), one => one.Name)
+                .Select(Diagnosis.OfNonHolder),
             .. health.FewCopies is var (few, free) && situation.Precondition is null
                 ? free.Select(name => Finding.Degraded($"{few}.", Remedies.FewCopies(name)))
                 : [],

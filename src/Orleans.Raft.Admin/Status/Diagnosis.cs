@@ -81,7 +81,7 @@ internal static class Diagnosis
     }
 
     /// <summary>Reports groups that have a majority, and lack a leader or a copy.</summary>
-    public static IEnumerable<Finding> OfGroups(IReadOnlyList<GroupView> groups)
+    public static IEnumerable<Finding> OfGroups(IReadOnlyList<GroupView> groups, CopyFindings copies)
     {
         var leaderless = groups
             .Where(group => group is { Leader: null, Health: not GroupHealth.Unavailable })
@@ -96,8 +96,11 @@ internal static class Diagnosis
 
         if (groups.Where(group => group.Health is GroupHealth.UnderReplicated).ToArray() is [_, ..] lacking)
         {
+            // Silos that are down have findings of their own.
+            var causes = copies.Silos.IntersectBy(copies.Answering, one => one.Key).Take(1);
             yield return Finding.Degraded(
-                Describe("A working copy is missing in", lacking.Select(group => group.Id)),
+                Describe("A working copy is missing in", lacking.Select(group => group.Id))
+                    + string.Concat(causes.Select(cause => $" The silo {cause.Key} {cause.Value.TrimEnd('.')}.")),
                 Remedies.CopiesLacking()
             );
         }
@@ -118,7 +121,10 @@ internal static class Diagnosis
         var damaged = groups
             .SelectMany(group => (group.Audit?.Damaged ?? []).Select(silo => (group.Id, Silo: silo)))
             .ToArray();
-        var faulted = copies.Faulted.Select(one => (Id: one.Group.ToString(), one.Silo)).Except(damaged);
+        var faulted = copies
+            .Faulted.Where(one => !one.Hangs)
+            .Select(one => (Id: one.Group.ToString(), one.Silo))
+            .Except(damaged);
         foreach (var (kind, replicas) in new[] { ("damaged", damaged), ("faulted", faulted.ToArray()) })
         {
             foreach (var silo in replicas.GroupBy(one => one.Silo, one => one.Id))
@@ -128,6 +134,14 @@ internal static class Diagnosis
                     Remedies.ReplicaDamaged(silo.First(), silo.Key)
                 );
             }
+        }
+
+        foreach (var silo in copies.Faulted.Where(one => one.Hangs).GroupBy(one => one.Silo, one => $"{one.Group}"))
+        {
+            yield return Finding.Degraded(
+                $"The silo {silo.Key} has a replica of {Words.List(silo)} that hangs.",
+                Remedies.Faulted(silo.Key)
+            );
         }
 
         foreach (var (silo, damage) in copies.Directories)
@@ -217,10 +231,7 @@ internal static class Diagnosis
             or SiloState.Joining when isEmpty && isIrreplaceable && situation.Voters is not { IsFirstStart: true } =>
                 Finding.Degraded($"The silo {name} runs with an empty data directory.", Remedies.DirectoryLost(name)),
             SiloState.Live when silo.Waits.Length == 0 => null,
-            SiloState.Live => Finding.Degraded(
-                $"The silo {name} is not ready: {silo.Waits}",
-                Remedies.SiloStarting(name)
-            ),
+            SiloState.Live => Finding.Degraded($"The silo {name} is not ready: {silo.Waits}", Remedies.NotReady(name)),
             SiloState.Joining => Finding.Degraded($"The silo {name} is starting.", Remedies.SiloStarting(name)),
             SiloState.Stopping => Finding.Degraded($"The silo {name} is stopping.", Remedies.StartAgain(name)),
             _ => Finding.Degraded(

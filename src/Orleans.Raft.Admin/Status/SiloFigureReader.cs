@@ -51,7 +51,6 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
     {
         var health = host.GetHealth() with { FewCopies = null, Closure = null };
 
-        // Faults that have no remedy here survive a restart. The survey of the cluster reports those.
         Finding?[] troubles =
         [
             (health.IsBroken || health.Rejection is not null) && health.OwnRemedy is { } remedy

@@ -154,8 +154,8 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
         Level = LogLevel.Critical,
         Message = "Replica {Group} {Replica} on {Silo}: has faulted, and an entry that it has yet to apply can't be "
             + "read. The log that all groups of this silo share can no longer be compacted, and will fill the "
-            + "disk. Check the disk, and re-create the replica with 'orleans-raft group remove-replica' and "
-            + "'orleans-raft group add-replica', or with RemoveReplicaAsync and AddReplicaAsync."
+            + "disk. Check the disk, and re-create the replica with 'orleans-raft group rebuild GROUP SILO', "
+            + "or with RemoveReplicaAsync and AddReplicaAsync."
     )]
     private static partial void LogKeepsLog(ILogger logger, RaftGroupId group, long replica, string silo);
 }

@@ -31,7 +31,10 @@ public sealed class JudgementTests
         Assert.Equal(health, $"{group.Health}");
         Assert.Equal(
             health is "Healthy" or "Moving",
-            !Diagnosis.OfGroups([group]).Concat(Diagnosis.OfMajorities(new([group], [], CopyFindings.None))).Any()
+            !Diagnosis
+                .OfGroups([group], CopyFindings.None)
+                .Concat(Diagnosis.OfMajorities(new([group], [], CopyFindings.None)))
+                .Any()
         );
     }
 

@@ -53,6 +53,8 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
 
         await silos.KillAsync("123");
         await silos['1'].RecoverAsync(lost);
+
+        // The other two are not emptied again, although they have heard of the former membership table.
         silos.Start("123", "123");
         await silos['1'].BecomeHealthyAsync();
         Assert.Equal(count, await silos.ExpectAsync('2', Counter, HttpStatusCode.OK));

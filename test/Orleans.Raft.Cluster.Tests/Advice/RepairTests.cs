@@ -21,6 +21,8 @@ public sealed class RepairTests
     [Trait("Remedy", "not-holder: silo drain")]
     [Trait("Remedy", "draining: silo drain")]
     [Trait("Remedy", "draining: autopilot plan")]
+    [Trait("Remedy", "still-holder: silo drain")]
+    [Trait("Remedy", "pinned: group unpin")]
     [Trait("Remedy", "majority-lost: group recover")]
     public async Task Replicas_get_to_the_right_silos_and_groups_without_a_majority_are_recovered()
     {
@@ -62,8 +64,20 @@ public sealed class RepairTests
         await person.FollowAsync(draining, "silo drain");
         await person.BecomeHealthyAsync();
 
+        await person.ExpectAsync("silo add s4", 0, "s4 is a holder");
+        await person.ExpectAsync("silo can-remove s4", 1, Remedies.StillHolder("s4").Clause);
+        await person.ExpectAsync(Operator.CommandIn(Remedies.StillHolder("s4").FindCommands(), "silo drain"), 0, "");
+        await Until.AsyncTrue(() => person.RunAsync("silo can-remove s4"), run => run.Code == 0);
+
         // Both groups are left on s1 and s2, and the catalog on s5 as well.
         await person.ExpectAsync("group remove-replica pairs s5", 0, "");
+        await AwaitPlanAsync(person, isPinned: true);
+        await person.ExpectAsync(
+            Operator.CommandIn(Remedies.Pinned().FindCommands(), "group unpin", ("GROUP", "pairs")),
+            0,
+            ""
+        );
+        await AwaitPlanAsync(person, isPinned: false);
         await silos.StopAsync(1);
         var lost = await FindAsync(silos, person, "majority-lost", "2 groups");
         await person.ExpectAsync("silo remove s2", 1, lost.Text("remedy"));
@@ -141,6 +155,12 @@ public sealed class RepairTests
         await person.BecomeHealthyAsync();
         await scene.AssertAllOnAsync(2);
     }
+
+    private static Task<ToolRun> AwaitPlanAsync(Operator person, bool isPinned) =>
+        Until.AsyncTrue(
+            () => person.RunAsync("autopilot plan"),
+            run => run.Code == 0 && run.Output.Contains(Remedies.Pinned().Clause, StringComparison.Ordinal) == isPinned
+        );
 
     private static async Task<bool> PlaceOnAsync(SiloSet silos, string silo)
     {

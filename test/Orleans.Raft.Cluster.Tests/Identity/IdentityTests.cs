@@ -129,7 +129,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
         );
         await silos.SaysAsync(
             "s2",
-            "only if they are gone for good, recover from the surviving silos with orleans-raft recover --from-survivor"
+            "only if they are gone for good, stop all silos and run 'orleans-raft recover --from-survivor"
         );
         Assert.Equal("failed", (await silos["s3"].DoAsync("write", "born0", null, "overruled")).Outcome);
         await silos.KillAsync("s1", "s2", "s3");

@@ -140,7 +140,9 @@ internal sealed partial class VoterPilot(
 
     private async Task<VoterSurvey> SurveyAsync()
     {
-        var (catalog, list) = (silo.Catalog.Current, settings.ReadList());
+        var list = settings.ReadList();
+        var catalog = silo.Catalog.Current
+            ?? (silo.Record.Genesis is { } genesis ? CatalogGroups.Begin(genesis) : null);
         var names = list.Keys.Union(catalog?.Silos.Select(static one => one.Silo) ?? []).ToArray();
         var found = await AskAsync(names).ConfigureAwait(false);
         var candidates =

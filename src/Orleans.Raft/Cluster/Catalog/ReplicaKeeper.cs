@@ -484,8 +484,8 @@ internal sealed partial class ReplicaKeeper(
         EventId = (int)RaftEvent.ReplicaLost,
         Level = LogLevel.Critical,
         Message = "Replica {Group} on {Silo}: this silo had the replica, but its log is gone. It stays off, "
-            + "because it would have forgotten its votes. Re-create it with 'orleans-raft group remove-replica' and "
-            + "'orleans-raft group add-replica', or with RemoveReplicaAsync and AddReplicaAsync."
+            + "because it would have forgotten its votes. Re-create it with 'orleans-raft group rebuild GROUP SILO', "
+            + "or with RemoveReplicaAsync and AddReplicaAsync."
     )]
     private partial void LogReplicaLost(RaftGroupId group, string silo);
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
@@ -45,7 +46,7 @@ internal sealed record CopyFindings(
     public ImmutableArray<SkippedCommand> Thrown { get; init; } = [];
 
     /// <summary>Replicas that have stopped or are damaged, on silos that are otherwise well and in groups that have a majority.</summary>
-    public ImmutableArray<(RaftGroupId Group, string Silo)> Faulted { get; init; } = [];
+    public ImmutableArray<(RaftGroupId Group, string Silo, bool Hangs)> Faulted { get; init; } = [];
 
     /// <summary>The silos that are to give all their replicas away.</summary>
     public ImmutableArray<string> Draining { get; init; } = [];
@@ -216,7 +217,7 @@ internal sealed record CopyFindings(
             .Take(1)
             .Select(report => new SkippedCommand(group.Id, report.StoppedEntry, report.StoppedOffset));
 
-    private static ImmutableArray<(RaftGroupId, string)> FindFaulted(
+    private static ImmutableArray<(RaftGroupId, string, bool)> FindFaulted(
         IEnumerable<ReportedGroup> groups,
         Dictionary<string, PeerAnswer> answers
     ) =>
@@ -225,7 +226,7 @@ internal sealed record CopyFindings(
             from copy in reported.Copies
             where copy.Report is { Fault.Length: > 0 } or { Damage.Length: > 0 }
             where answers[copy.Silo].Report is { Waits.Length: 0, Facts: null or { Failure.Length: 0 } }
-            select (reported.Id, copy.Silo),
+            select (reported.Id, copy.Silo, copy.Report.Fault == Replica.Hangs),
         ];
 
     private static ImmutableArray<RaftGroupId> FindDisputed(Catalog catalog) =>

@@ -65,8 +65,7 @@ internal static class Departures
 
         if (isHolder && !(binding!.IsDead && isDown))
         {
-            yield return "it is a holder, which may be given replicas at any time. Set RaftOptions.HoldsReplicas to "
-                + $"false on it, or run 'orleans-raft silo drain {silo}', or call RemoveSiloAsync";
+            yield return $"it is a holder, which may be given replicas at any time. {Remedies.StillHolder(silo).Clause}";
         }
 
         var (known, own) = FindVoters(seen, silo);

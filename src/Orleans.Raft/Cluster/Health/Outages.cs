@@ -82,14 +82,18 @@ internal static class Outages
             .. isLost ? [Remedies.MajorityLost()] : Array.Empty<Remedy>(),
             .. findings.Thrown.Select(OfThrown),
             .. findings.Disputed.Take(1).Select(static group => Remedies.Disputed(group.ToString())),
-            .. findings.Faulted.Take(1).Select(static one => Remedies.ReplicaDamaged(one.Group.ToString(), one.Silo)),
+            .. findings
+                .Faulted.Take(1)
+                .Select(static one =>
+                    one.Hangs ? Remedies.Faulted(one.Silo) : Remedies.ReplicaDamaged(one.Group.ToString(), one.Silo)
+                ),
             .. findings.Directories.Select(static one => Remedies.DirectoryDamaged(one.Silo)),
             .. findings
                 .Silos.Keys.Where(silo => !isLost && !findings.Answering.Contains(silo))
                 .Select(Remedies.SiloDown),
-            .. findings.NonHolders.Select(silo =>
-                findings.Draining.Contains(silo) ? Remedies.Draining(silo) : Remedies.NotHolder(silo)
-            ),
+            .. findings
+                .NonHolders.Intersect(findings.Answering)
+                .Select(silo => findings.Draining.Contains(silo) ? Remedies.Draining(silo) : Remedies.NotHolder(silo)),
         ];
     }
 

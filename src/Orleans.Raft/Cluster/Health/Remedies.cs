@@ -22,10 +22,10 @@ internal static class Remedies
     public static Remedy CatalogLost(string directory) =>
         new(
             "catalog-lost",
-            "If the missing silos still have their data directories, start them with those, and nothing is lost. If "
+            "If the missing silos still have their data directories, restart them with those, and nothing is lost. If "
                 + $"not, stop all silos and run 'orleans-raft recover --from-survivor {directory}', with one "
-                + "--from-survivor for each silo that still has its data. That can lose the latest writes. Then start "
-                + "all silos, the lost ones with empty directories."
+                + "--from-survivor for each silo that still has its data. That can lose the latest writes. Then empty "
+                + "the directories of all other silos, and start all silos."
         );
 
     /// <summary>No silo that runs has a replica of the catalog, without which there is no recovery.</summary>
@@ -40,7 +40,7 @@ internal static class Remedies
     public static Remedy MajorityLost() =>
         new(
             "majority-lost",
-            "If the missing silos still have their data directories, start them with those, and nothing is lost. If "
+            "If the missing silos still have their data directories, restart them with those, and nothing is lost. If "
                 + "not, run 'orleans-raft group recover --all'. That can lose the latest writes."
         );
 
@@ -50,7 +50,7 @@ internal static class Remedies
             "membership-lost",
             "Start the voters that are down. If a majority of the voters is gone for good or has lost the folder "
                 + "clustering, stop all silos, empty that folder on each, take the silos that are gone out of Voters, "
-                + "and start all silos together. The folder holds no states."
+                + "lower VoterCount to match, and start all silos together. The folder holds no states."
         );
 
     /// <summary>A group's state machine throws on a committed command.</summary>
@@ -73,12 +73,24 @@ internal static class Remedies
         new(
             "start-silos",
             $"Start {silos}. If they run, check their names and addresses, and read their logs. This start needs every "
-                + "silo in Voters and InitialSilos, so take those out that are gone for good."
+                + "silo in Voters and InitialSilos, so take those out that are gone for good, and lower VoterCount to match."
         );
 
     /// <summary>A silo is on its way into the cluster.</summary>
     public static Remedy SiloStarting(string silo) =>
         new("silo-starting", "Wait for it, and do not stop another silo. If this persists, read its log.", silo);
+
+    /// <summary>A silo runs, and lacks its replicas for a reason that it names itself.</summary>
+    public static Remedy NotReady(string silo) =>
+        new("not-ready", "Do what that message says, or wait if it asks for nothing. Do not stop another silo.", silo);
+
+    /// <summary>A silo is to be removed for good, and is a holder.</summary>
+    public static Remedy StillHolder(string silo) =>
+        new(
+            "still-holder",
+            $"Set RaftOptions.HoldsReplicas to false on it, or run 'orleans-raft silo drain {silo}', or call RemoveSiloAsync.",
+            silo
+        );
 
     /// <summary>A silo stops, or is down while no command can replace it.</summary>
     public static Remedy StartAgain(string silo) => new("start-again", "Start it again with its data directory.", silo);
@@ -145,11 +157,15 @@ internal static class Remedies
 
     // Copies.
 
+    /// <summary>The autopilot leaves a group alone, because its replicas were placed by hand.</summary>
+    public static Remedy Pinned() =>
+        new("pinned", "Place the replicas by hand, or hand the group back with 'orleans-raft group unpin GROUP'.");
+
     /// <summary>Groups lack a working copy, and have a majority.</summary>
     public static Remedy CopiesLacking() =>
         new(
             "copies-lacking",
-            "Start the silos that are down, and do not stop another one. 'orleans-raft autopilot plan' shows what the "
+            "Start any silo that is down, and do not stop another one. 'orleans-raft autopilot plan' shows what the "
                 + "cluster repairs by itself, and what keeps it from doing so."
         );
 
@@ -201,6 +217,10 @@ internal static class Remedies
             silo
         );
 
+    /// <summary>Replicas have stopped, and would stop again after a restart.</summary>
+    public static Remedy FaultedForGood(string silo) =>
+        new("faulted-for-good", $"The log of {silo} has the cause. A restart helps only once that is fixed.", silo);
+
     /// <summary>A grain call filter rejects the calls between silos.</summary>
     public static Remedy CallsRejected(string silo) =>
         new("calls-rejected", "Change the grain call filter so that it lets the calls of Raft pass.", silo);
@@ -212,7 +232,7 @@ internal static class Remedies
         new(
             "disk-full",
             $"Enlarge the volume of {silo}, or delete the files of other programs from it. The silo needs no restart. "
-                + "Never delete files in the data directory.",
+                + "While writes still succeed, a further holder helps too. Never delete files in the data directory.",
             silo
         );
 

@@ -9,6 +9,9 @@ namespace Orleans.Raft.Cluster;
 /// <param name="Group">The group that it concerns, if that is one.</param>
 internal sealed partial record Remedy(string Kind, string Text, string? Silo = null, string? Group = null)
 {
+    /// <summary>The text without its last period, for a message that is continued.</summary>
+    public string Clause => Text.TrimEnd('.');
+
     /// <summary>The commands in the text, in order.</summary>
     public string[] FindCommands() => [.. Command().Matches(Text).Select(static match => match.Groups[1].Value)];
 

@@ -37,6 +37,12 @@ internal sealed partial class ClusterJoin(
     {
         _bootstrapper.IsRenewing |= settings.Files?.IsRenewing() is true;
         await record.OpenAsync(cancellationToken);
+        if (settings.HasFixedSilos)
+        {
+            // Only in the voters' group, which holds no states and is created anew after every recovery.
+            record.SetAsideIfUnused();
+        }
+
         if (record.Genesis is not null)
         {
             settings.Files?.EndRenewal();

@@ -15,6 +15,7 @@ internal sealed class SiloRecord(string silo, ILogStore store)
 {
     private MetaRecord? _value;
     private GroupLog? _log;
+    private MetaRecord? _setAside;
 
     /// <summary>The cluster to which the silo belongs; null before it belongs to one.</summary>
     public Genesis? Genesis => _value?.Genesis;
@@ -42,11 +43,33 @@ internal sealed class SiloRecord(string silo, ILogStore store)
     }
 
     /// <summary>
+    /// Lets a founder that has lost its directory, and has had no replica since, look for its cluster again. It has
+    /// promised nothing, and the cluster that it heard of may have been given up by now (docs/safety.md#bootstrap).
+    /// </summary>
+    public void SetAsideIfUnused()
+    {
+        if (
+            _value is { Replica.IsNone: true } record
+            && record.Genesis.Silos.Any(founder => founder.Silo == silo && founder.Store != store.Identity.StoreId)
+            && store.GetRemovedReplicas(CatalogGroups.MetaId).Count == 0
+        )
+        {
+            (_setAside, _value) = (record, null);
+        }
+    }
+
+    /// <summary>
     /// Records that the silo belongs to a cluster. The silo holds a first replica of the control group if the genesis
     /// names its store, and that replica was never removed.
     /// </summary>
     public async Task CreateAsync(Genesis genesis, CancellationToken cancellationToken)
     {
+        if (_setAside?.Genesis.Incarnation == genesis.Incarnation)
+        {
+            _value = _setAside;
+            return;
+        }
+
         var binding = genesis.Silos.FirstOrDefault(binding =>
             binding.Silo == silo && binding.Store == store.Identity.StoreId
         );

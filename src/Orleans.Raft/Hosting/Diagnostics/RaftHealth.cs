@@ -72,13 +72,14 @@ internal sealed record RaftHealth
     /// <summary>True when the silo can be counted on for every group it has a part in.</summary>
     public bool IsReady => !IsBroken && Waits is null && Closure is null && NotReady.Count == 0;
 
-    /// <summary>The remedy for the worst of this silo's own faults; null if the fault's text has it, or there is none.</summary>
+    /// <summary>The remedy for the worst of this silo's own faults; null if it has none.</summary>
     public Remedy? OwnRemedy =>
         Rejection is not null ? Remedies.CallsRejected(Silo)
         : Shortage is not null ? Remedies.DiskFull(Silo)
         : IsDamaged ? Remedies.DirectoryDamaged(Silo)
         : IsStalled && StoreFailure is null ? Remedies.DiskHangs(Silo)
         : MayRestartHelp ? Remedies.Faulted(Silo)
+        : Faulted.Count > 0 ? (Waits is null ? Remedies.FaultedForGood(Silo) : Remedies.NotReady(Silo))
         : null;
 
     /// <summary>One line with what is wrong and what to do.</summary>

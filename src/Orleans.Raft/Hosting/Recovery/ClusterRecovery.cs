@@ -114,7 +114,8 @@ internal sealed class ClusterRecovery
         }
 
         return $"The directories form the new cluster {cluster:N}. Start these silos with this release, and all others "
-            + "with empty directories.";
+            + "with empty directories."
+            + $"{Environment.NewLine}With UseRaftClustering, first empty the folder 'clustering' in each of them.";
     }
 
     private static RaftException Refused(string reason) => new($"{reason}. Nothing was changed.");

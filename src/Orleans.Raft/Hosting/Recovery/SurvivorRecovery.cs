@@ -121,7 +121,8 @@ internal sealed class SurvivorRecovery(string silo, ILogStore store, IStateStore
         await states.FlushAsync(cancellationToken);
         await store.WriteAsync(all);
         return $"The silo {silo} is the only voter of {_groups.Count} groups of the new cluster {incarnation:N}. "
-            + "Start it with this release, and all others with empty directories.";
+            + "Start it with this release, and all others with empty directories."
+            + $"{Environment.NewLine}With UseRaftClustering, first empty its folder 'clustering'.";
     }
 
     private void Isolate(WriteBatch batch, SurvivingGroup group)

@@ -7,6 +7,9 @@ namespace Orleans.Raft.Replication;
 /// <content>A replica's status.</content>
 internal sealed partial class Replica
 {
+    /// <summary>The fault in a brief report of a replica that has not stopped, and does not respond.</summary>
+    public const string Hangs = "hangs";
+
     /// <summary>Entries known to be committed and not applied here, roughly; read from any thread.</summary>
     public long Lag =>
         Math.Max(0, Math.Max(Volatile.Read(ref _leaderCommit), Node.Committed) - Volatile.Read(ref _applied));
@@ -146,7 +149,7 @@ internal sealed partial class Replica
             Applied = Volatile.Read(ref _applied),
             Fault =
                 _fault is null && !IsHanging ? ""
-                : _fault is null ? "hangs"
+                : _fault is null ? Hangs
                 : "has faulted",
             HeldUp = _fault is null ? WhyNotReady(GroupRuntime.ReadyLag) ?? "" : "",
             StoppedEntry = StoppedAt?.Entry ?? 0,

@@ -48,9 +48,7 @@ internal static class FactorRules
         )
         {
             var obstacle =
-                group.Placement.IsPinned
-                    ? "they were placed by hand. Run 'orleans-raft group add-replica GROUP SILO', or hand the group back "
-                        + "with 'orleans-raft group unpin GROUP'"
+                group.Placement.IsPinned ? $"they were placed by hand. {Remedies.Pinned().Clause}"
                 : restoring is not null ? $"{restoring.Name} is replacing the replicas of its restored directory"
                 : Grow(draft, group);
             if (obstacle is not null && group.Staying.Length < draft.FactorOf(group))

@@ -58,10 +58,7 @@ internal static class ZoneRule
         }
         else if (group.Placement.IsPinned)
         {
-            draft.Hinder(
-                $"{risk}: they were placed by hand. Move one, or run 'orleans-raft group unpin GROUP'",
-                group.Id
-            );
+            draft.Hinder($"{risk}: they were placed by hand. {Remedies.Pinned().Clause}", group.Id);
         }
         else
         {
