@@ -1,5 +1,4 @@
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
 
@@ -81,7 +80,7 @@ internal sealed class SiloRoutes : IAdminRoutes
             .Where(group => group.Health is GroupHealth.Unavailable && group.On(silo.Name) is not null)
             .Select(group => group.Id)
             .ToArray();
-        if (lost.Length > 0 && raft.Catalog.Current?.FeatureLevel >= FeatureLevels.Holders)
+        if (lost.Length > 0 && call.Silo.Host.Management.CanRecoverGroups)
         {
             throw new AdminException(
                 409,

@@ -14,7 +14,7 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
     [Fact]
     [Trait("Remedy", "catalog-lost: recover")]
     [Trait("Remedy", "requests-fail: status")]
-    public async Task Two_of_three_silos_are_lost_and_return_empty_and_are_then_lost_for_good()
+    public async Task Two_of_three_silos_are_lost_and_return_empty()
     {
         await using var silos = new WebSilos(output);
         silos.Start("1", "123");
@@ -58,9 +58,19 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
         silos.Start("123", "123");
         await silos['1'].BecomeHealthyAsync();
         Assert.Equal(count, await silos.ExpectAsync('2', Counter, HttpStatusCode.OK));
+    }
 
+    [Fact]
+    [Trait("Remedy", "catalog-lost: recover")]
+    public async Task Two_of_three_silos_are_lost_for_good()
+    {
+        await using var silos = new WebSilos(output);
+        silos.Start("123", "123");
+        await silos['2'].BecomeHealthyAsync();
+        var count = await silos.ExpectAsync('2', Counter, HttpStatusCode.OK, HttpMethod.Post);
+        await silos['2'].ExpectAsync("group verify", 0, "identical");
         await silos.KillAsync("13");
-        lost = await silos['2'].FindAsync("catalog-lost");
+        var lost = await silos['2'].FindAsync("catalog-lost");
         await silos.KillAsync("2");
         await silos['2'].RecoverAsync(lost);
         silos.Start("2", "123");

@@ -44,15 +44,24 @@ internal static class MembershipPlanner
         var step = GrowFromOne(status, stay, partial)
             ?? Grow(status, stay, over, partial)
             ?? Shrink(status, stay, over, partial);
-        if (step is not null)
-        {
-            return step;
-        }
-
         var left = placement
             .Replicas.Where(replica => replica.IsLeaving && !IsIn(conf, replica.Replica))
             .Select(replica => replica.Replica)
             .ToImmutableArray();
+        if (step is not null)
+        {
+            // A silent learner may never answer. After a recovery, the removal of one lost silo would wait for the others.
+            return
+                step is { Change: null, TransferTo.IsNone: true }
+                && partial.All(one => !conf.Voters.Contains(one))
+                && conf.Learners.Any(learner => IsSilent(status, learner))
+                ? step with
+                {
+                    Left = left,
+                }
+                : step;
+        }
+
         return new MembershipStep(null, default, left, left.IsEmpty ? "is as desired" : "has let them go")
         {
             IsDone = left.IsEmpty,

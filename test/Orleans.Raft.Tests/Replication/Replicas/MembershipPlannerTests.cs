@@ -90,7 +90,9 @@ public sealed class MembershipPlannerTests
         Assert.Equal("~2", Step("1*", placement));
         Assert.Equal("~4", Step("1* ~2!", placement));
         Assert.Equal("+4", Step("1* ~2! ~4", placement));
-        Assert.Equal("waits for the learner 2 to catch up", Step("1* 4 ~2!", placement));
+        Assert.Equal("left 3", Step("1* 4 ~2!", placement));
+        Assert.Equal("waits for the learner 2 to catch up", Step("1* 4 ~2!", Placement("1 2 4")));
+        Assert.Equal("waits for the learner 2 to catch up", Step("1* 4 ~2!", placement, 4));
 
         // Nor does it cost a replica that is well: the one that is lost goes first.
         Assert.Equal("+5 -3", Step("2* 1 3! ~4! ~5", Placement("1- 2 3- 4 5")));
