@@ -14,6 +14,11 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together, all parts that test/run has.
+        parts: [quick storage, waiting other, alone, light, heavy]
     runs-on: ubuntu-latest
     # .ci/run installs Debian packages, and some tests need root to mount small file systems.
     container:
@@ -38,13 +43,13 @@ jobs:
         with:
           global-json-file: global.json
 
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.parts }}
 
       - name: Keep the logs and test results
         if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: test-results
+          name: test-results ${{ matrix.parts }}
           path: |
             artifacts/*.log
             artifacts/tests

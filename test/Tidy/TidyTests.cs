@@ -1,3 +1,4 @@
+using Microsoft.CodeAnalysis.CSharp.Syntax;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -21,6 +22,22 @@ public sealed class TidyTests(ITestOutputHelper output)
         var lengths = Scoreboard.MethodsOf(Repository.Source).Select(method => method.Lines).Order().ToList();
         Assert.InRange(Scoreboard.At(lengths, 0.9), 0, 30);
     }
+
+    [Fact]
+    public void A_test_that_may_be_skipped_is_slow_so_that_the_quick_run_skips_nothing() =>
+        Assert.Empty(
+            from file in Repository.Tests
+            let isSlowByDefault = file.Path.Contains(".Cluster.Tests/", StringComparison.Ordinal)
+                || file.Path.Contains(".Package.Tests/", StringComparison.Ordinal)
+            from method in file.All<MethodDeclarationSyntax>()
+            let attributes = $"{method.AttributeLists}{(method.Parent as ClassDeclarationSyntax)?.AttributeLists}"
+            where attributes.Contains("[Skippable", StringComparison.Ordinal)
+            where
+                isSlowByDefault
+                    ? attributes.Contains("\"Quick\"", StringComparison.Ordinal)
+                    : !attributes.Contains("\"Slow\"", StringComparison.Ordinal)
+            select $"{file.Path}: {method.Identifier}"
+        );
 
     [Fact]
     public void A_source_file_has_at_most_800_lines() =>

@@ -7,6 +7,7 @@ using Xunit;
 namespace Orleans.Raft.Storage.Tests.Faults;
 
 /// <summary>A data directory has one process at a time, and who can't have it is told why.</summary>
+[Trait("Suite", "Slow")]
 public sealed class DirectoryLockTests : IDisposable
 {
     private const int NotSupported = 95;

@@ -12,6 +12,7 @@ namespace Orleans.Raft.Storage.Tests.Faults;
 /// A real disk that fills up: more is refused while a reserve is left, what was taken waits, and all goes on by itself
 /// when there is room. Nothing that was there is hurt, and a restart works, too.
 /// </summary>
+[Trait("Suite", "Slow")]
 public sealed class FullDiskTests(ITestOutputHelper output)
 {
     private static readonly RaftEngineOptions Options = new()

@@ -10,6 +10,7 @@ namespace Orleans.Raft.Storage.Tests.Faults;
 /// <summary>
 /// How a new segment gets its zeros: written ahead, or promised by the file system when the writer can't wait.
 /// </summary>
+[Trait("Suite", "Slow")]
 public sealed class SegmentFileTests
 {
     private const int Size = 4 << 20;

@@ -9,6 +9,7 @@ namespace Orleans.Raft.Storage.Tests.Resources;
 
 /// <summary>A silo in a process that is told that it has the memory of the smallest documented container.</summary>
 [Collection(nameof(AloneCollection))]
+[Trait("Suite", "Slow")]
 public sealed class SmallMemoryTests(ITestOutputHelper output)
 {
     private const long ContainerBytes = 512 << 20;

@@ -8,6 +8,7 @@ namespace Orleans.Raft.Storage.Tests.Resources;
 
 /// <summary>A silo with 10 MB of states on a real volume of the smallest documented size.</summary>
 [Collection(nameof(AloneCollection))]
+[Trait("Suite", "Slow")]
 public sealed class SmallVolumeTests
 {
     private const int SmallestKilobytes = 256 << 10;

@@ -8,6 +8,7 @@ using Xunit;
 namespace Orleans.Raft.Storage.Tests.Resources;
 
 /// <summary>Disk space comes back by itself after data is deleted.</summary>
+[Trait("Suite", "Slow")]
 public sealed class SpaceComesBackTests : IDisposable
 {
     private const long MiB = 1 << 20;
