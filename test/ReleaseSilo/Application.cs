@@ -54,8 +54,9 @@ internal static class Application
     }
 
     /// <summary>
-    /// Answers a verb. Those of states and reminders are as in <c>ClusteringSilo</c>, and so are <c>whole</c>, <c>votes</c> and
-    /// <c>level</c>. <c>send</c> and <c>chain</c> use a <see cref="Chain"/>, and <c>restore</c> the backup in a directory.
+    /// Answers a verb. Those of states and reminders are as in <c>ClusteringSilo</c>, and so are <c>whole</c>,
+    /// <c>votes</c> and <c>level</c>. <c>send</c> and <c>chain</c> use a <see cref="Chain"/>, and <c>restore</c> the
+    /// backup in a directory.
     /// </summary>
     public static async Task<ProviderAnswer> DoAsync(
         IServiceProvider services,

@@ -7,8 +7,8 @@ using Orleans.Streams.Core;
 namespace ReleaseSilo;
 
 /// <summary>
-/// A chain counts from 1 upwards. Each number is stored by a sender, published through the outbox, counted by a receiver
-/// that stores its token, and appended to a journal.
+/// A chain counts from 1 upwards. Each number is stored by a sender, published through the outbox, counted by a
+/// receiver that stores its token, and appended to a journal.
 /// </summary>
 internal static class Chain
 {

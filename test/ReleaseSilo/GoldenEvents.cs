@@ -7,9 +7,10 @@ using Orleans.Raft;
 namespace ReleaseSilo;
 
 /// <summary>
-/// Writes golden data with three silos: chains, states and reminders in groups that are split midway. The chain <c>held</c>
-/// has twice as many undelivered events as its queue takes, so the rest is pending in the outbox. A backup of the cluster
-/// follows, and then the process kills itself. <c>expected.tsv</c> lists a verb, a key and the answer for all that is stored.
+/// Writes golden data with three silos: chains, states and reminders in groups that are split midway. The chain
+/// <c>held</c> has twice as many undelivered events as its queue takes, so the rest is pending in the outbox. A backup
+/// of the cluster follows, and then the process kills itself. <c>expected.tsv</c> lists a verb, a key and the answer
+/// for all that is stored.
 /// </summary>
 internal static class GoldenEvents
 {

@@ -2,8 +2,8 @@ using ClusteringSilo;
 using Microsoft.Extensions.Hosting;
 using ReleaseSilo;
 
-// "golden DIRECTORY" writes golden data. "provider ..." runs one silo until its input ends, and answers each line of the input
-// as the program ClusteringSilo does.
+// "golden DIRECTORY" writes golden data. "provider ..." runs one silo until its input ends, and answers each line of
+// the input as the program ClusteringSilo does.
 if (args[0] == "golden")
 {
     await GoldenEvents.WriteAsync(args[1]);

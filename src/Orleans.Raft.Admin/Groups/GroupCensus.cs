@@ -14,10 +14,11 @@ namespace Orleans.Raft.Admin;
 internal sealed record GroupContent(long Bytes, long? States, DateTimeOffset Time);
 
 /// <summary>
-/// Counts the states and bytes of the groups that this silo leads. The state store can only estimate a size, and that estimate
-/// includes overwritten rows and those that a split has moved away. An exact figure takes reading the group. So that is done
-/// only while the figures are asked for, on a thread of its own that rests nine tenths of the time once it has worked for a
-/// second. A large group is counted again only rarely, unless it has split or its estimated size has changed.
+/// Counts the states and bytes of the groups that this silo leads. The state store can only estimate a size, and that
+/// estimate includes overwritten rows and those that a split has moved away. An exact figure takes reading the group.
+/// So that is done only while the figures are asked for, on a thread of its own that rests nine tenths of the time once
+/// it has worked for a second. A large group is counted again only rarely, unless it has split or its estimated size
+/// has changed.
 /// </summary>
 internal sealed partial class GroupCensus(
     IServiceProvider services,

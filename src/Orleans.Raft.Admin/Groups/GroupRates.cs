@@ -5,7 +5,9 @@ namespace Orleans.Raft.Admin;
 /// <summary>Successful requests per second.</summary>
 internal sealed record GroupRate(double Writes, double Reads);
 
-/// <summary>The rates at which this silo's callers have used each group during the last interval of the charts.</summary>
+/// <summary>
+/// The rates at which this silo's callers have used each group during the last interval of the charts.
+/// </summary>
 internal sealed class GroupRates(TimeProvider time)
 {
     private readonly Lock _gate = new();

@@ -1,5 +1,4 @@
 using Orleans.Raft.Cluster;
-using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
 
@@ -38,10 +37,7 @@ internal static class ReplacementForecast
                 "Its replicas cannot be replaced while a majority is missing.",
                 null
             ),
-            _ when settings.Mode is not AutopilotMode.On => (
-                "Its replicas are not replaced, because the autopilot is not on.",
-                null
-            ),
+            _ when !settings.IsOn => ("Its replicas are not replaced, because the autopilot is not on.", null),
             _ when !held.Any(group =>
                     holders.Any(holder =>
                         group.On(holder.Name) is not { IsLeaving: false } || group.On(silo.Name)!.IsLeaving

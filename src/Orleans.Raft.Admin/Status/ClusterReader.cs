@@ -3,7 +3,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
-using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
 
@@ -261,8 +260,7 @@ internal sealed class ClusterReader(AdminSilo silo)
 
     private SiloView[] Forecast(SiloView[] silos, GroupView[] groups, SiloComings comings)
     {
-        var (now, seen) = (silo.Time.GetUtcNow(), silo.Host.Opened.Survey.Seen.Silos.Values);
-        var settings = ClusterPicture.MostCautious([.. seen.Select(one => one.Report?.Facts).OfType<SiloFacts>()]);
+        var (now, settings) = (silo.Time.GetUtcNow(), silo.Host.Opened.Survey.Seen.Settings);
         return
         [
             .. from one in silos

@@ -45,16 +45,16 @@ internal sealed class JobShards(IServiceProvider services, TimeProvider time)
     public static bool Contains(string id) => id.StartsWith(Prefix, StringComparison.Ordinal);
 
     /// <summary>The journal of a shard.</summary>
-    public static JournalId IdOf(string shard) => JournalId.Create("jobs", "shards", shard);
+    public static JournalId IdOf(string name) => JournalId.Create("jobs", "shards", name);
 
     /// <summary>The silo that owns a shard; null if none does.</summary>
-    public static SiloAddress? OwnerOf(IJournalMetadata shard) =>
-        shard.Properties.GetValueOrDefault(OwnerProperty) is { Length: > 0 } owner
+    public static SiloAddress? OwnerOf(IJournalMetadata journal) =>
+        journal.Properties.GetValueOrDefault(OwnerProperty) is { Length: > 0 } owner
             ? SiloAddress.FromParsableString(owner)
             : null;
 
     /// <summary>Whether Orleans has given up on a shard.</summary>
-    public static bool IsPoisoned(IJournalMetadata shard) => shard.Properties.ContainsKey(PoisonedProperty);
+    public static bool IsPoisoned(IJournalMetadata journal) => journal.Properties.ContainsKey(PoisonedProperty);
 
     /// <summary>Whether these properties give a shard an owner.</summary>
     public static bool SetsOwner(string id, IReadOnlyDictionary<string, string>? properties) =>

@@ -20,6 +20,9 @@ internal sealed record PlacementSettings
     /// <summary>How long a silo is down before its replicas are made again.</summary>
     public TimeSpan DeadAfter { get; init; } = TimeSpan.FromMinutes(10);
 
+    /// <summary>Whether the autopilot is set to take its steps.</summary>
+    public bool IsOn => Mode is AutopilotMode.On;
+
     /// <summary>How long a silo runs before it is given replicas.</summary>
     public TimeSpan SettleTime { get; init; } = TimeSpan.FromMinutes(1);
 

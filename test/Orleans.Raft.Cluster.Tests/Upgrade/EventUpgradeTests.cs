@@ -8,8 +8,8 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
 
 /// <summary>
-/// An application of release 0.2.0 with streams, the outbox and journals (<c>test/ReleaseSilo</c>) moves to this build. It has
-/// chains, which answer with four numbers: sent, received, appended to a journal, and received out of turn.
+/// An application of release 0.2.0 with streams, the outbox and journals (<c>test/ReleaseSilo</c>) moves to this build.
+/// It has chains, which answer with four numbers: sent, received, appended to a journal, and received out of turn.
 /// </summary>
 [Trait("Pace", "Alone")]
 public sealed class EventUpgradeTests(ITestOutputHelper output)

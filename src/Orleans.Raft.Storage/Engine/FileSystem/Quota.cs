@@ -5,9 +5,9 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// Knows the data directories whose disk quota is used up. Everything that reacts to a full disk goes by the free space
-/// that the volume reports, and that figure ignores the quotas of users and groups. So a directory is marked when a write
-/// to it is refused although the volume reports room. A marked directory counts as having next to no free space, until a test
-/// file fits into it again.
+/// that the volume reports, and that figure ignores the quotas of users and groups. So a directory is marked when a
+/// write to it is refused although the volume reports room. A marked directory counts as having next to no free space,
+/// until a test file fits into it again.
 /// </summary>
 internal static class Quota
 {
@@ -42,7 +42,9 @@ internal static class Quota
         }
     }
 
-    /// <summary>The bytes that the quota leaves, if a directory is a marked one or lies within one; else null.</summary>
+    /// <summary>
+    /// The bytes that the quota leaves, if a directory is a marked one or lies within one; else null.
+    /// </summary>
     public static long? RoomOf(string directory) =>
         Marked.IsEmpty
             ? null

@@ -53,6 +53,10 @@ internal sealed record Observations(IReadOnlyDictionary<string, SiloObservation>
     /// <summary>Before the first round.</summary>
     public static Observations None { get; } = new(new Dictionary<string, SiloObservation>());
 
+    /// <summary>The most cautious of the settings that the silos have reported.</summary>
+    public PlacementSettings Settings =>
+        ClusterPicture.MostCautious([.. Silos.Values.Select(static silo => silo.Report?.Facts).OfType<SiloFacts>()]);
+
     /// <summary>What was found of a silo.</summary>
     public SiloObservation this[string silo] => Silos.GetValueOrDefault(silo) ?? SiloObservation.None;
 
