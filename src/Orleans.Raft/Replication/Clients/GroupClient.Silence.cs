@@ -18,10 +18,6 @@ internal sealed partial class GroupClient
 
     private static readonly byte[] Question = CommandCodec.Encode([]);
 
-    // When the replicas were last asked, and since when no replica has confirmed the leader that they were asked about.
-    private TimeSpan _askedAt;
-    private TimeSpan? _unconfirmedSince;
-
     private TimeSpan AskAfter => _settings.ResendAfter / 2;
 
     private TimeSpan ResendPauseOf(int bytes, int openAttempts) =>

@@ -41,6 +41,10 @@ internal sealed partial class GroupClient : IGroupClientPort
     // whole queue.
     private bool _isProbing;
 
+    // When the replicas were last asked, and since when no replica has confirmed the leader that they were asked about.
+    private TimeSpan _askedAt;
+    private TimeSpan? _unconfirmedSince;
+
     // The full disks that a refusal has named since a command was last done, and when.
     private string? _shortage;
     private TimeSpan _shortageAt;
