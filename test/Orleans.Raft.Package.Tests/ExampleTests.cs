@@ -12,7 +12,7 @@ public sealed partial class ExampleTests
 {
     /// <summary>
     /// The implicit usings of a project that references Orleans' SDK, and the variables that an example need not declare
-    /// (docs/concepts.md#conventions-in-the-examples). An example brings every other using itself.
+    /// (docs/setup.md#conventions-in-the-examples). An example brings every other using itself.
     /// </summary>
     private const string Surroundings = """
         global using System;

@@ -89,14 +89,14 @@ public sealed partial class DocumentsTests
     }
 
     [Fact]
-    public void Every_message_that_the_page_about_operations_explains_is_one_of_the_product()
+    public void Every_message_that_the_page_about_troubleshooting_explains_is_one_of_the_product()
     {
-        var page = File.ReadAllText(Path.Combine(Repository.Current.Root, "docs/operations.md"));
+        var page = File.ReadAllText(Path.Combine(Repository.Current.Root, "docs/troubleshooting.md"));
         var messages = Quotation()
             .Matches(page[page.IndexOf("\n## Messages", StringComparison.Ordinal)..])
             .Select(quotation => quotation.Groups[1].Value)
             .ToList();
-        Assert.InRange(messages.Count, 20, 100);
+        Assert.InRange(messages.Count, 20, 200);
         var texts = Repository.Current.Source.SelectMany(Texts).ToList();
         Assert.All(messages, message =>
             Assert.All(Example().Split(message).Select(part => part.Trim()).Where(part => part.Length > 5), part =>

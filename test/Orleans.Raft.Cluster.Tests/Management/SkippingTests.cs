@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster.Tests.Management;
 
 /// <summary>
 /// A command on which every replica's state machine throws, and an operator who has it passed over
-/// (docs/safety.md#feature-levels, docs/operations.md).
+/// (docs/safety.md#feature-levels, docs/recovery.md).
 /// </summary>
 [Trait("Pace", "Light")]
 public sealed class SkippingTests : IDisposable
