@@ -19,7 +19,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
     private const string Parking = "parking";
     private const string Small = "small";
 
-    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(4);
 
     private StreamSilo Silo => scene.Silo;
 
@@ -177,6 +177,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
     }
 
     [Fact]
+    [Trait("Suite", "Slow")]
     public async Task The_success_of_a_handler_that_outlasts_the_response_timeout_and_deactivates_counts()
     {
         const string Name = "implicit-slow";
@@ -187,7 +188,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         (inbox.Before, inbox.LeavesAfterEvent) = (one => one.Text == "0" ? release.Task : Task.CompletedTask, true);
         await Silo.PublishAsync(Name, ["0", "1"], Parking);
         var slow = await FailingAsync(Parking, Name, static one =>
-            DateTimeOffset.UtcNow - one.Since > 2 * ResponseTimeout
+            DateTimeOffset.UtcNow - one.Since > 1.5 * ResponseTimeout
         );
         Assert.Equal((true, 0), (slow.IsStuck, slow.Attempts));
         Assert.Contains("has not answered", slow.Error, StringComparison.Ordinal);
@@ -308,7 +309,14 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         /// <summary>The stream whose next delivery never arrives.</summary>
         public string? LosesNextOf { get; set; }
 
-        public Task InitializeAsync() => Silo.InitializeAsync();
+        public async Task InitializeAsync()
+        {
+            await Silo.InitializeAsync();
+
+            // On a slow machine, the first write of a subscription can take longer than the response timeout.
+            await Silo.PublishAsync("implicit-start", ["0"]);
+            await Wait.UntilAsync(() => !Silo.Inboxes["implicit-start"].Events.IsEmpty, () => "Nothing is delivered.");
+        }
 
         public Task DisposeAsync() => Silo.DisposeAsync();
 

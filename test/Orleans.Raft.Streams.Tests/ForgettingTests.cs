@@ -15,10 +15,8 @@ public sealed class ForgettingTests
     [Fact]
     public async Task A_silent_stream_leaves_no_row_and_a_subscriber_that_joins_during_its_removal_misses_nothing()
     {
-        var (removing, release) = (
-            new TaskCompletionSource(),
-            new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
-        );
+        var removing = new TaskCompletionSource();
+        var release = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var silo = new StreamSilo
         {
             Providers = builder => AddForgetful(builder.AddOutgoingGrainCallFilter(DelayAsync)),
@@ -26,10 +24,7 @@ public sealed class ForgettingTests
         await silo.InitializeAsync();
         try
         {
-            var (names, pubSub) = (
-                Numbers(0, 20).Select(static n => $"implicit-{n}").ToArray(),
-                OrleansStreaming.PubSubOf(silo.Services, Events)
-            );
+            var names = Numbers(0, 20).Select(static n => $"implicit-{n}").ToArray();
             await Task.WhenAll(names.Append("late").Select(name => silo.PublishAsync(name, ["0"])));
             await Task.WhenAll(names.Select(name => silo.Inboxes[name].ExpectAsync("0")));
             var handle = await silo.Stream("left").SubscribeAsync(new Inbox());
@@ -55,7 +50,7 @@ public sealed class ForgettingTests
                 () => FindRows() is [var only] && only.Contains("late", StringComparison.Ordinal),
                 () => string.Join(' ', FindRows())
             );
-            Assert.Equal(2, await pubSub.ConsumerCount(stream));
+            Assert.Equal(2, await OrleansStreaming.PubSubOf(silo.Services, Events).ConsumerCount(stream));
 
             // Tombstones are rows too.
             string[] FindRows() =>

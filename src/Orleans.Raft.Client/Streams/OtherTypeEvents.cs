@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
-using Orleans.Raft.Replication;
 
 namespace Orleans.Raft;
 
@@ -11,9 +10,11 @@ namespace Orleans.Raft;
 /// </summary>
 internal sealed partial class OtherTypeEvents(IMeterFactory meters, ILogger<OtherTypeEvents> logger)
 {
+    private const string MeterName = "Orleans.Raft";
+
     private readonly ConcurrentDictionary<(Type?, Type), bool> _logged = new();
     private readonly Counter<long> _count = meters
-        .Create(RaftMetrics.Name)
+        .Create(MeterName)
         .CreateCounter<long>(
             "orleans-raft-stream-other-type",
             "{event}",

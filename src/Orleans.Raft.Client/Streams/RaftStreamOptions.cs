@@ -53,8 +53,8 @@ public sealed class RaftStreamOptions
     public bool SkipFailedEvents { get; set; }
 
     /// <summary>
-    /// How long the delivery of one event to one subscriber may fail or remain unanswered before it counts as stuck. The log,
-    /// the health check, the cluster's status and a metric then report it. The delivery is still retried.
+    /// How long the delivery of one event to one subscriber may fail or remain unanswered before it counts as stuck.
+    /// The log, the health check, the cluster's status and a metric then report it. The delivery is still retried.
     /// </summary>
     /// <value>5 minutes by default; 1 s to 30 days.</value>
     public TimeSpan StuckAfter { get; set; } = TimeSpan.FromMinutes(5);

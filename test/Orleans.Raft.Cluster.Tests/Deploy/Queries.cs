@@ -109,7 +109,7 @@ internal sealed partial class Queries
     [GeneratedRegex(@"\b(?:by|on) \(([^)]*)\)")]
     private static partial Regex Grouping();
 
-    // {{ $labels.silo }} in an alert, and {{silo}} in a legend.
-    [GeneratedRegex(@"\{\{ ?(?:\$labels\.)?(\w+) ?\}\}")]
+    // {{ $labels.silo }} in an alert, and {{silo}} in a legend. {{ end }} closes a condition.
+    [GeneratedRegex(@"\{\{ ?(?:\$labels\.)?(?!end\b)(\w+) ?\}\}")]
     private static partial Regex Placeholder();
 }

@@ -7,9 +7,9 @@ namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>Tells a subscriber that is slow or rejects an event from one that the call has not reached.</summary>
 /// <remarks>
-/// Both questions are answered by a <b>probe</b>: a call that changes nothing, and waits for its turn like any other. If a
-/// probe is answered while an earlier delivery is not, that delivery was lost. If it is answered right after a delivery has
-/// failed, the subscriber is there, and the failure was its own.
+/// Both questions are answered by a <b>probe</b>: a call that changes nothing, and waits for its turn like any other.
+/// If a probe is answered while an earlier delivery is not, that delivery was lost. If it is answered right after a
+/// delivery has failed, the subscriber is there, and the failure was its own.
 /// </remarks>
 internal sealed class CallWatch(IOptions<SiloMessagingOptions> options, GrainPropertiesResolver grains)
 {

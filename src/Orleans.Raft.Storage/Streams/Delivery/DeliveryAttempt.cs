@@ -3,10 +3,10 @@ namespace Orleans.Raft.Storage.Streams;
 /// <summary>One attempt of an agent to deliver a batch (docs/safety.md#skipped-events). Runs on the agent's scheduler.</summary>
 /// <remarks>
 /// <para>
-/// The agent repeats an attempt that throws. It moves on after one that returns null, and after one that returns a token it
-/// continues behind that token. So an attempt can send only the batch's first events, or none of them, and tell the agent
-/// where to go on. That is how events are skipped, and how the failing event of a batch is found: by sending half as many
-/// after each rejection.
+/// The agent repeats an attempt that throws. It moves on after one that returns null, and after one that returns a
+/// token it continues behind that token. So an attempt can send only the batch's first events, or none of them, and
+/// tell the agent where to go on. That is how events are skipped, and how the failing event of a batch is found: by
+/// sending half as many after each rejection.
 /// </para>
 /// <para>
 /// A subscriber accepts a batch only together with the token of the last one that it has got. It knows nothing of a skip,

@@ -9,9 +9,9 @@ using Orleans.Serialization.WireProtocol;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
-/// A request of Orleans with a longer response timeout. Orleans takes the timeout from the request's class, and discards an
-/// answer that comes later. This class stands in for the request within the sending silo. Other processes receive the
-/// request itself.
+/// A request of Orleans with a longer response timeout. Orleans takes the timeout from the request's class, and
+/// discards an answer that comes later. This class stands in for the request within the sending silo. Other processes
+/// receive the request itself.
 /// </summary>
 internal sealed class LongRequest(IInvokable request, TimeSpan timeout) : IInvokable
 {

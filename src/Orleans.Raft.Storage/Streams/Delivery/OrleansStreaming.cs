@@ -10,10 +10,10 @@ using Orleans.Streams;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>
-/// Everything internal to Orleans that Raft streams rely on. The call filter recognizes an agent's calls by their names and
-/// reads arguments by their position, and diagnostic events are chosen by name. If a release of Orleans renamed one, events
-/// could count as delivered although a subscriber has not got them, without any error. So a silo compares these names and
-/// signatures with the Orleans that it runs on, and does not start if they differ.
+/// Everything internal to Orleans that Raft streams rely on. The call filter recognizes an agent's calls by their names
+/// and reads arguments by their position, and diagnostic events are chosen by name. If a release of Orleans renamed
+/// one, events could count as delivered although a subscriber has not got them, without any error. So a silo compares
+/// these names and signatures with the Orleans that it runs on, and does not start if they differ.
 /// </summary>
 internal static class OrleansStreaming
 {

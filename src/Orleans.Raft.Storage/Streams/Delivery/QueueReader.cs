@@ -56,7 +56,8 @@ internal sealed partial class QueueReader(
         GetQueueMessagesAsync(maxCount, CancellationToken.None);
 
     /// <summary>
-    /// Returns nothing only when the agent stops or has to forget streams: after an empty read it sleeps until its next poll.
+    /// Returns nothing only when the agent stops or has to forget streams: after an empty read it sleeps until its next
+    /// poll.
     /// </summary>
     public async Task<IList<IBatchContainer>> GetQueueMessagesAsync(int maxCount, CancellationToken cancellationToken)
     {

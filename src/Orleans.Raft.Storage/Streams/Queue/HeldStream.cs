@@ -4,10 +4,10 @@ namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>A stream that has entries before the front of its queue.</summary>
 /// <remarks>
-/// A queue deletes from its front. If the entry there is undelivered, the queue <b>holds</b> it: the entry and its index row
-/// stay as they are, and the front moves on to delete the delivered entries behind it. This row names the oldest held entry
-/// of a stream, and the index leads to the others. Once they are delivered, they are the first to be deleted.
-/// Little-endian: number (8), time (8), the stream's namespace (4 + n) and key (4 + n).
+/// A queue deletes from its front. If the entry there is undelivered, the queue <b>holds</b> it: the entry and its
+/// index row stay as they are, and the front moves on to delete the delivered entries behind it. This row names the
+/// oldest held entry of a stream, and the index leads to the others. Once they are delivered, they are the first to be
+/// deleted. Little-endian: number (8), time (8), the stream's namespace (4 + n) and key (4 + n).
 /// </remarks>
 /// <param name="Stream">The stream.</param>
 /// <param name="Oldest">The number of its oldest entry.</param>
@@ -22,8 +22,8 @@ internal readonly record struct HeldStream(StreamId Stream, long Oldest, long Ti
     }
 
     /// <summary>
-    /// Whether an undelivered entry at the front is held although no producer needs room yet. That spreads the work for a
-    /// long run of such entries over many commands, and lets the delivered ones behind them expire.
+    /// Whether an undelivered entry at the front is held although no producer needs room yet. That spreads the work for
+    /// a long run of such entries over many commands, and lets the delivered ones behind them expire.
     /// </summary>
     /// <param name="time">When the entry was published.</param>
     /// <param name="before">The time before which delivered entries expire.</param>

@@ -155,7 +155,8 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
                 return true;
             }
 
-            // But it must shrink as far as it can, or producers would take the room that subscribers need for their own events.
+            // But it must shrink as far as it can, or producers would take the room that subscribers need for their own
+            // events.
             var goal = limits is { MayHold: true, MayDrop: false } ? Math.Max(0, limits.MaxBytes - size) : most;
 
             // Some more is deleted where that costs no subscriber anything, so that not every command has to delete.

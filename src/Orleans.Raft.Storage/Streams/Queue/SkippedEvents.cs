@@ -10,7 +10,9 @@ internal readonly struct SkippedEvents(byte[]? row)
 {
     private const int Size = DeliveryId.Size + sizeof(long);
 
-    /// <summary>The first range of places that a subscription skips and that ends at a place or later; null if there is none.</summary>
+    /// <summary>
+    /// The first range of places that a subscription skips and that ends at a place or later; null if there is none.
+    /// </summary>
     public (int First, int Last)? From(int place, Guid subscription)
     {
         (int First, int Last)? found = null;
