@@ -50,7 +50,7 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
         await FollowAsync(problem, "show", "\"bad\"");
         var id = (await Admin.ExpectAsync("stream failing --json")).Json.Items("failing").Single().Text("id");
         await Admin.ExpectAsync($"stream unsubscribe {id} --yes", 1, "is implicit");
-        await Admin.ExpectAsync($"stream {verb} {id} --token {AdminScene.ViewToken}", 1, input: "yes");
+        await Admin.ExpectAsync($"stream {verb} {id} --token {AdminScene.ViewToken}", 3, input: "yes");
 
         await FollowAsync(problem, verb, "continues");
         await ExpectAsync(verb, "good");
