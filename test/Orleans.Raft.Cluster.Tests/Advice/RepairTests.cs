@@ -148,7 +148,8 @@ public sealed class RepairTests
         await person.BecomeHealthyAsync();
 
         scene.FlipInLog(2);
-        await person.FollowAsync(await FindAsync(silos, person, "directory-damaged"), "silo can-stop");
+        var canStop = Operator.CommandIn(await FindAsync(silos, person, "directory-damaged"), "silo can-stop");
+        await Until.AsyncTrue(() => person.RunAsync(canStop), run => run.Code == 0);
         await silos.StopAsync(2);
         Directory.Delete(scene.PathOf(2), recursive: true);
         await silos.StartAsync(2);
