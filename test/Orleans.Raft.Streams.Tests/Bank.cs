@@ -74,10 +74,11 @@ internal static class Bank
 {
     public const int Accounts = 6;
 
-    public static async Task<StreamSilo> StartAsync(int queues)
+    public static async Task<StreamSilo> StartAsync(int queues, string? data = null)
     {
         var silo = new StreamSilo
         {
+            Data = data,
             Providers = builder =>
                 builder
                     .AddRaftGrainStorage("PubSubStore", static options => options.Groups = 1)

@@ -1,10 +1,13 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Hosting;
 using Orleans.Raft.Storage.Provider;
 using Xunit;
 
 namespace Orleans.Raft.Streams.Tests;
 
-/// <summary>Subscribers that recognize repeats by their tokens, in clusters that go back to a backup.</summary>
+/// <summary>Subscribers that recognize repeats by their tokens, in clusters that go back to an earlier state.</summary>
 [Trait("Suite", "Slow")]
 public sealed class BankTests
 {
@@ -48,6 +51,44 @@ public sealed class BankTests
 
             await (after?.Invoke(backups) ?? Task.CompletedTask);
             await silo.DisposeAsync();
+        }
+    }
+
+    [Fact]
+    public async Task Tokens_stay_new_after_a_recovery_from_a_directory_that_lacks_events()
+    {
+        using var folder = new Folder();
+        var (whole, survivor) = (Path.Combine(folder.Path, "whole"), Path.Combine(folder.Path, "survivor"));
+        await PayAsync(whole);
+        foreach (var file in Directory.GetFiles(whole, "*", SearchOption.AllDirectories))
+        {
+            var copy = Path.Combine(survivor, Path.GetRelativePath(whole, file));
+            Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
+            File.Copy(file, copy);
+        }
+
+        var (lost, service) = await PayAsync(whole);
+        await using (var tool = new ServiceCollection().AddLogging().AddRaftEngine().BuildServiceProvider())
+        {
+            var (logs, states) = (
+                tool.GetRequiredService<ILogStoreFactory>(),
+                tool.GetRequiredService<IStateStoreFactory>()
+            );
+            var settings = new LogStoreSettings(survivor, service, "s1");
+            var phrase = (await RaftRecovery.DescribeAsync(logs, states, settings, default)).Split("type: ")[1];
+            await RaftRecovery.FromSurvivorAsync(logs, states, settings, phrase.Trim(), default);
+        }
+
+        Assert.InRange((await PayAsync(survivor)).Token, lost + 1, long.MaxValue);
+
+        static async Task<(long Token, string Service)> PayAsync(string data)
+        {
+            var silo = await Bank.StartAsync(queues: 1, data);
+            await silo.Grains.GetGrain<IAccountGrain>(0).PayAsync(1, 10);
+            var token = (await Bank.ExpectAllMoneyAsync(silo.Grains))[1].Last!.SequenceNumber;
+            var service = silo.Services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+            await silo.DisposeAsync();
+            return (token, service);
         }
     }
 }

@@ -3,15 +3,15 @@ using Orleans.Streams;
 namespace Orleans.Raft;
 
 /// <summary>
-/// Publishes stream events in one step with a grain's state. The events are stored in the same Raft command as the state.
-/// Each enters its stream exactly once if that command is applied, and otherwise not at all. A grain gets its outbox through
-/// a constructor parameter with <see cref="RaftOutboxAttribute"/>.
+/// Publishes stream events in one step with a grain's state. The events are stored in the same Raft command as the
+/// state. Each enters its stream exactly once if that command is applied, and otherwise not at all. A grain gets its
+/// outbox through a constructor parameter with <see cref="RaftOutboxAttribute"/>.
 /// </summary>
 /// <remarks>
-/// Change the state, and then call <c>WriteAsync</c> with the events of that change, without an <c>await</c> between the two.
-/// If it fails, the change and its events are given up together: the state is read again before the grain's next call, and
-/// can't be written until it has been read. This also holds in reentrant grains. Like the state, the outbox must be used only
-/// on the grain's own scheduler.
+/// Change the state, and then call <c>WriteAsync</c> with the events of that change, without an <c>await</c> between
+/// the two. If it fails, the change and its events are given up together: the state is read again before the grain's
+/// next call, and can't be written until it has been read. This also holds in reentrant grains. Like the state, the
+/// outbox must be used only on the grain's own scheduler.
 /// </remarks>
 /// <example>
 /// With the constructor parameters <c>[PersistentState("order", "raft")] IPersistentState&lt;Order&gt; order</c> and
@@ -27,8 +27,8 @@ public interface IRaftOutbox
     int Count { get; }
 
     /// <summary>
-    /// Writes the state together with events, which are serialized at once with the current request context. The task succeeds
-    /// only if they are stored. Concurrent calls may share one write.
+    /// Writes the state together with events, which are serialized at once with the current request context. The task
+    /// succeeds only if they are stored. Concurrent calls may share one write.
     /// </summary>
     /// <param name="events">The events in their order; may be empty.</param>
     /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
@@ -52,8 +52,8 @@ public interface IRaftOutbox
         WriteAsync([RaftOutboxEvent.Create(stream, item)], cancellationToken);
 
     /// <summary>
-    /// Clears the state together with events. The state in memory is replaced by a new one at once, so calls that interleave
-    /// with this one see the cleared state. The task succeeds only if the events are stored.
+    /// Clears the state together with events. The state in memory is replaced by a new one at once, so calls that
+    /// interleave with this one see the cleared state. The task succeeds only if the events are stored.
     /// </summary>
     /// <param name="events">The events in their order; may be empty.</param>
     /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
@@ -72,9 +72,9 @@ public interface IRaftOutbox
 
     /// <summary>Serializes an event with the current request context, and keeps it for the state's next write or clear.</summary>
     /// <remarks>
-    /// This is for grains whose calls don't interleave. After a failed write the event remains, like the changes in memory, and
-    /// goes with the next write. After a failed clear it goes only with a repetition of that clear. <c>ReadStateAsync</c> and
-    /// deactivation discard it.
+    /// This is for grains whose calls don't interleave. After a failed write the event remains, like the changes in
+    /// memory, and goes with the next write. After a failed clear it goes only with a repetition of that clear.
+    /// <c>ReadStateAsync</c> and deactivation discard it.
     /// </remarks>
     /// <typeparam name="T">The type of the stream's events.</typeparam>
     /// <param name="stream">A stream of a provider that <c>AddRaftStreams</c> has added.</param>
@@ -87,8 +87,8 @@ public interface IRaftOutbox
 
     /// <summary>
     /// Discards the added events, for a grain that undoes its changes in memory. In a grain that interleaves, the
-    /// events of other calls remain. If the events may be stored already, the state is read again before the grain's next call,
-    /// and can't be written until it has been read.
+    /// events of other calls remain. If the events may be stored already, the state is read again before the grain's
+    /// next call, and can't be written until it has been read.
     /// </summary>
     void Discard();
 }

@@ -15,9 +15,9 @@ namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>Decides when a <see cref="LaneCarrier"/> runs: for each lane with events, in the groups that this silo leads.</summary>
 /// <remarks>
-/// A replica signals each new event, and that starts a <b>pump</b>, which carries the lane's events until it has none. A
-/// survey finds the events that come without a signal: with the leadership, a split or a restore. It reads only local rows,
-/// and only those of groups that have changed or have events, so idle groups keep sleeping.
+/// A replica signals each new event, and that starts a <b>pump</b>, which carries the lane's events until it has none.
+/// A survey finds the events that come without a signal: with the leadership, a split or a restore. It reads only local
+/// rows, and only those of groups that have changed or have events, so idle groups keep sleeping.
 /// </remarks>
 internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {

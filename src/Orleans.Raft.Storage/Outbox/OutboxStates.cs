@@ -8,8 +8,9 @@ using Orleans.Serialization.Serializers;
 namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>
-/// Finds the state of an outbox, so that the outbox can write it through Orleans' own queue of operations. Orleans has no list
-/// of an activation's states. So this notes the <c>[PersistentState]</c> arguments of constructors that also have an outbox.
+/// Finds the state of an outbox, so that the outbox can write it through Orleans' own queue of operations. Orleans has
+/// no list of an activation's states. So this notes the <c>[PersistentState]</c> arguments of constructors that also
+/// have an outbox.
 /// </summary>
 /// <param name="inner">Creates those arguments.</param>
 internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttribute> inner)

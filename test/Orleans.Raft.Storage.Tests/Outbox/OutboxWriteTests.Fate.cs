@@ -68,9 +68,9 @@ public sealed partial class OutboxWriteTests
     {
         var key = 0;
         foreach (
-            var (fate, isClear, migrates) in from fate in Enum.GetValues<Fate>().Except([Fate.Succeeds])
-            from choice in Enumerable.Range(0, 4)
-            select (fate, choice % 2 == 1, choice >= 2)
+            var (fate, isClear, migrates, goesOn) in from fate in Enum.GetValues<Fate>().Except([Fate.Succeeds])
+            from choice in Enumerable.Range(0, 8)
+            select (fate, choice % 2 == 1, choice % 4 >= 2, choice >= 4)
         )
         {
             var grain = Activate(key: ++key);
@@ -79,9 +79,12 @@ public sealed partial class OutboxWriteTests
             await grain.CallAsync(async () =>
             {
                 await FailAsync(fate, () => grain.CommitAsync(2, isClear));
-                await Assert.ThrowsAsync<InconsistentStateException>(() => grain.CommitAsync(2));
-                grain.Numbers.Clear();
-                await Assert.ThrowsAsync<InconsistentStateException>(grain.WriteAsync);
+                if (goesOn)
+                {
+                    await Assert.ThrowsAsync<InconsistentStateException>(() => grain.CommitAsync(2));
+                    grain.Numbers.Clear();
+                    await Assert.ThrowsAsync<InconsistentStateException>(grain.WriteAsync);
+                }
             });
             grain = migrates ? Migrate(grain, key) : grain;
             await grain.CallAsync(() =>

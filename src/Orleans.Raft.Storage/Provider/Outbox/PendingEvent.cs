@@ -4,7 +4,8 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// An event on its way to a stream. Little-endian: whether it is a change (1), the stream's namespace (4 + n) and key
-/// (4 + n), the content. The content comes last, so that a group can append that of a change, which has the write's version.
+/// (4 + n), the content. The content comes last, so that a group can append that of a change, which has the write's
+/// version.
 /// </summary>
 /// <param name="IsChange">Whether it belongs to the change feed.</param>
 /// <param name="Stream">Its stream.</param>

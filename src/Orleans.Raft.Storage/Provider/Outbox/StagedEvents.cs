@@ -22,10 +22,11 @@ internal readonly record struct StagedEvent(string Provider, StreamId Stream, Re
 /// serializes the state takes all events that are there, and a read or clear that replaces it discards them.
 /// </para>
 /// <para>
-/// Events come in two ways. Those of <c>Add</c> stay after a failed write, as the changes do, and go with the next write.
-/// Those of a <see cref="OutboxCommit"/> have one attempt, whose outcome their call gets. If it fails, the state in memory has
-/// changes without their events. It is then <b>stale</b>: nothing is written until it has been read again, which happens before
-/// the grain's next call. The same is done whenever it can't be told which changes go with which events.
+/// Events come in two ways. Those of <c>Add</c> stay after a failed write, as the changes do, and go with the next
+/// write. Those of a <see cref="OutboxCommit"/> have one attempt, whose outcome their call gets. If it fails, the state
+/// in memory has changes without their events. It is then <b>stale</b>: nothing is written until it has been read
+/// again, which happens before the grain's next call. The same is done whenever it can't be told which changes go with
+/// which events.
 /// </para>
 /// <para>All members run on the activation's scheduler, and Orleans runs one operation of a state at a time.</para>
 /// </remarks>
@@ -87,8 +88,8 @@ internal sealed class StagedEvents(string stateName)
     public bool FollowsLostEvents => !_lost.IsEmpty;
 
     /// <summary>
-    /// Whether all changes in memory are those of waiting commits. A read that finds the record unchanged then leaves them
-    /// alone, as Orleans does with a read that follows a write.
+    /// Whether all changes in memory are those of waiting commits. A read that finds the record unchanged then leaves
+    /// them alone, as Orleans does with a read that follows a write.
     /// </summary>
     public bool IsOnlyWaiting => _waiting.Count > 0 && !_hasFailed && _items.TrueForAll(static one => one.IsOfCommit);
 
