@@ -23,6 +23,24 @@ internal sealed class RaftOptionsSection(
     }
 }
 
+/// <summary>
+/// Reads <see cref="RaftOptions.AllowClientManagement"/> even if nothing else of the section is read. A setting that
+/// shuts clients out must not depend on how the providers were added.
+/// </summary>
+internal sealed class ClientManagementSetting(IServiceProvider services) : IConfigureOptions<RaftOptions>
+{
+    private const string Key = $"{RaftSectionValidator.RaftSection}:{nameof(RaftOptions.AllowClientManagement)}";
+
+    /// <inheritdoc/>
+    public void Configure(RaftOptions options)
+    {
+        if (bool.TryParse(services.GetService<IConfiguration>()?[Key], out var isAllowed))
+        {
+            options.AllowClientManagement = isAllowed;
+        }
+    }
+}
+
 /// <summary>Adds it, once.</summary>
 internal static class RaftOptionsSectionExtensions
 {

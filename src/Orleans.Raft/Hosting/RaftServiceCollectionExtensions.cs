@@ -37,6 +37,9 @@ public static class RaftServiceCollectionExtensions
         }
 
         services.AddOptions<RaftOptions>();
+
+        // Before all that is set in code, which takes precedence.
+        services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<RaftOptions>, ClientManagementSetting>());
         services.AddErrorsOf(typeof(RaftException).Assembly);
         services.AddMetrics();
         services.AddSummarizedLog<RaftHost>(RepeatingEvents.Subjects, RepeatingEvents.Contains);

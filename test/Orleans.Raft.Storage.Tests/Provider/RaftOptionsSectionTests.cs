@@ -117,6 +117,24 @@ public sealed class RaftOptionsSectionTests
         Assert.Contains("sets RaftOptions.PreVote to False", Assert.Single(lines.Warnings), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("false", null, false)]
+    [InlineData("true", false, false)]
+    [InlineData("false", true, true)]
+    [InlineData(null, null, true)]
+    public void The_setting_that_shuts_clients_out_applies_although_the_section_is_not_bound(
+        string? setting,
+        bool? inCode,
+        bool isAllowed
+    )
+    {
+        using var provider = new ServiceCollection()
+            .AddSingleton(Section(new() { ["Orleans:Raft:AllowClientManagement"] = setting }))
+            .AddRaft(raft => raft.AllowClientManagement = inCode ?? raft.AllowClientManagement)
+            .BuildServiceProvider();
+        Assert.Equal(isAllowed, provider.GetRequiredService<IOptions<RaftOptions>>().Value.AllowClientManagement);
+    }
+
     private static IConfiguration Section(Dictionary<string, string?> values) =>
         new ConfigurationBuilder().AddInMemoryCollection(values).Build();
 }
