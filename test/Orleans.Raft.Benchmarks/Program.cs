@@ -1,10 +1,17 @@
 using System.Globalization;
 using Orleans.Raft.Benchmarks;
+using Orleans.Raft.Benchmarks.Charts;
 using Orleans.Raft.Benchmarks.Silos;
 
 if (args is [SiloWorker.Command])
 {
     SiloWorker.Run();
+    return 0;
+}
+
+if (args is [HeadlineCharts.Command])
+{
+    HeadlineCharts.Write(Report.Page);
     return 0;
 }
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Reflection;
+using Orleans.Raft.Benchmarks.Charts;
 
 namespace Orleans.Raft.Benchmarks;
 
@@ -17,18 +18,17 @@ internal static class Report
             .Single(attribute => attribute.Key == "RepositoryRoot")
             .Value!;
 
-    private static string Page => Path.Combine(RepositoryRoot, "docs", "benchmarks.md");
+    public static string Page => Path.Combine(RepositoryRoot, "docs", "benchmarks.md");
 
     /// <summary>The line under a section that says where its figures come from.</summary>
     public static string Machine() =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"{DateTime.UtcNow:yyyy-MM-dd}, {Environment.ProcessorCount} cores, .NET "
-                + $"{Environment.Version}, "
+            $"Measured on {Environment.ProcessorCount} cores and .NET {Environment.Version} with "
                 + $"`-- {string.Join(' ', Environment.GetCommandLineArgs().Skip(1).Where(word => word != "--write"))}`."
         );
 
-    /// <summary>Replaces the section, or appends it.</summary>
+    /// <summary>Replaces the section, or appends it, and draws the charts again.</summary>
     public static void Write(string name, string section)
     {
         var (begin, end) = ($"<!-- {name} -->", $"<!-- end of {name} -->");
@@ -41,6 +41,7 @@ internal static class Report
                 ? string.Concat(text.AsSpan(0, from), block, text.AsSpan(to + end.Length))
                 : $"{text.TrimEnd()}\n\n{block}\n";
         File.WriteAllText(Page, text);
+        HeadlineCharts.Write(Page);
         Console.WriteLine($"Written to {Page}");
     }
 }

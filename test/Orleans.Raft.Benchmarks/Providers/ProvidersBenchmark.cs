@@ -20,16 +20,16 @@ internal sealed class ProvidersBenchmark : IBenchmark
 
     private static readonly (string Name, string GrainType, string Durability)[] GrainStores =
     [
-        ("memory", "memory-state", "none: in another grain's memory, lost with its silo"),
-        ("redis", "redis-state", "none at once: in one server's memory, a snapshot now and then (its default)"),
-        (Peer, "redis-synced-state", "fsynced by one server (`appendfsync always`)"),
-        ("postgresql", "postgresql-state", "fsynced by one server (its default)"),
-        ("postgresql-standby", "postgresql-standby-state", "fsynced by a server and its synchronous standby"),
-        ("etcd", "etcd-state", "fsynced by a majority of three members"),
-        ("raft", "raft-state", "fsynced by a majority of three silos"),
-        ("raft-placed", "raft-placed-state", "as raft; grains with `[RaftPlacement]`"),
-        ("raft-64", "raft-64-state", "as raft; 64 groups"),
-        ("raft-256", "raft-256-state", "as raft; 256 groups"),
+        ("memory", "memory-state", "In another grain's memory, lost with its silo"),
+        ("redis", "redis-state", "In one server's memory, a snapshot now and then (its default)"),
+        (Peer, "redis-synced-state", "Synced by one server (`appendfsync always`)"),
+        ("postgresql", "postgresql-state", "Synced by one server (its default)"),
+        ("postgresql-standby", "postgresql-standby-state", "Synced by a server and its synchronous standby"),
+        ("etcd", "etcd-state", "Synced by a majority of three members"),
+        ("raft", "raft-state", "Synced by a majority of three silos"),
+        ("raft-placed", "raft-placed-state", "The same, for grains with `[RaftPlacement]`"),
+        ("raft-64", "raft-64-state", "The same, with 64 groups"),
+        ("raft-256", "raft-256-state", "The same, with 256 groups"),
     ];
 
     // Their groups stay awake for a moment after their turn, at the cost of the next store: only where they are named.
@@ -209,27 +209,35 @@ internal sealed class ProvidersBenchmark : IBenchmark
         var callers = loads.Select(static load => load.Callers).Distinct().ToArray();
         var text = new StringBuilder(
             $"""
-            ## Beside other stores
+            ## Compared with other stores
 
-            Closed loops over {Keys:N0} grains with {ValueBytes} random bytes; raft with {groups} groups and default options.
-            {SiloCluster.Describe(
-                hasProcesses
-            )} After a warm-up until the rate is flat, there are {rounds} rounds of {seconds} s.
-            Calls a second (ratio to {Peer}), p99 in ms.
+            Each caller calls one of {Keys:N0} grains and waits for the result before its next call. Each state has
+            {ValueBytes} random bytes. The Raft provider has {groups} groups and default options.
+            {SiloCluster.Describe(hasProcesses)} After the warm-up, there are {rounds} rounds of {seconds} s.
 
-            | store | durable when a write returns | callers: {string.Join(" | ", callers)} |
-            | --- | --- |{string.Concat(callers.Select(static _ => " ---: |"))}
+            Each cell shows the calls per second, the ratio to `{Peer}` in parentheses, and the 99th percentile of the
+            latency in milliseconds.
 
             """
         );
-        foreach (var row in loads.GroupBy(static load => (load.IsRead, load.Store)))
+        var columns = string.Join(" | ", callers.Select(static count => count == 1 ? "1 caller" : $"{count} callers"));
+        var rule = string.Concat(callers.Select(static _ => " ---: |"));
+        foreach (var table in loads.GroupBy(static load => load.IsRead))
         {
-            var (isRead, store) = row.Key;
-            var cells = string.Join(" | ", row.Select(load => Cell(load, measured)));
-            text.AppendLine($"| {store.Name} | {(isRead ? "(reads)" : store.Durability)} | {cells} |");
+            text.AppendLine(
+                table.Key
+                    ? $"| Reads from | {columns} |\n| --- |{rule}"
+                    : $"| Writes to | When a write returns, it is | {columns} |\n| --- | --- |{rule}"
+            );
+            foreach (var row in table.GroupBy(static load => load.Store))
+            {
+                var cells = string.Join(" | ", row.Select(load => Cell(load, measured)));
+                text.AppendLine($"| {row.Key.Name} | {(table.Key ? "" : $"{row.Key.Durability} | ")}{cells} |");
+            }
+
+            text.AppendLine();
         }
 
-        text.AppendLine();
         if (missing.Count > 0)
         {
             text.AppendLine(

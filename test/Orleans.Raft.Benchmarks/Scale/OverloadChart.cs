@@ -1,18 +1,11 @@
 using System.Text;
+using static Orleans.Raft.Benchmarks.Charts.Palette;
 
 namespace Orleans.Raft.Benchmarks.Scale;
 
-/// <summary>
-/// Draws the steps of <c>overload</c> as SVG: latency on the left, completed calls on the right. The background is
-/// transparent, and all colors have a medium brightness, so that the chart can be read on light and dark pages.
-/// </summary>
+/// <summary>Draws the steps of <c>overload</c> as SVG: latency on the left, completed calls on the right.</summary>
 internal sealed class OverloadChart
 {
-    private const string Ink = "#767d86";
-    private const string Blue = "#2f81f7";
-    private const string Orange = "#d9730d";
-    private const string Purple = "#b45fd6";
-    private const string Green = "#2a9d5c";
     private const int PanelWidth = 350;
     private const int Top = 62;
     private const int Bottom = 322;

@@ -1,8 +1,6 @@
 using System.Diagnostics;
-using Orleans.Configuration;
 using Orleans.Raft.Benchmarks.Hosting;
 using Orleans.Raft.Benchmarks.Silos;
-using Orleans.Raft.Storage.Engine;
 
 namespace Orleans.Raft.Benchmarks.Scale;
 
@@ -14,17 +12,11 @@ internal sealed class RaftPhases(FilledCluster cluster, SizeResults results, Tim
 {
     private const int FirstReads = 2000;
 
-    // The applied changes that wait for RocksDB, which no option limits.
-    private const long UnwrittenBytes = 32 << 20;
-
-    private long _memoryBudget;
-
     private SiloCluster Silos => cluster.Silos;
 
-    public async Task StartAndFillAsync(string directory)
+    public async Task StartAndFillAsync()
     {
         await cluster.StartAsync();
-        _memoryBudget = (await Silos.GetUsageAsync()).Resident + (SiloCluster.First.Length * BudgetOfSilo(directory));
         await cluster.FillAsync((tenth, load) => AddSteady(SizeResults.Tenth(tenth), load));
     }
 
@@ -114,17 +106,8 @@ internal sealed class RaftPhases(FilledCluster cluster, SizeResults results, Tim
         }
     }
 
-    // The parts that docs/production.md lists under "Memory".
-    private static long BudgetOfSilo(string directory)
-    {
-        var (volume, memory) = (new DriveInfo(directory).TotalSize, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
-        var engine = EngineSizes.Fit(new RaftEngineOptions(), volume, memory, isSmall: false);
-        var lanes = (SiloCluster.First.Length - 1L) * new RaftOptions().LaneWindowBytes;
-        return engine.StateMemoryBytes + engine.CacheBytes + engine.MaxQueuedBytes + UnwrittenBytes + lanes;
-    }
-
     private void AddSteady(string phase, Measurement load) =>
-        results.Add(new PhaseResult(phase, load, cluster.GetDiskUse()) { MemoryBudget = _memoryBudget });
+        results.Add(new PhaseResult(phase, load, cluster.GetDiskUse()));
 
     private void Add(string phase, Measurement load, double? seconds, string outcome)
     {

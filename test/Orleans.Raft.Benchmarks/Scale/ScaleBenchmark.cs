@@ -70,7 +70,7 @@ internal sealed class ScaleBenchmark : IBenchmark
     {
         await using var cluster = await FilledCluster.CreateAsync(settings, results.Size);
         var raft = new RaftPhases(cluster, results, TimeSpan.FromSeconds(arguments.Number("--limit", 300)));
-        await raft.StartAndFillAsync(settings.Root);
+        await raft.StartAndFillAsync();
         (string Name, Func<Task> Run)[] steps =
         [
             ("reads", () => raft.MeasureAsync(SizeResults.Reads, Operation.Read, length)),

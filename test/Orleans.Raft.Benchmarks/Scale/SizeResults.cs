@@ -12,9 +12,6 @@ internal sealed record PhaseResult(string Phase, Measurement Load, long Disk)
     /// <summary>For a phase that waits for something, the seconds until then; null if it did not happen.</summary>
     public double? Seconds { get; init; }
 
-    /// <summary>The resident memory that the options allow, if that applies.</summary>
-    public long? MemoryBudget { get; init; }
-
     public DateTime At { get; init; } = DateTime.UtcNow;
 }
 

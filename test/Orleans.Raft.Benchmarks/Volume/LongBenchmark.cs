@@ -22,7 +22,7 @@ internal sealed class LongBenchmark : IBenchmark
         await load.MeasureAsync(TimeSpan.FromSeconds(15));
         var text = new StringBuilder(
             $"""
-            ## Long use
+            ## Sustained load
 
             {Writers} writers without a pause. Memory and disk are those of all three silos.
 

@@ -1,0 +1,96 @@
+using System.Globalization;
+using Orleans.Raft.Benchmarks.Scale;
+
+namespace Orleans.Raft.Benchmarks.Charts;
+
+/// <summary>
+/// The charts at the top of docs/benchmarks.md. They are drawn from the page's own tables, so they always show the
+/// figures that the page has, whichever benchmark has written last.
+/// </summary>
+internal static class HeadlineCharts
+{
+    /// <summary>The argument that draws the charts without measuring.</summary>
+    public const string Command = "charts";
+
+    public static void Write(string page)
+    {
+        var lines = File.ReadAllLines(page);
+        Save(
+            "providers.svg",
+            "Writes and reads per second, compared with other stores",
+            [
+                .. OfStores(Table(lines, "| Writes to |"), "Writes per second", firstRate: 2),
+                .. OfStores(Table(lines, "| Reads from |"), "Reads per second", firstRate: 1),
+            ]
+        );
+        Save("scale.svg", "Random reads and updates of many states", OfScale(Table(lines, "| States | Phase |")));
+        Save("streams.svg", "Events delivered per second", OfStreams(Table(lines, "| Events delivered per second |")));
+
+        void Save(string file, string title, IEnumerable<BarChart.Row> rows) =>
+            File.WriteAllText(Path.Combine(Path.GetDirectoryName(page)!, file), BarChart.Draw(title, rows));
+    }
+
+    private static BarChart.Row[] OfStores(string[][] table, string title, int firstRate) =>
+        table is [var head, _, ..]
+            ?
+            [
+                new(
+                    title,
+                    head[firstRate..],
+                    [.. table[1..].Select(row => new BarChart.Bar(row[0], [.. row[firstRate..].Select(Rate)]))]
+                ),
+            ]
+            : [];
+
+    private static IEnumerable<BarChart.Row> OfScale(string[][] table)
+    {
+        foreach (var size in table.Skip(1).GroupBy(static row => row[0]))
+        {
+            var rates = size.ToDictionary(static row => row[1], static row => Rate(row[2]));
+            string[] phases = [.. ((string[])[SizeResults.Reads, SizeResults.Updates]).Where(rates.ContainsKey)];
+            if (phases.Length == 0)
+            {
+                continue;
+            }
+
+            List<BarChart.Bar> bars = [new("raft", [.. phases.Select(phase => rates[phase])])];
+            if (phases.Select(SizeResults.OfPostgreSql).All(rates.ContainsKey))
+            {
+                bars.Add(new("postgresql", [.. phases.Select(phase => rates[SizeResults.OfPostgreSql(phase)])]));
+            }
+
+            yield return new($"Calls per second with {size.Key}", phases, [.. bars]);
+        }
+    }
+
+    // Here the stores are the columns. Those with a slash are ratios.
+    private static BarChart.Row[] OfStreams(string[][] table) =>
+        table is [var head, _, ..]
+            ?
+            [
+                new(
+                    head[0],
+                    [.. table[1..].Select(static row => row[0])],
+                    [
+                        .. from column in Enumerable.Range(1, head.Length - 1)
+                        where !head[column].Contains('/', StringComparison.Ordinal)
+                        select new BarChart.Bar(head[column], [.. table[1..].Select(row => Rate(row[column]))]),
+                    ]
+                ),
+            ]
+            : [];
+
+    // The head and the rows. A run with few arguments may have left the table out.
+    private static string[][] Table(string[] lines, string head) =>
+        [
+            .. lines
+                .SkipWhile(line => !line.StartsWith(head, StringComparison.Ordinal))
+                .TakeWhile(static line => line.StartsWith('|'))
+                .Where(static line => !line.StartsWith("| ---", StringComparison.Ordinal))
+                .Select(static line => line.Trim('|').Split('|', StringSplitOptions.TrimEntries)),
+        ];
+
+    // A cell begins with the rate, which a ratio or a latency may follow.
+    private static double Rate(string cell) =>
+        double.Parse(cell.Split(' ')[0].TrimEnd(','), NumberStyles.Number, CultureInfo.InvariantCulture);
+}
