@@ -1,5 +1,6 @@
 # Prometheus alerts for the metrics of the route api/v1/metrics, scraped by the job orleans-raft.
-# Each remedy is the text that orleans-raft status prints for the same problem.
+# Each remedy is the text that orleans-raft status prints for the same problem. Each runbook is a section of the
+# page Troubleshooting, relative to the folder docs of the manual's site.
 # To test a change: promtool test rules alerts.test.yaml
 groups:
   - name: orleans-raft
@@ -26,6 +27,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: troubleshooting.html#a-silo-is-down
           summary: Prometheus reaches no silo, so no other alert of Orleans.Raft can fire.
           remedy: >-
             Start what is down, with an empty volume if its own is lost. If it runs, check the token and the addresses
@@ -37,6 +39,7 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
+          runbook: troubleshooting.html#a-majority-is-lost
           summary: The catalog has no majority, so the cluster can repair nothing. Most states are probably unavailable.
           remedy: >-
             If the missing silos still have their data directories, restart them with those, and nothing is lost. If
@@ -49,6 +52,7 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
+          runbook: troubleshooting.html#a-majority-is-lost
           summary: The membership table has no majority, so no silo can join, leave or be declared dead.
           remedy: >-
             Start the voters that are down. If a majority of the voters is gone for good or has lost the folder
@@ -62,6 +66,7 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
+          runbook: troubleshooting.html#a-majority-is-lost
           summary: "{{ $value }} groups have no majority. Their states cannot be read or written."
           remedy: >-
             If the missing silos still have their data directories, restart them with those, and nothing is lost. If
@@ -73,6 +78,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#a-silo-is-down
           summary: "{{ $value }} groups lack a working copy. One more failure may make them unavailable."
           remedy: >-
             Start any silo that is down, and do not stop another one. 'orleans-raft autopilot plan' shows what the
@@ -83,6 +89,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#a-silo-is-down
           summary: Prometheus does not reach the silo at {{ $labels.instance }}.
           remedy: >-
             Start what is down, with an empty volume if its own is lost. If it runs, check the token and the addresses
@@ -93,6 +100,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#a-silo-is-down
           summary: The silo {{ $labels.peer }} does not answer at least one other silo.
           remedy: >-
             Start {{ $labels.peer }} again, with an empty data directory if its own is lost. If it runs, check the
@@ -104,6 +112,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
+          runbook: troubleshooting.html#data-is-damaged
           summary: "{{ $value }} replicas on {{ $labels.silo }} have stopped because of an error."
           remedy: >-
             Read the cause in the log of {{ $labels.silo }}, fix it, and restart the silo. If the fault returns,
@@ -114,6 +123,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: troubleshooting.html#data-is-damaged
           summary: The replicas of {{ $value }} groups differ, and no majority agrees. The status names the groups.
           remedy: >-
             Start any silo that is down. Otherwise read the evidence that 'orleans-raft autopilot events' names, and
@@ -125,6 +135,7 @@ groups:
         expr: max by (job, silo) (max_over_time(orleans_raft_damaged[1h])) > 0
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#data-is-damaged
           summary: "{{ $value }} replicas on {{ $labels.silo }} have been damaged in the last hour. The status names the groups."
           remedy: >-
             Check the disk of {{ $labels.silo }}. The autopilot rebuilds a damaged replica while it is On and a majority
@@ -136,6 +147,7 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#backups-are-overdue
           summary: The cluster has no good backup from the last two days.
           remedy: >-
             Run 'orleans-raft backup create'. It takes a backup now, or says what keeps backups from succeeding.
@@ -146,6 +158,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#a-disk-is-full
           summary: Only {{ $value | humanizePercentage }} of the volume of {{ $labels.silo }} is free.
           remedy: >-
             Enlarge the volume of {{ $labels.silo }}, or delete the files of other programs from it. The silo needs no
@@ -159,6 +172,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: troubleshooting.html#a-disk-is-full
           summary: Only {{ $value | humanizePercentage }} of the volume of {{ $labels.silo }} is free. It will soon reject writes.
           remedy: >-
             Enlarge the volume of {{ $labels.silo }}, or delete the files of other programs from it. The silo needs no
@@ -169,6 +183,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: troubleshooting.html#the-cluster-is-slow
           summary: Writes to the log of {{ $labels.silo }} wait for more than half a second.
           remedy: >-
             Check the disk of {{ $labels.silo }}, and its limits for throughput and operations per second. Move to a
@@ -178,6 +193,7 @@ groups:
         expr: sum by (job, family, outcome) (orleans_raft:failed_writes:increase5m{outcome!="busy"}) > 0
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#reads-or-writes-fail
           summary: Writes to {{ $labels.family }} have ended as {{ $labels.outcome }} in the last five minutes.
           remedy: >-
             'orleans-raft status' names the cause and its remedy while it lasts. Afterwards, read the logs of the silos.
@@ -187,6 +203,7 @@ groups:
         expr: sum by (job, family, outcome) (orleans_raft:failed_reads:increase5m{outcome!="busy"}) > 0
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#reads-or-writes-fail
           summary: Reads from {{ $labels.family }} have ended as {{ $labels.outcome }} in the last five minutes.
           remedy: >-
             'orleans-raft status' names the cause and its remedy while it lasts. Afterwards, read the logs of the silos.
@@ -200,6 +217,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#the-cluster-is-slow
           summary: Requests to {{ $labels.family }} keep being rejected, because they arrive faster than they are served.
           remedy: >-
             Add silos, or limit the concurrency of the callers.
@@ -209,6 +227,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#the-cluster-is-slow
           summary: The state store of {{ $labels.silo }} does not keep up with the writes.
           remedy: >-
             If this is the only such silo, check its disk and its processor load. Otherwise add silos, or raise
@@ -219,6 +238,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#the-cluster-is-slow
           summary: A replica on {{ $labels.silo }} is {{ $value }} entries behind.
           remedy: >-
             Check the processor load, the disk and the log of {{ $labels.silo }}.
@@ -231,6 +251,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#the-cluster-is-slow
           summary: The silo {{ $labels.silo }} keeps losing the leadership of its groups.
           remedy: >-
             Look for a processor limit, blocked thread pool threads, long garbage collections or packet loss. If the
@@ -243,6 +264,7 @@ groups:
         expr: orleans_raft_stream_stuck > 0
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#events-do-not-arrive
           summary: >-
             The delivery of the stream {{ $labels.stream }} of {{ $labels.provider }} to {{ $labels.subscriber }} is stuck at
             the token {{ $labels.token }}.{{ if $labels.type }} The type {{ $labels.type }} cannot be read.{{ end }}
@@ -256,6 +278,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#events-do-not-arrive
           summary: The queue {{ $labels.queue }} of {{ $labels.provider }} has an undelivered event that is over ten minutes old.
           remedy: >-
             'orleans-raft stream list' shows the lagging streams. Fix or speed up their subscribers.
@@ -265,6 +288,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: troubleshooting.html#events-do-not-arrive
           summary: Undelivered events take over 80% of the queue {{ $labels.queue }} of {{ $labels.provider }}.
           remedy: >-
             'orleans-raft stream list' shows the lagging streams. Fix their subscribers, or raise
@@ -274,6 +298,7 @@ groups:
         expr: sum by (job, provider) (orleans_raft_stream_dead_letters) > 0
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#events-do-not-arrive
           summary: The stream provider {{ $labels.provider }} has {{ $value }} dead letters.
           remedy: >-
             'orleans-raft stream letters' lists them with their errors. Fix the subscribers and run
@@ -287,6 +312,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: troubleshooting.html#events-do-not-arrive
           summary: "{{ $value }} events wait in the outboxes of {{ $labels.provider }} on {{ $labels.silo }}, and do not get fewer."
           remedy: >-
             'orleans-raft stream list' shows which queue is full or does not answer. The events are not lost, and are

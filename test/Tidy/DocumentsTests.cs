@@ -106,6 +106,33 @@ public sealed partial class DocumentsTests
     }
 
     [Fact]
+    public void Every_alert_leads_to_a_section_about_troubleshooting_that_names_it()
+    {
+        var page = Path.Combine(Repository.Current.Root, "docs/troubleshooting.md");
+        var sections = File.ReadAllText(page).Split("\n### ").ToLookup(section => Anchor(section.Split('\n')[0]));
+        var rules = File.ReadAllText(Path.Combine(Repository.Current.Root, "deploy/monitoring/alerts.yaml"));
+        var alerts = rules.Split("- alert: ")[1..];
+        Assert.NotEmpty(alerts);
+        Assert.All(alerts, alert =>
+            Assert.Contains(
+                $"`{alert.Split('\n')[0]}`",
+                Assert.Single(sections[Runbook().Match(alert).Groups[1].Value]),
+                StringComparison.Ordinal
+            )
+        );
+    }
+
+    [Fact]
+    public void Every_page_of_the_manual_is_in_its_index()
+    {
+        var folder = Path.Combine(Repository.Current.Root, "docs");
+        var index = File.ReadAllText(Path.Combine(folder, "README.md"));
+        Assert.All(Directory.GetFiles(folder, "*.md").Select(Path.GetFileName).Except(["README.md"]), page =>
+            Assert.Contains($"]({page})", index, StringComparison.Ordinal)
+        );
+    }
+
+    [Fact]
     public void Every_test_that_a_table_names_exists()
     {
         var tests = Repository
@@ -142,13 +169,19 @@ public sealed partial class DocumentsTests
                 )
             );
 
-    // As GitHub names a heading: lower case, without punctuation, blanks as hyphens.
     private static bool HasSection(string file, string target) =>
         target.Split('#') is not [_, var section]
         || File.ReadLines(file)
             .Where(line => line.StartsWith('#'))
-            .Select(line => Punctuation().Replace(line.TrimStart('#').Trim(), "").Replace(' ', '-'))
+            .Select(Anchor)
             .Contains(section, StringComparer.OrdinalIgnoreCase);
+
+    // As GitHub names a heading: lower case, without punctuation, blanks as hyphens.
+    private static string Anchor(string heading) =>
+        Punctuation().Replace(heading.TrimStart('#').Trim(), "").Replace(' ', '-').ToLowerInvariant();
+
+    [GeneratedRegex(@"runbook: troubleshooting\.html#(\S+)")]
+    private static partial Regex Runbook();
 
     [GeneratedRegex(@"`((?:src|test|samples|docs|eng|deploy)/[^`*#\s]*)(?:#[a-z-]+)?`")]
     private static partial Regex RepositoryPath();

@@ -124,5 +124,11 @@ internal sealed class StatusCommand : IRemoteCommand
                 session.Line($"  {problem.Text("remedy")}");
             }
         }
+
+        if (status.Text("verdict") != "healthy")
+        {
+            session.Line();
+            session.Line("The page Troubleshooting of the manual has the procedures for these problems.");
+        }
     }
 }

@@ -290,7 +290,7 @@ internal sealed partial class GroupClient
         return _settings.Errors.Unavailable(
             shortage is null
                 ? $"{_group}: no leader took the command within {_settings.Budget}; it was not done. Is a "
-                    + $"majority of the group's silos running? {DescribeTarget_NeedsGate()}"
+                    + $"majority of the group's silos running? See Troubleshooting in the manual. {DescribeTarget_NeedsGate()}"
                 : $"{_group}: the command was not done, because {shortage}. Free space on that volume or enlarge it; "
                     + "writes then resume without a restart."
         );

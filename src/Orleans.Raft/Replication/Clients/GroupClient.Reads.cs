@@ -276,7 +276,7 @@ internal sealed partial class GroupClient
                 read.Answer.TrySetException(
                     _settings.Errors.Unavailable(
                         $"{_group}: no replica could answer the read within {_settings.Budget}. "
-                            + $"{read.Cause ?? "Is a majority of the group's silos running?"} "
+                            + $"{read.Cause ?? "Is a majority of the group's silos running? See Troubleshooting in the manual."} "
                             + DescribeTarget_NeedsGate()
                     )
                 );
