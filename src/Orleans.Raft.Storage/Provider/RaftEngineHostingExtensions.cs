@@ -24,7 +24,8 @@ public static class RaftEngineHostingExtensions
     public static ISiloBuilder AddRaftEngine(this ISiloBuilder builder, Action<RaftEngineOptions>? configure = null) =>
         builder.ConfigureServices(services => services.AddRaftEngine(configure));
 
-    /// <inheritdoc cref="AddRaftEngine(ISiloBuilder, Action{RaftEngineOptions})"/>
+    /// <inheritdoc cref="AddRaftEngine(ISiloBuilder, Action{RaftEngineOptions})"
+    ///     path="/*[not(self::param)]"/>
     /// <param name="services">The silo's services.</param>
     /// <param name="configure">Sets options.</param>
     public static IServiceCollection AddRaftEngine(

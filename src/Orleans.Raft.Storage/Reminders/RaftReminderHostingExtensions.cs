@@ -26,7 +26,8 @@ public static class RaftReminderHostingExtensions
         Action<RaftReminderOptions>? configureOptions = null
     ) => builder.ConfigureServices(services => services.UseRaftReminderService(configureOptions));
 
-    /// <inheritdoc cref="UseRaftReminderService(ISiloBuilder, Action{RaftReminderOptions})"/>
+    /// <inheritdoc cref="UseRaftReminderService(ISiloBuilder, Action{RaftReminderOptions})"
+    ///     path="/*[not(self::param)]"/>
     /// <param name="services">The silo's services.</param>
     /// <param name="configureOptions">Sets options; may be null.</param>
     public static IServiceCollection UseRaftReminderService(

@@ -6,7 +6,8 @@ namespace Orleans.Hosting;
 /// <summary>Registers Raft groups with a silo.</summary>
 public static class RaftSiloBuilderExtensions
 {
-    /// <inheritdoc cref="RaftServiceCollectionExtensions.AddRaft"/>
+    /// <inheritdoc cref="RaftServiceCollectionExtensions.AddRaft"
+    ///     path="/*[not(self::param)]"/>
     /// <param name="builder">The silo.</param>
     /// <param name="configure">Sets options; the same in all silos at the cluster's bootstrap.</param>
     public static ISiloBuilder AddRaft(this ISiloBuilder builder, Action<RaftOptions>? configure = null) =>
