@@ -5,7 +5,11 @@ namespace Orleans.Raft;
 /// <summary>An event and its stream, for a write or clear of an <see cref="IRaftOutbox"/> that has several events.</summary>
 /// <example>
 /// <code>
-/// await outbox.WriteAsync([RaftOutboxEvent.Create(orders, placed), RaftOutboxEvent.Create(mails, confirmation)]);
+/// using Orleans.Raft;
+/// using Orleans.Streams;
+///
+/// static Task PlaceAsync(IRaftOutbox outbox, IAsyncStream&lt;int&gt; orders, IAsyncStream&lt;string&gt; mails) =>
+///     outbox.WriteAsync([RaftOutboxEvent.Create(orders, 42), RaftOutboxEvent.Create(mails, "Thank you.")]);
 /// </code>
 /// </example>
 public sealed class RaftOutboxEvent
