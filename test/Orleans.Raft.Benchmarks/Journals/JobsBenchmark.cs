@@ -44,8 +44,8 @@ internal sealed class JobsBenchmark : IBenchmark
             $"""
             ## Durable jobs far ahead
 
-            One of three silos schedules {Jobs:N0} durable jobs and stops. {Callers} callers on another silo then cancel them all,
-            which includes adopting their journals. Each row is one run.
+            One of three silos schedules {Jobs:N0} durable jobs and stops. {Callers} callers on another silo
+            then cancel them all, which includes adopting their journals. Each row is one run.
 
             | Due times span | `ShardDuration` | Journals | Stop (s) | All cancelled (s) | Cancellations refused |
             | --- | --- | ---: | ---: | ---: | ---: |
