@@ -2,7 +2,9 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Streams.Tests;
@@ -52,6 +54,31 @@ public sealed class BankTests
             await (after?.Invoke(backups) ?? Task.CompletedTask);
             await silo.DisposeAsync();
         }
+    }
+
+    [Fact]
+    public async Task A_backup_with_events_is_refused_by_earlier_releases_and_below_its_feature_level()
+    {
+        using var folder = new Folder();
+        var (sink, silo) = (new RaftBackupDirectory(folder.Path), await Bank.StartAsync(queues: 1));
+        var backups = silo.Services.GetRequiredService<IRaftBackups>();
+        await backups.CreateAsync("empty", sink);
+        await silo.Grains.GetGrain<IAccountGrain>(0).PayAsync(1, 10);
+        await Bank.ExpectAllMoneyAsync(silo.Grains);
+        var backup = await backups.CreateAsync("used", sink);
+        var part = Assert.Single(backup.Parts, static one => one.FeatureLevel > 0);
+        Assert.Equal(("orleans-streams-events", FeatureLevels.RisingTokens), (part.Name, part.FeatureLevel));
+        foreach (var (name, format) in ((string, int)[])[("empty", 1), ("used", 2)])
+        {
+            var manifest = await File.ReadAllTextAsync(Path.Combine(folder.Path, name, BackupManifest.Complete));
+            Assert.StartsWith($"{{\"format\": {format},", manifest, StringComparison.Ordinal);
+        }
+
+        var later = backup with { Name = "later", Parts = [part with { FeatureLevel = FeatureLevels.Known + 1 }] };
+        await BackupManifest.WriteAsync(sink, later, BackupManifest.Complete, default);
+        var refusal = await Assert.ThrowsAsync<RaftException>(() => backups.RestoreAsync("later", sink));
+        Assert.Contains($"needs feature level {FeatureLevels.Known + 1}", refusal.Message, StringComparison.Ordinal);
+        await silo.DisposeAsync();
     }
 
     [Fact]

@@ -271,8 +271,10 @@ internal sealed class BackupRun(
         }
 
         var (records, largest) = await producing;
+        var isBelow = silo.Opened.Catalog.Current?.FeatureLevel < family.FeatureLevel;
         return part with
         {
+            FeatureLevel = records == 0 || isBelow ? 0 : family.FeatureLevel,
             Records = records,
             LargestRecord = largest,
             Bytes = content.Bytes,

@@ -72,18 +72,18 @@ internal sealed class BackupSilo(IServiceProvider services, RaftHost host, SiloD
     /// <summary>Waits for the feature level of backups, which a new cluster reaches within moments.</summary>
     /// <exception cref="RaftException">The cluster does not have it.</exception>
     public async Task<Catalog> RequireLevelAsync(CancellationToken cancellationToken) =>
-        await WaitAsync(
-            () => Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Backups,
-            LevelLimit,
-            cancellationToken
-        )
-            ? Opened.Catalog.Current!
+        await ReachesLevelAsync(FeatureLevels.Backups, cancellationToken) ? Opened.Catalog.Current!
         : Opened.Catalog.Current is null
             ? throw new RaftUnavailableException($"The silo {Name} has not joined its cluster yet. Try again.")
         : throw new RaftException(
             "Backups of the whole cluster need this release on all silos. Upgrade the others, or remove those that are "
                 + "gone. Until then, back up each provider with IRaftStorageCatalog.BackupAsync."
         );
+
+    /// <summary>Waits briefly for a feature level; false if the cluster stays below it.</summary>
+    public async Task<bool> ReachesLevelAsync(int level, CancellationToken cancellationToken) =>
+        level <= FeatureLevels.Known
+        && await WaitAsync(() => Opened.Catalog.Current?.FeatureLevel >= level, LevelLimit, cancellationToken);
 
     /// <summary>Waits for a condition; false if it does not hold in time.</summary>
     public async Task<bool> WaitAsync(Func<bool> condition, TimeSpan limit, CancellationToken cancellationToken)

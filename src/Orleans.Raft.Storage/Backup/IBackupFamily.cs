@@ -17,6 +17,9 @@ internal interface IBackupFamily
     /// <summary>What its records are, in the plural. Stored in manifests, so it must never change.</summary>
     string Kind { get; }
 
+    /// <summary>The feature level from which its records have a form that a cluster below it misreads; 0 if none.</summary>
+    int FeatureLevel => 0;
+
     /// <summary>Writes the groups' records in a form that does not depend on the number of groups.</summary>
     /// <param name="destination">The family's file.</param>
     /// <param name="groups">All its groups, in order.</param>

@@ -58,6 +58,7 @@ internal sealed class RestoreRun(
         await silo.RequireLevelAsync(cancellationToken);
         var whole = await sink.GetCompleteAsync(name, cancellationToken);
         var backup = whole with { Parts = Choose(whole, skip) };
+        await RequireLevelAsync(backup, cancellationToken);
         var former = (await silo.Ledger.ReadAsync(cancellationToken)).Restore;
         await RequireVacantAsync(former, backup, cancellationToken);
         silo.Runs[_run] = backup.Id;
@@ -113,6 +114,21 @@ internal sealed class RestoreRun(
 
         static string RegistrationOf(RaftBackupPart part) =>
             FamilySettings.OwnRegistrationOf(part.Name) ?? $"AddRaftGrainStorage(\"{part.Name}\")";
+    }
+
+    private async Task RequireLevelAsync(RaftBackup backup, CancellationToken cancellationToken)
+    {
+        if (
+            backup.Parts.MaxBy(static part => part.FeatureLevel) is { } newest
+            && !await silo.ReachesLevelAsync(newest.FeatureLevel, cancellationToken)
+        )
+        {
+            throw Refused(
+                $"The backup needs feature level {newest.FeatureLevel} for '{newest.Name}', and this cluster has "
+                    + $"{silo.Opened.Catalog.Current?.FeatureLevel}. Start all its silos with the release that wrote the "
+                    + "backup, or a later one."
+            );
+        }
     }
 
     private IBackupFamily? FamilyOf(RaftBackupPart part) =>

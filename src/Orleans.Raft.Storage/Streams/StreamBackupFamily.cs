@@ -1,6 +1,7 @@
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Streams;
 
@@ -17,6 +18,9 @@ internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : 
 
     /// <inheritdoc/>
     public string Kind => _rows.Kind;
+
+    /// <inheritdoc/>
+    public int FeatureLevel => Math.Max(FeatureLevels.RisingTokens, FeatureLevels.StuckEvents);
 
     /// <inheritdoc/>
     public Task<(long Records, int Largest)> WriteAsync(

@@ -18,7 +18,10 @@ internal static class BackupManifest
     /// <summary>The manifest of a backup that is being written, or was interrupted.</summary>
     public const string Incomplete = "incomplete.json";
 
-    private const int Format = 1;
+    private const int FirstFormat = 1;
+
+    // A part names a feature level. Releases that would ignore that level reject this format.
+    private const int LevelFormat = 2;
     private const int MaxBytes = 1 << 20;
 
     public static JsonSerializerOptions Json { get; } =
@@ -38,7 +41,8 @@ internal static class BackupManifest
     )
     {
         var text = JsonSerializer.Serialize(backup, Json);
-        var whole = $"{{\"format\": {Format}, \"sha256\": \"{ChecksumOf(text)}\", \"backup\": {text}}}\n";
+        var format = backup.Parts.Any(static part => part.FeatureLevel > 0) ? LevelFormat : FirstFormat;
+        var whole = $"{{\"format\": {format}, \"sha256\": \"{ChecksumOf(text)}\", \"backup\": {text}}}\n";
         using var content = new MemoryStream(Encoding.UTF8.GetBytes(whole), writable: false);
         await sink.WriteAsync(backup.Name, file, content, cancellationToken);
     }
@@ -82,11 +86,11 @@ internal static class BackupManifest
     {
         using var document = JsonDocument.Parse(bytes);
         var root = document.RootElement;
-        if (root.GetProperty("format").GetInt32() is not Format and var format)
+        if (root.GetProperty("format").GetInt32() is not (FirstFormat or LevelFormat) and var format)
         {
             throw new InvalidDataException(
-                $"The backup '{name}' has format {format}, and this release reads format {Format}. Use the release that "
-                    + "wrote it."
+                $"The backup '{name}' has format {format}, and this release reads formats up to {LevelFormat}. Use the "
+                    + "release that wrote it."
             );
         }
 

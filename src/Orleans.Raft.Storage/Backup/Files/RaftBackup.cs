@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace Orleans.Raft;
 
 /// <summary>A backup of a cluster, as its manifest describes it.</summary>
@@ -60,4 +62,8 @@ public sealed record RaftBackupPart
 
     /// <summary>The SHA-256 checksum of the file, in lower-case hexadecimal.</summary>
     public string Sha256 { get; init; } = "";
+
+    /// <summary>The feature level that a cluster needs to restore it; 0 if every cluster that has its family can.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int FeatureLevel { get; init; }
 }
