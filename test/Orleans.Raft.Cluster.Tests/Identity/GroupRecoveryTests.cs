@@ -2,6 +2,7 @@ using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Streams;
 using Orleans.Raft.Tool;
 using Orleans.Storage;
 using Xunit;
@@ -18,6 +19,7 @@ public sealed class GroupRecoveryTests : IDisposable
     private readonly TemporaryDirectory _data = new();
     private readonly Dictionary<string, string?> _etags = [];
     private bool _hasFamilies;
+    private bool _hasStreams;
     private string? _value;
 
     public static IEnumerable<object[]> Pairs =>
@@ -113,6 +115,44 @@ public sealed class GroupRecoveryTests : IDisposable
         await RecoverRunningAsync(silos, 0);
         await CheckAsync(silos, 3, "second");
         await silos.BecomeWholeAsync();
+    }
+
+    [Fact]
+    public async Task A_recovered_queue_gives_out_newer_tokens_than_those_of_the_entries_that_it_has_lost()
+    {
+        _hasStreams = true;
+        await using var silos = await StartAsync();
+        var group = (await silos.Management(0).GetGroupsAsync()).First(static one =>
+            one.Name == "orleans-streams-events" && one.Replicas.Count(static copy => copy.Silo is "s4" or "s5") == 2
+        );
+        var survivor = Enumerable.Range(0, 3).Single(silo => group.Replicas.Any(copy => copy.Silo == $"s{silo + 1}"));
+        var other = (survivor + 1) % 3;
+        var (kept, _) = await AppendAsync();
+        await silos.StopTogetherAsync(survivor);
+        await AppendAsync();
+        var (lost, entries) = await AppendAsync();
+        await silos.StopTogetherAsync(3, 4);
+        await silos.StartAsync(survivor);
+        await RecoverRunningAsync(silos, other);
+
+        var recovered = await AppendAsync();
+        Assert.InRange(lost, kept + 1, recovered.Number - 1);
+        Assert.InRange(recovered.Entries, 1, entries);
+
+        // Returns the number of a new entry, and how many the queue has then.
+        Task<(long Number, long Entries)> AppendAsync() =>
+            Until.AsyncTrue(
+                async () =>
+                {
+                    var provider = silos[other].GetRequiredKeyedService<StreamQueues>("events");
+                    var queue = (await provider.FindAsync(default))[group.Index];
+                    var entry = provider.EntryOf(StreamId.Create("marks", "one"), []);
+                    Assert.True(await queue.AddAsync(QueueCommandKind.Append, entry, usesReserve: false, default));
+                    var head = QueueHead.Decode(await queue.ReadRowAsync(queue.Keys.Head, default));
+                    return (head.Next - 1, head.Entries);
+                },
+                static _ => true
+            );
     }
 
     private static IGrainStorage Storage(SiloSet silos, int silo) =>
@@ -237,6 +277,15 @@ public sealed class GroupRecoveryTests : IDisposable
             orleans
                 .AddRaftGrainStorage("raft", options => options.Groups = Groups)
                 .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = Groups);
+        }
+
+        if (_hasFamilies && _hasStreams)
+        {
+            orleans.AddRaftStreams(
+                "events",
+                options => options.Groups = Groups,
+                stream => stream.ConfigureStreamPubSub(Orleans.Streams.StreamPubSubType.ImplicitOnly)
+            );
         }
     }
 }
