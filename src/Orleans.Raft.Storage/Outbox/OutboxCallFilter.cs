@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Outbox;
 /// Surrounds the calls of grains that have an outbox (docs/safety.md#outbox-fate). A call begins only when no state of
 /// the grain is stale, its events are known as its own, and it does not succeed if they were discarded behind its back.
 /// </summary>
-internal sealed class OutboxCallFilter(TimeProvider time) : IIncomingGrainCallFilter
+internal sealed class OutboxCallFilter : IIncomingGrainCallFilter
 {
     // Other calls that have waited for the same read may make the state stale again.
     private const int MaxReads = 100;
@@ -36,7 +36,7 @@ internal sealed class OutboxCallFilter(TimeProvider time) : IIncomingGrainCallFi
             {
                 await (
                     reads < MaxReads
-                        ? stale.RefreshAsync(stale.FindState()!, time)
+                        ? stale.RefreshAsync(stale.FindState()!)
                         : throw new RaftUnavailableException(
                             $"The call has not begun, because writes of the state '{stale.StateName}' keep failing. Try again."
                         )

@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Outbox;
 /// <summary>
 /// Finds the state of an outbox, so that the outbox can write it through Orleans' own queue of operations. Orleans has
 /// no list of an activation's states. So this notes the <c>[PersistentState]</c> arguments of constructors that also
-/// have an outbox.
+/// have an outbox. The grain gets a <see cref="WatchedState{T}"/> in its place.
 /// </summary>
 /// <param name="inner">Creates those arguments.</param>
 internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttribute> inner)
@@ -20,7 +20,7 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
     public static IOutboxState? Find(IGrainContext context, string provider, string stateName)
     {
         var storage = context.GetComponent<Noted>()?.GetValueOrDefault((provider, stateName))
-            ?? (stateName == "state" ? OwnStateOf(context.GrainInstance) : null);
+            ?? (stateName == "state" ? TakeOwnState(context, provider) : null);
         var typed = storage?.GetType().GetInterfaces().FirstOrDefault(static one => Is(one, typeof(IStorage<>)));
         return typed is null
             ? null
@@ -44,7 +44,7 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
             return create;
         }
 
-        var key = (
+        (string Provider, string State) key = (
             string.IsNullOrWhiteSpace(metadata.StorageName)
                 ? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME
                 : metadata.StorageName,
@@ -54,23 +54,40 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
         {
             var noted = context.GetComponent<Noted>() ?? [];
             context.SetComponent(noted);
-            return noted[key] = create(context);
+            var state = noted[key] = create(context);
+            return Is(parameter.ParameterType, typeof(IPersistentState<>))
+                ? Watch(parameter.ParameterType, state, () => ProviderOutbox.Of(context, key.Provider, key.State))
+                : state;
         };
     }
 
+    private static object Watch(Type declared, object state, Func<StagedEvents?> findEvents) =>
+        Activator.CreateInstance(
+            typeof(WatchedState<>).MakeGenericType(declared.GenericTypeArguments),
+            state,
+            findEvents
+        )!;
+
     // Grain<TState> shows its storage to no other class. It is that class's only field of its type.
-    private static object? OwnStateOf(object? grain)
+    private static object? TakeOwnState(IGrainContext context, string provider)
     {
-        var type = grain?.GetType();
+        var type = context.GrainInstance?.GetType();
         while (type is not null && !Is(type, typeof(Grain<>)))
         {
             type = type.BaseType;
         }
 
-        return type
+        var field = type
             ?.GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
-            .FirstOrDefault(static field => Is(field.FieldType, typeof(IStorage<>)))
-            ?.GetValue(grain);
+            .FirstOrDefault(static field => Is(field.FieldType, typeof(IStorage<>)));
+        if (field?.GetValue(context.GrainInstance) is not { } state)
+        {
+            return null;
+        }
+
+        var watched = Watch(field.FieldType, state, () => ProviderOutbox.Of(context, provider, "state"));
+        field.SetValue(context.GrainInstance, watched);
+        return state;
     }
 
     private static bool Is(Type type, Type definition) =>

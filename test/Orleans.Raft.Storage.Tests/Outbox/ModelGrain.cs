@@ -68,7 +68,7 @@ internal sealed class ModelGrain : IOutboxState, IStorage
     }
 
     /// <summary>Runs some code as one call of the grain.</summary>
-    public Task CallAsync(Func<Task> code) => new OutboxCallFilter(TimeProvider.System).InvokeAsync([Staged], code);
+    public Task CallAsync(Func<Task> code) => new OutboxCallFilter().InvokeAsync([Staged], code);
 
     public Task AddAndWriteAsync(int number)
     {

@@ -100,6 +100,48 @@ public sealed partial class OutboxWriteTests
     }
 
     [Fact]
+    public async Task An_undo_that_comes_after_the_state_was_read_again_is_never_stored()
+    {
+        var (grain, failed, turn) = (Activate(), new TaskCompletionSource(), new TaskCompletionSource());
+        await grain.ReadAsync();
+        await grain.CallAsync(() => grain.CommitAsync(1));
+        var slow = grain.CallAsync(async () =>
+        {
+            await FailAsync(Fate.IsRefused, () => grain.CommitAsync(2));
+            failed.SetResult();
+            await turn.Task;
+            grain.Numbers.RemoveAt(grain.Numbers.Count - 1);
+        });
+        await failed.Task;
+        await grain.CallAsync(() => grain.CommitAsync(3));
+        turn.SetResult();
+        await slow;
+        await grain.CallAsync(() => grain.CommitAsync(4));
+        await ExpectAsync(1, 3, 4);
+    }
+
+    [Fact]
+    public async Task An_undo_with_Discard_is_never_stored_if_another_call_has_read_the_state()
+    {
+        var (grain, failed, turn) = (Activate(), new TaskCompletionSource(), new TaskCompletionSource());
+        await grain.AddAndWriteAsync(1);
+        var slow = grain.CallAsync(async () =>
+        {
+            await FailAsync(Fate.IsRefused, () => grain.AddAndWriteAsync(2));
+            failed.SetResult();
+            await turn.Task;
+            grain.Numbers.RemoveAt(grain.Numbers.Count - 1);
+            grain.Staged.Discard();
+        });
+        await failed.Task;
+        await grain.CallAsync(grain.ReadAsync);
+        turn.SetResult();
+        await Assert.ThrowsAsync<OutcomeUnknownException>(() => slow);
+        await grain.CallAsync(() => grain.AddAndWriteAsync(3));
+        await ExpectAsync(1, 3);
+    }
+
+    [Fact]
     public async Task Discard_leaves_the_events_of_other_calls_and_a_read_that_drops_them_fails_their_call()
     {
         var (grain, turn) = (Activate(), new TaskCompletionSource());

@@ -146,8 +146,8 @@ public sealed partial class OutboxWriteTests : IDisposable
     [Fact]
     public void An_outbox_whose_state_does_not_exist_has_none_after_a_migration()
     {
-        var moved = new StagedEvents("misspelled");
-        moved.OnMigrated(new StagedEvents("misspelled").Encode());
+        var moved = new StagedEvents("misspelled", TimeProvider.System);
+        moved.OnMigrated(new StagedEvents("misspelled", TimeProvider.System).Encode());
         Assert.False(moved.HasState);
     }
 

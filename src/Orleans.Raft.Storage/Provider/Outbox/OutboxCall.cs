@@ -22,10 +22,11 @@ internal enum CallFate
 /// </summary>
 internal sealed class OutboxCall
 {
-    private static readonly AsyncLocal<OutboxCall?> Flow = new();
+    private static readonly AsyncLocal<OutboxCall?> Flow = new(static change => change.CurrentValue?.OnTurn());
 
     private Dictionary<StagedEvents, CallFate>? _fates;
     private TaskCompletionSource? _ended;
+    private long _turns;
 
     /// <summary>The call whose code is running; null during an activation or deactivation.</summary>
     public static OutboxCall? Current
@@ -36,6 +37,9 @@ internal sealed class OutboxCall
 
     /// <summary>False once the call has returned.</summary>
     public bool IsRunning { get; private set; } = true;
+
+    /// <summary>Rises whenever a thread begins or continues to run the call's code.</summary>
+    public long Turns => Interlocked.Read(ref _turns);
 
     /// <summary>Completes when the call returns.</summary>
     public Task Ended =>
@@ -59,4 +63,6 @@ internal sealed class OutboxCall
 
     /// <summary>Notes a fate, unless a graver one is noted.</summary>
     public void Note(StagedEvents outbox, CallFate fate) => this[outbox] = fate > this[outbox] ? fate : this[outbox];
+
+    private void OnTurn() => Interlocked.Increment(ref _turns);
 }

@@ -41,20 +41,23 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
     /// <summary>The staged events of all states of an activation; null if it has no outbox.</summary>
     public static IEnumerable<StagedEvents>? AllOf(IGrainContext context) => context.GetComponent<Attached>()?.Values;
 
-    /// <summary>The staged events of an activation's state.</summary>
+    /// <summary>The staged events of an activation's state; null if it has no outbox.</summary>
+    public static StagedEvents? Of(IGrainContext context, string provider, string stateName) =>
+        context.GetComponent<Attached>()?.GetValueOrDefault((provider, stateName));
+
+    /// <summary>Gives an activation's state an outbox, and returns its staged events.</summary>
     public StagedEvents Attach(IGrainContext context, string stateName)
     {
         _contexts ??= services.GetRequiredService<IGrainContextAccessor>();
         var all = context.GetComponent<Attached>() ?? [];
         context.SetComponent(all);
-        return all.GetValueOrDefault((name, stateName)) ?? (all[(name, stateName)] = new StagedEvents(stateName));
+        return all.GetValueOrDefault((name, stateName))
+            ?? (all[(name, stateName)] = new(stateName, services.GetService<TimeProvider>() ?? TimeProvider.System));
     }
 
     /// <summary>Those of the activation that is running; null if it has no outbox for the state.</summary>
     public StagedEvents? Find(GrainId grain, string stateName) =>
-        _contexts?.GrainContext is { } context && context.GrainId == grain
-            ? context.GetComponent<Attached>()?.GetValueOrDefault((name, stateName))
-            : null;
+        _contexts?.GrainContext is { } context && context.GrainId == grain ? Of(context, name, stateName) : null;
 
     /// <summary>Begins a write or clear; null if it can't have events.</summary>
     public EventOperation? BeginWrite(GrainId grain, string stateName, TakenEvents? taken)

@@ -30,15 +30,12 @@ internal readonly record struct StagedEvent(string Provider, StreamId Stream, Re
 /// </para>
 /// <para>All members run on the activation's scheduler, and Orleans runs one operation of a state at a time.</para>
 /// </remarks>
-internal sealed class StagedEvents(string stateName)
+internal sealed class StagedEvents(string stateName, TimeProvider time)
 {
     // Orleans never merges or skips a write that can be cancelled, and the provider knows the outbox's own writes by it.
     private static readonly CancellationTokenSource Own = new();
 
-    // How long a stale state is kept for calls that have failed and still run.
-    private static readonly TimeSpan UndoLimit = TimeSpan.FromSeconds(1);
-
-    private readonly HashSet<OutboxCall> _failed = [];
+    private readonly FailedCalls _failed = new(time);
     private readonly List<Item> _items = [];
     private readonly List<OutboxCommit> _waiting = [];
     private readonly LostWrites _lost = new();
@@ -77,7 +74,11 @@ internal sealed class StagedEvents(string stateName)
     public bool Interleaves { get; set; }
 
     /// <summary>Whether the state in memory must be read again before it is written.</summary>
-    public bool IsStale { get; private set; }
+    public bool IsStale
+    {
+        get => field || _failed.MayHaveUndone;
+        private set;
+    }
 
     public int Count => _items.Count;
 
@@ -91,7 +92,8 @@ internal sealed class StagedEvents(string stateName)
     /// Whether all changes in memory are those of waiting commits. A read that finds the record unchanged then leaves
     /// them alone, as Orleans does with a read that follows a write.
     /// </summary>
-    public bool IsOnlyWaiting => _waiting.Count > 0 && !_hasFailed && _items.TrueForAll(static one => one.IsOfCommit);
+    public bool IsOnlyWaiting =>
+        _waiting.Count > 0 && !_hasFailed && !IsStale && _items.TrueForAll(static one => one.IsOfCommit);
 
     /// <summary>Whether an operation with this token is the outbox's own write.</summary>
     public static bool IsOwn(CancellationToken token) => token == Own.Token;
@@ -115,9 +117,9 @@ internal sealed class StagedEvents(string stateName)
         var call = OutboxCall.Current;
         var hasOwn = _items.Exists(one => !one.IsOfCommit && one.Call == call);
         var bound = Math.Max(_taken?.Events.Length ?? 0, _lost.Reach);
-        if (call?[this] is CallFate.Stored || _items.Take(bound).Any(IsMeant))
+        if (call?[this] is CallFate.Stored or CallFate.Lost || _items.Take(bound).Any(IsMeant))
         {
-            // The grain has undone a change whose events are stored, or may be.
+            // The grain has undone a change whose events are stored, or may be, or one that a read has discarded already.
             Invalidate();
         }
         else
@@ -165,18 +167,49 @@ internal sealed class StagedEvents(string stateName)
     }
 
     /// <summary>Reads a stale state again. Calls share one read, because Orleans skips a read that follows another.</summary>
-    public Task RefreshAsync(IOutboxState state, TimeProvider time) =>
-        _refreshing.IsCompleted ? _refreshing = ReadAsync(state, time) : _refreshing;
+    public Task RefreshAsync(IOutboxState state) =>
+        _refreshing.IsCompleted ? _refreshing = ReadAsync(state) : _refreshing;
 
     /// <summary>A call has got an exception for its changes, and may try to undo them until it ends.</summary>
     public void OnCallFailed(OutboxCall? call)
     {
         call?.Note(this, CallFate.Failed);
-        _failed.RemoveWhere(static one => !one.IsRunning);
-        if (call is { IsRunning: true })
+        _failed.Add(call);
+    }
+
+    /// <summary>
+    /// Runs a read that the grain asks for. Orleans skips a read that follows a successful operation, so the provider
+    /// does not see each one. A failed call must still get a state without its changes, and may then write again.
+    /// </summary>
+    public async Task ReadForGrainAsync(Func<Task> read)
+    {
+        if (OutboxCall.Current is not { } call || call[this] is not CallFate.Failed)
         {
-            _failed.Add(call);
+            await read();
+            return;
         }
+
+        if (IsStale)
+        {
+            Invalidate();
+        }
+
+        _failed.Remove(call);
+        try
+        {
+            await _failed.WaitAsync();
+
+            // No write succeeds while the state is stale, so only the first read can be skipped for one.
+            await read();
+            await (IsStale ? read() : Task.CompletedTask);
+        }
+        catch (Exception)
+        {
+            OnCommitFailed();
+            throw;
+        }
+
+        call[this] = CallFate.None;
     }
 
     /// <summary>Begins a write or clear. Null if it is the outbox's own, and an earlier operation has done its work.</summary>
@@ -281,16 +314,16 @@ internal sealed class StagedEvents(string stateName)
     /// <param name="isReplaced">Whether it has replaced the state in memory.</param>
     public void OnRead(bool isReplaced)
     {
-        // A failed call that reads is about to try again. Other readers must leave it time to undo its changes.
-        if (OutboxCall.Current is { } reader && _failed.Contains(reader))
+        if (OutboxCall.Current is { } reader)
         {
-            _failed.Clear();
+            _failed.Remove(reader);
+            reader[this] = CallFate.None;
         }
 
-        OutboxCall.Current?[this] = CallFate.None;
         if (isReplaced)
         {
-            (IsStale, HasState, _hasFailed) = (IsStale && _failed.Any(static one => one.IsRunning), true, false);
+            (IsStale, HasState, _hasFailed) = (false, true, false);
+            _failed.OnReplaced();
             _lost.Clear();
             DropAll();
         }
@@ -326,13 +359,10 @@ internal sealed class StagedEvents(string stateName)
         }
     }
 
-    private async Task ReadAsync(IOutboxState state, TimeProvider time)
+    private async Task ReadAsync(IOutboxState state)
     {
-        await Task.WhenAll(_failed.Select(static one => one.Ended))
-            .WaitAsync(UndoLimit, time)
-            .ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
-        _failed.Clear();
-        await state.Storage.ReadStateAsync();
+        await _failed.WaitAsync();
+        await (IsStale ? state.Storage.ReadStateAsync() : Task.CompletedTask);
     }
 
     private async Task WriteAsync(IOutboxState state, object turn)
