@@ -52,6 +52,11 @@ internal static class Inspection
         command.SetAction(parsed =>
         {
             var arguments = parsed.GetValue(words) ?? [];
+            if (OutputFile.FindUrl(arguments) is { } mistake)
+            {
+                return CommandLine.Misused(terminal.Errors, "inspect", mistake);
+            }
+
             return (parsed.GetValue(json) ? TryRunAsJson(arguments, terminal) : null)
                 ?? Run(arguments, terminal.Output, terminal.Errors);
         });

@@ -7,12 +7,14 @@ internal static class OutputFile
     /// <exception cref="CommandException">It is empty, or a URL.</exception>
     public static string RequireLocal(string path) =>
         string.IsNullOrWhiteSpace(path) ? throw new CommandException(ExitCode.Misused, "the path is empty.")
-        : LocalFiles.IsUrl(path)
-            ? throw new CommandException(
-                ExitCode.Misused,
-                $"{LocalFiles.DescribeUrl(path)} Use a path on this machine, and copy the files with that storage's own tool."
-            )
+        : FindUrl([path]) is { } mistake ? throw new CommandException(ExitCode.Misused, mistake)
         : path;
+
+    /// <summary>The message for the first of some paths that is a URL; null if none is.</summary>
+    public static string? FindUrl(IEnumerable<string> paths) =>
+        paths.FirstOrDefault(LocalFiles.IsUrl) is { } url
+            ? $"{LocalFiles.DescribeUrl(url)} Use a path on this machine, and copy the files with that storage's own tool."
+            : null;
 
     /// <summary>Writes a new file that only its owner can read. It gets its name only when it is complete.</summary>
     /// <exception cref="CommandException">It exists already, or cannot be written.</exception>

@@ -195,6 +195,11 @@ internal static class Recovery
         ILookup<string, string> given
     )
     {
+        if (OutputFile.FindUrl(given[Directory]) is { } url)
+        {
+            return url;
+        }
+
         if (unmatched is [var unknown, ..])
         {
             return $"there is no option '{unknown}'.";

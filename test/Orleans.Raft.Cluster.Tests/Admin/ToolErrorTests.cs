@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using Orleans.Raft.Tool;
 using Xunit;
 
@@ -18,6 +19,10 @@ public sealed class ToolErrorTests
     [InlineData("state put till 1 --etag none --file s3://bucket/b")]
     [InlineData("state export --to s3://bucket/all.jsonl")]
     [InlineData("debug zip s3://bucket/report.zip")]
+    [InlineData("debug zip --directory s3://bucket/s1")]
+    [InlineData("inspect status s3://user:secret@bucket/s1")]
+    [InlineData("inspect dump s3://bucket/s1 shop/0 --json")]
+    [InlineData("recover --from-survivor s1 --from-survivor s3://user:secret@bucket/s2")]
     public async Task A_url_is_rejected_wherever_a_path_is_taken(string line)
     {
         var run = await RunAsync(line);
@@ -59,11 +64,30 @@ public sealed class ToolErrorTests
     public void A_report_hides_credentials(string text, string expected) =>
         Assert.Equal(expected, DebugCommand.Scrub(text, "the-token-itself"));
 
+    [Fact]
+    public async Task Without_a_running_silo_a_report_is_made_from_the_directories()
+    {
+        using var directory = new TemporaryDirectory();
+        var file = Path.Combine(directory.Path, "report.zip");
+        var refused = await RunAsync($"debug zip {file}");
+        Assert.Contains("add --directory", refused.Errors, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetFileSystemEntries(directory.Path));
+
+        var data = Directory.CreateDirectory(Path.Combine(directory.Path, "s1")).FullName;
+        Assert.Equal(0, (await RunAsync($"debug zip {file} --directory {data}")).Code);
+        await using var zip = await ZipFile.OpenReadAsync(file);
+        Assert.NotNull(zip.GetEntry("directory-1/inspect.txt"));
+        Assert.NotNull(zip.GetEntry("console-1/status.failed.txt"));
+    }
+
     private static async Task<ToolRun> RunAsync(string line)
     {
         using var output = new StringWriter();
         using var errors = new StringWriter();
-        string[] arguments = [.. line.Split(' '), "--url", $"http://127.0.0.1:{SiloSet.FreePorts(1)[0]}"];
+        var words = line.Split(' ');
+        string[] arguments = words is ["inspect" or "recover", ..]
+            ? words
+            : [.. words, "--url", $"http://127.0.0.1:{SiloSet.FreePorts(1)[0]}"];
         return new(await CommandLine.RunAsync(arguments, TextReader.Null, output, errors), $"{output}", $"{errors}");
     }
 }
