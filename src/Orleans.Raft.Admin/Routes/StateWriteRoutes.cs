@@ -52,7 +52,34 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         var target = await ReadTargetAsync(call, StateId.Parse(call.Required("id")));
         RequireETag(target, IsDryRun(call) ? call.Optional("etag") ?? target.ETag : call.Required("etag"));
         var writer = target.Store.Serializers.Of(mark);
+        RequireReadable(choice, target, target.Store.ToRecord(target.Id.Key, writer.Mark, payload));
         return await WriteAsync(call, choice, target, new(writer.Mark, new BinaryData(payload)), "restored");
+    }
+
+    // The state's type may have changed since the backup. Its grain would then fail at every activation.
+    private static void RequireReadable(StateChoice choice, Target target, RaftStateRecord record)
+    {
+        var declared = StateJson
+            .FindDeclared(choice.Forms.ClassOf(StateView.Of(target.Id, choice.Forms).Type))
+            .FirstOrDefault(one => one.Name == record.StateName && one.Provider == target.Id.Provider);
+        if (declared is null)
+        {
+            return;
+        }
+
+        try
+        {
+            StateJson.Deserialize(record, declared.Type);
+        }
+        catch (Exception exception)
+        {
+            // Serializers and the state's own constructors and properties may throw anything.
+            throw new AdminException(
+                409,
+                $"The grain could not read this state as {declared.Type}, so nothing was written. If that type has changed, "
+                    + $"deploy a version that reads the former one, or write the state as JSON. The cause: {exception.Message}"
+            );
+        }
     }
 
     private static async Task<object> WriteAsync(

@@ -50,10 +50,7 @@ internal static class StateJson
 
         try
         {
-            var state = typeof(RaftStateRecord)
-                .GetMethod(nameof(RaftStateRecord.GetState))!
-                .MakeGenericMethod(type ?? typeof(object))
-                .Invoke(record, BindingFlags.DoNotWrapExceptions, binder: null, parameters: null, culture: null);
+            var state = Deserialize(record, type ?? typeof(object));
             if (type is not null || state?.GetType() != typeof(object))
             {
                 return (JsonSerializer.SerializeToElement(state, Options), type ?? state?.GetType(), null);
@@ -71,6 +68,13 @@ internal static class StateJson
 
         return (null, null, "The state's type is not known, because no grain class in this silo declares this state.");
     }
+
+    /// <summary>The state as an object of a type. Throws whatever the serializer throws.</summary>
+    public static object? Deserialize(RaftStateRecord record, Type type) =>
+        typeof(RaftStateRecord)
+            .GetMethod(nameof(RaftStateRecord.GetState))!
+            .MakeGenericMethod(type)
+            .Invoke(record, BindingFlags.DoNotWrapExceptions, binder: null, parameters: null, culture: null);
 
     /// <summary>Any value of the application, shown as states are. Throws whatever its properties throw.</summary>
     public static JsonElement Of(object value) => JsonSerializer.SerializeToElement(value, Options);

@@ -94,11 +94,29 @@ public sealed class StateToolTests : IDisposable
         Assert.Equal(others, (await scene.ExpectAsync("state export till")).Output);
         var old = (await scene.ExpectAsync($"state get till 42 {local} --json")).Json;
         Assert.Equal((1066, true), (old.Number("value"), old["ambiguity"] is not null));
+        await RefuseOtherTypeAsync(scene, old);
         await scene.ExpectAsync($"state get till 672 {local}", 1, "--program-key 672");
         await scene.ExpectAsync($"state get till --program-key 672 {local}", 0, "1672");
         await scene.ExpectAsync("state get till 42 --from nothing", 1, "No running silo has a backup");
         await File.AppendAllTextAsync(PathOf("laptop/before/2-shop.bak"), "?");
         await scene.ExpectAsync($"state restore till 42 {local} --yes", 1, "damaged");
+    }
+
+    // As if the basket's state had been a number when the backup was taken.
+    private static async Task RefuseOtherTypeAsync(AdminScene scene, JsonNode number)
+    {
+        var state = (await scene.ExpectAsync($"state get basket {Customer} --json")).Json["state"]!;
+        using var client = new AdminClient(scene.Url(0), AdminScene.Token, CancellationToken.None);
+        var refusal = await Assert.ThrowsAsync<CommandException>(() =>
+            client.PostAsync(
+                "state/restore",
+                Convert.FromBase64String(number.Text("payload")),
+                ("id", state.Text("id")),
+                ("etag", state.Text("etag")),
+                ("serializerId", number.Text("serializerId"))
+            )
+        );
+        Assert.Contains("could not read this state", refusal.Message, StringComparison.Ordinal);
     }
 
     private async Task PutAsync(AdminScene scene)
