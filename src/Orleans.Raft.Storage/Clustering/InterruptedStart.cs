@@ -12,14 +12,19 @@ namespace Orleans.Raft.Storage.Clustering;
 /// </summary>
 internal static class InterruptedStart
 {
-    /// <summary>Takes the exception that ends a start. A start that has timed out remains a failure.</summary>
-    public static void Expect(Exception cancellation, IHostApplicationLifetime? lifetime)
+    /// <summary>The exception that ends a start. A start that has timed out remains a failure.</summary>
+    public static OperationCanceledException Create(
+        string message,
+        IHostApplicationLifetime? lifetime,
+        CancellationToken token
+    )
     {
         if (lifetime is not { ApplicationStopping.IsCancellationRequested: true })
         {
-            return;
+            return new(message, token);
         }
 
+        var cancellation = new StoppedException(message, token);
         AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
         {
             if (ReferenceEquals(unhandled.ExceptionObject, cancellation))
@@ -27,5 +32,13 @@ internal static class InterruptedStart
                 Environment.Exit(Environment.ExitCode);
             }
         };
+        return cancellation;
+    }
+
+    // The host and Orleans log whatever ends a start. A stack trace would make a requested stop look like a crash.
+    private sealed class StoppedException(string message, CancellationToken token)
+        : OperationCanceledException(message, token)
+    {
+        public override string ToString() => Message;
     }
 }

@@ -19,7 +19,9 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
         await using var silos = new WebSilos(output);
         silos.Start("1", "123");
         await silos['1'].FindAsync("start-silos", "Start s2, s3.");
-        Assert.Equal(0, await silos.StopAsync('1'));
+        var (code, log) = await silos.StopAsync('1');
+        Assert.Equal(0, code);
+        Assert.DoesNotContain("   at Orleans.", log, StringComparison.Ordinal);
         silos.Start("123", "123");
         await silos['1'].BecomeHealthyAsync();
         var count = await silos.ExpectAsync('1', Counter, HttpStatusCode.OK, HttpMethod.Post);

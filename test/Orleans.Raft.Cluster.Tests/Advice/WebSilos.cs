@@ -49,12 +49,12 @@ internal sealed class WebSilos(ITestOutputHelper output) : IAsyncDisposable
         }
     }
 
-    /// <summary>Sends SIGTERM, and returns the exit code.</summary>
-    public async Task<int> StopAsync(char silo)
+    /// <summary>Sends SIGTERM, and returns the exit code and all that the silo has logged.</summary>
+    public async Task<(int Code, string Log)> StopAsync(char silo)
     {
-        var code = await _running[silo].TerminateAsync();
+        var ended = (await _running[silo].TerminateAsync(), $"{_running[silo]}");
         await KillAsync($"{silo}");
-        return code;
+        return ended;
     }
 
     public async Task KillAsync(string silos)

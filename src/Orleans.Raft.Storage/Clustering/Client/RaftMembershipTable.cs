@@ -72,12 +72,11 @@ internal sealed partial class RaftMembershipTable(
             }
             catch (TableUnavailableException) when (cancellationToken.IsCancellationRequested)
             {
-                var ended = new OperationCanceledException(
+                throw InterruptedStart.Create(
                     $"The start was ended while it waited for the clustering group. {node.DescribeWaiting()}",
+                    Lifetime,
                     cancellationToken
                 );
-                InterruptedStart.Expect(ended, Lifetime);
-                throw ended;
             }
             catch (TableUnavailableException)
             {
