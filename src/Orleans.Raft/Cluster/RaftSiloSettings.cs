@@ -106,8 +106,7 @@ internal sealed record RaftSiloSettings
     public string FullDirectory => DataDirectory.Length == 0 ? "" : Path.GetFullPath(DataDirectory);
 
     /// <summary>The advice for operators when a majority of the control group's directories is lost for good.</summary>
-    public string LastResort { get; init; } =
-        "stop all silos and run 'orleans-raft recover --from-survivor DIRECTORY' with the directories that are left";
+    public string LastResort { get; init; } = Remedies.LastResort().Clause;
 
     /// <summary>Ticks without work after which a group sleeps; 0 for never.</summary>
     public int SleepAfterTicks { get; init; }

@@ -22,6 +22,33 @@ public sealed partial class RemedyTests
             ),
     ];
 
+    // The files that name a command without reporting a problem of the cluster. The tool's own texts may all do so.
+    private static readonly string[] OtherTexts =
+    [
+        // Help on the console's pages.
+        "backups.js",
+        "states.js",
+        // Refusals of a request.
+        "BackupSilo.cs",
+        "ClusterPlanner.Requests.cs",
+        "GroupRecoveries.cs",
+        "GroupRoutes.cs",
+        "RecoveryPlanner.cs",
+        "StateRoutes.cs",
+        "SurvivorRecovery.cs",
+        "VoterRoutes.cs",
+        // Exceptions for grains.
+        "EventOperation.cs",
+        "RaftJournal.cs",
+        "SlotOwners.cs",
+        "StreamQueues.cs",
+        // Log messages.
+        "ClusterRequests.cs",
+        "FailingDeliveries.cs",
+        "LogCompactor.cs",
+        "ReplicaKeeper.cs",
+    ];
+
     private static readonly CopyFindings CatalogDown = CopyFindings.None with
     {
         WithoutMajority = [CatalogGroups.MetaId],
@@ -65,6 +92,19 @@ public sealed partial class RemedyTests
                 .Select(file => file.Path)
         );
         Assert.Empty(Sources("src").Where(file => Construction().IsMatch(file.Text)).Select(file => file.Path));
+    }
+
+    [Fact]
+    public void No_command_but_status_is_recommended_from_elsewhere()
+    {
+        var naming =
+            from file in Sources("src").Concat(Sources("src/Orleans.Raft.Admin/Console", "*.js"))
+            where !file.Path.Contains("/Orleans.Raft.Tool/", StringComparison.Ordinal) && Mention().IsMatch(file.Text)
+            select Path.GetFileName(file.Path);
+        Assert.Equal(
+            OtherTexts.Append("Remedies.cs").Order(StringComparer.Ordinal),
+            naming.Order(StringComparer.Ordinal)
+        );
     }
 
     // A letter for each of s2 and s3: down, empty, or with its data and without the membership table.
@@ -129,11 +169,11 @@ public sealed partial class RemedyTests
         Assert.Null(TrafficHealthCheck.WhyNot(faulted with { Cluster = lost }, hasCaughtUp: true, lacksVote: false));
     }
 
-    private static IEnumerable<(string Path, string Text)> Sources(string folder) =>
+    private static IEnumerable<(string Path, string Text)> Sources(string folder, string pattern = "*.cs") =>
         Directory
             .EnumerateFiles(
                 Path.Combine(ChildProcess.Metadata("RepositoryRoot"), folder),
-                "*.cs",
+                pattern,
                 SearchOption.AllDirectories
             )
             .Select(path => (path.Replace('\\', '/'), File.ReadAllText(path)));
@@ -143,6 +183,9 @@ public sealed partial class RemedyTests
 
     [GeneratedRegex(@"\[Trait\(""Remedy"", ""([^""]+)""\)\]")]
     private static partial Regex Trait();
+
+    [GeneratedRegex(@"^(?!\s*//).*orleans-raft (?!status)[a-z]", RegexOptions.Multiline)]
+    private static partial Regex Mention();
 
     [GeneratedRegex(@"\{\{ \$labels\.\w+ \}\}")]
     private static partial Regex Label();

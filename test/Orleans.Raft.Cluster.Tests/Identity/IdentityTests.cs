@@ -19,6 +19,7 @@ public sealed class IdentityTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => Directory.Delete(_data, recursive: true);
 
     [Fact]
+    [Trait("Remedy", "last-resort: recover")]
     public async Task There_is_one_history_whatever_becomes_of_directories_names_and_configuration()
     {
         await using var silos = new ProcessSet(_data);

@@ -4,7 +4,10 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Admin;
+using Orleans.Raft.Cluster.Tests.Advice;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Tool;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Identity;
@@ -17,11 +20,13 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 public sealed class RestoredCopyTests : IAsyncLifetime
 {
     private const string Later = "later";
+    private const string Twins = "twins";
     private const string Restored = "restored from a copy";
 
     private readonly TemporaryDirectory _directory = new();
     private readonly WarningLines _warnings = new();
     private readonly SiloSet _silos;
+    private readonly string _console = $"http://127.0.0.1:{SiloSet.FreePorts(1)[0]}";
     private Action<ISiloBuilder> _also = static _ => { };
 
     public RestoredCopyTests() =>
@@ -39,6 +44,9 @@ public sealed class RestoredCopyTests : IAsyncLifetime
                     .AddRaftEngine(static engine => engine.SegmentBytes = 1 << 20)
                     .AddRaftGroup<KeyValueMachine>(SiloSet.Family, static options => options.Groups = 2);
                 orleans.Services.AddSingleton<ILoggerProvider>(_warnings).AddHealthChecks().AddRaft();
+                orleans.AddRaftAdmin(admin =>
+                    (admin.Url, admin.Token) = (silo == 0 ? _console : null, AdminScene.Token)
+                );
                 _also(orleans);
             },
             canRestartFirst: true
@@ -129,6 +137,7 @@ public sealed class RestoredCopyTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Remedy", "copy-irreplaceable: group recover")]
     public async Task The_only_replica_of_a_group_stays_stopped_until_the_operator_accepts_the_loss()
     {
         var isAccepted = false;
@@ -137,9 +146,13 @@ public sealed class RestoredCopyTests : IAsyncLifetime
                 .Configure<RaftOptions>(options => options.ResumeIrreplaceableReplicas = isAccepted)
                 .AddRaftGroup<KeyValueMachine>(Later, static options =>
                     (options.Groups, options.ReplicationFactor) = (3, 1)
+                )
+                .AddRaftGroup<KeyValueMachine>(Twins, static options =>
+                    (options.Groups, options.ReplicationFactor) = (3, 2)
                 );
         await _silos.StartAsync(0, 1, 2);
         await _silos.BecomeWholeAsync(Later);
+        await _silos.BecomeWholeAsync(Twins);
         var index = (await _silos.Management(0).GetGroupsAsync())
             .Single(static group => group is { Name: Later, Leader: "s3" })
             .Index;
@@ -148,6 +161,10 @@ public sealed class RestoredCopyTests : IAsyncLifetime
         await Until.AsyncTrue(() => CheckAsync("raft-ready"), static ready => ready.Status is HealthStatus.Healthy);
         await CopyAsync(Path.Combine(_directory.Path, "s3"), Path.Combine(_directory.Path, "copy"));
         await SiloSet.SetAsync(alone, "k", "lost");
+        var pairs = Array.ConvertAll([0, 1, 2], one =>
+            _silos[0].GetRequiredService<IRaftGroupFactory>().GetGroup(Twins, one)
+        );
+        await Task.WhenAll(pairs.Select(static pair => SiloSet.SetAsync(pair, "k", "on both")));
 
         // Only other silos can tell that a copy lacks something, and that write has sent them no message.
         await SetAsync(2, "seen by all");
@@ -164,6 +181,21 @@ public sealed class RestoredCopyTests : IAsyncLifetime
         );
         Assert.Equal(HealthStatus.Degraded, (await CheckAsync("raft")).Status);
         await Assert.ThrowsAnyAsync<RaftException>(() => SiloSet.GetAsync(alone, "k"));
+
+        // The groups of two lose nothing.
+        var person = new Operator(_console);
+        var advice = Remedies.CopyIrreplaceable();
+        var message = (await person.FindAsync("not-ready", advice.Clause)).Text("message");
+        var named = pairs.Select(static pair => $"{pair.Id}").Where(message.Contains).ToArray();
+        Assert.Equal(2, named.Length);
+        foreach (var group in named)
+        {
+            // The command asks to be repeated while the group's leader has not stepped down.
+            var line = Operator.CommandIn(advice.FindCommands(), "group recover", ("GROUP", group));
+            await Until.AsyncTrue(() => person.RunAsync(line), static run => run.Code == 0);
+        }
+
+        Assert.Equal(["on both"], (await Task.WhenAll(pairs.Select(GetAsync))).Distinct());
 
         await _silos.StopAsync(2);
         isAccepted = true;

@@ -110,6 +110,21 @@ public sealed class HoldersTests
     }
 
     [Fact]
+    [Trait("Remedy", "upgrade-unfinished: silo remove")]
+    public void The_removal_of_a_silo_that_is_gone_completes_an_upgrade()
+    {
+        _scene = new CatalogScene(level: 5);
+        Array.ForEach(["db-0", "db-1", "web-a"], silo => _scene.Start(silo));
+        Assert.EndsWith(Remedies.UpgradeUnfinished().Clause, PlanFamily(), StringComparison.Ordinal);
+
+        // The request of "silo remove".
+        var changes = ClusterPlanner.Retire(_scene.Catalog, "db-2", static silo => silo != "db-2", RaftErrors.Instance);
+        Assert.Null(_scene.Apply(new MetaCommand.Move { Changes = changes, Retire = "db-2" }));
+        Assert.Equal(FeatureLevels.Known, _scene.Catalog.FeatureLevel);
+        Assert.StartsWith("db-0 db-1", PlanFamily(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void The_replicas_of_a_removed_silo_go_to_a_holder_although_workers_have_fewer()
     {
         _scene.Start("db-3", HolderClaim.Holds);

@@ -267,6 +267,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Remedy", "no-holder: silo add")]
     public async Task A_new_family_waits_while_no_silo_is_in_service_and_is_made_once_one_is()
     {
         var silo = _nodes["s2"].Silo;
@@ -277,7 +278,9 @@ public sealed class RaftSiloTests : IAsyncLifetime
         }
 
         _families["sums"] = new FamilySettings("sums", 1, 1, TimeSpan.FromSeconds(10), static _ => new SumMachine());
-        await UntilAsync(() => silo.Progress.WaitsFor.Contains("no silo is in service", StringComparison.Ordinal));
+        await UntilAsync(() => silo.Progress.WaitsFor.Contains(Remedies.NoHolder().Clause, StringComparison.Ordinal));
+
+        // The request of "silo add". These silos have no console.
         await silo.Requests.AdmitAsync("s2", CancellationToken.None);
 
         GroupRuntime? group = null;

@@ -83,9 +83,8 @@ internal sealed partial class WalGroup
     }
 
     private const string ReadAdvice =
-        "This replica stops; the others of its group still have the entry. Check the disk, and re-create the "
-        + "replica with 'orleans-raft group rebuild GROUP SILO', or with "
-        + "RemoveReplicaAsync and AddReplicaAsync.";
+        "This replica stops; the others of its group still have the entry. Check the disk, and rebuild the "
+        + "replica as 'orleans-raft status' says, or with RemoveReplicaAsync and AddReplicaAsync.";
 
     private void ReadFromDisk(long low, List<LogSlot> slots, int position, List<Entry> into)
     {

@@ -36,6 +36,22 @@ internal static class Remedies
                 + "all silos with empty directories, and run 'orleans-raft restore BACKUP'."
         );
 
+    /// <summary>Ends a message of a silo that waits for the catalog's majority, and cannot tell who has survived.</summary>
+    public static Remedy LastResort() =>
+        new(
+            "last-resort",
+            "stop all silos and run 'orleans-raft recover --from-survivor DIRECTORY' with the directories that are left."
+        );
+
+    /// <summary>A silo runs on a copy of its directory, and has replicas of groups with fewer than three.</summary>
+    public static Remedy CopyIrreplaceable() =>
+        new(
+            "copy-irreplaceable",
+            "Recover a group that has a second replica from that one, with 'orleans-raft group recover GROUP' or "
+                + "RecoverGroupAsync. To run the others from the copy, and give up what it lacks, restart this silo with "
+                + "RaftOptions.ResumeIrreplaceableReplicas."
+        );
+
     /// <summary>Groups have no majority, and the catalog has one.</summary>
     public static Remedy MajorityLost() =>
         new(
@@ -90,6 +106,17 @@ internal static class Remedies
             "still-holder",
             $"Set RaftOptions.HoldsReplicas to false on it, or run 'orleans-raft silo drain {silo}', or call RemoveSiloAsync.",
             silo
+        );
+
+    /// <summary>New groups cannot be placed, because all silos are out of service or are not holders.</summary>
+    public static Remedy NoHolder() =>
+        new("no-holder", "Set RaftOptions.HoldsReplicas to true on one, or run 'orleans-raft silo add SILO'.");
+
+    /// <summary>Silos that are in service have not started with this release.</summary>
+    public static Remedy UpgradeUnfinished() =>
+        new(
+            "upgrade-unfinished",
+            "Finish the upgrade, and run 'orleans-raft silo remove SILO' for silos that are gone for good."
         );
 
     /// <summary>A silo stops, or is down while no command can replace it.</summary>

@@ -256,10 +256,7 @@ internal sealed partial class RestoredDirectory(
                     stuck.IsEmpty
                         ? ""
                         : $". The replicas of {Name(stuck)} stay stopped, because their groups have fewer than three replicas. "
-                            + "Recover a group that has a second replica from that one, with "
-                            + "'orleans-raft group recover GROUP' or RecoverGroupAsync. To run "
-                            + "the others from the copy, and give up what it lacks, restart this silo with "
-                            + "RaftOptions.ResumeIrreplaceableReplicas"
+                            + Remedies.CopyIrreplaceable().Clause
                 );
     }
 

@@ -225,8 +225,7 @@ internal sealed partial class StoreIntroduction(
         )
             is { } twin
             ? $"the cluster has a silo {twin.Silo}, and silo names are case-sensitive. Use that spelling "
-                + $"(SiloOptions.SiloName), or remove {twin.Silo} first, with 'orleans-raft silo remove' or "
-                + "RemoveSiloAsync"
+                + "(SiloOptions.SiloName). If this is another silo, give it a name that differs in more than its case"
             : null;
 
     private void Refuse(string reason)

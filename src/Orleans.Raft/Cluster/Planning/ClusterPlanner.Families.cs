@@ -20,11 +20,7 @@ internal static partial class ClusterPlanner
         var holders = Holders.Of(catalog).ToArray();
         if (holders.Length == 0)
         {
-            return (
-                null,
-                "no silo is in service as a holder. Set RaftOptions.HoldsReplicas to true on one, or run "
-                    + "'orleans-raft silo add SILO'"
-            );
+            return (null, $"no silo is in service as a holder. {Remedies.NoHolder().Clause}");
         }
 
         // A group with two of its three replicas on silos that never return could not decide anything, not even their
@@ -79,7 +75,6 @@ internal static partial class ClusterPlanner
             ? null
             : $"they would get replicas on {string.Join(", ", others)}, which are not known to be holders, as long "
                 + $"as {string.Join(", ", older.Select(static silo => silo.Silo))} have not started with this "
-                + "release. Finish the upgrade, and run 'orleans-raft silo remove SILO' for silos that are gone "
-                + "permanently";
+                + $"release. {Remedies.UpgradeUnfinished().Clause}";
     }
 }

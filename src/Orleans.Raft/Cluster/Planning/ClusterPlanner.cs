@@ -67,8 +67,7 @@ internal static partial class ClusterPlanner
                 !silo.IsRetired && silo.FeatureLevel < FeatureLevels.Autopilot
             );
             return $"nothing is planned until {string.Join(", ", older.Select(static silo => silo.Silo))} have started "
-                + "with this release. Finish the upgrade, and run 'orleans-raft silo remove SILO' for silos that are "
-                + "gone permanently";
+                + $"with this release. {Remedies.UpgradeUnfinished().Clause}";
         }
 
         return picture.HasMajority

@@ -168,8 +168,7 @@ internal static class SplitRule
 
     private static string? WhyNever(Catalog catalog, PlannedSilo[] silos, CatalogFamily family, SlotRange slots) =>
         catalog.FeatureLevel < FeatureLevels.Splits
-            ? "some silos run an older release. Finish the upgrade, and run 'orleans-raft silo remove SILO' for silos "
-                + "that are gone permanently"
+            ? $"some silos run an older release. {Remedies.UpgradeUnfinished().Clause}"
         : family is { Name: FamilySettings.Reminders, SlotRule: SlotRule.State }
             ? "the reminders' groups were created by a release that did not place them by slots. To get more groups, "
                 + "back them up and restore them into a new cluster"
