@@ -200,8 +200,8 @@ internal static class Remedies
     public static Remedy FewCopies(string silo) =>
         new(
             "few-copies",
-            $"If {silo} has a persistent volume, run 'orleans-raft silo add {silo}' or call AddSiloAsync. The autopilot "
-                + "gives copies only to holders, and only after SettleTime.",
+            $"If {silo} has a persistent volume, run 'orleans-raft silo add {silo}' or call AddSiloAsync. If it is a "
+                + "holder and the autopilot is on, you can also wait: it gets its copies after SettleTime.",
             silo
         );
 
