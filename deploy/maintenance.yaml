@@ -1,4 +1,4 @@
-# A pod that mounts the volumes of stopped silos, to run orleans-raft on their data directories. docs/recovery.md has the
+# A pod that mounts the volumes of stopped silos, to run orleans-raft on their data directories. deploy/recovery.md has the
 # procedures. Scale the StatefulSet to 0 first, and delete this pod before you scale it up again. No Kubernetes cluster
 # has run this file. "CHANGE" marks what to adapt.
 apiVersion: v1
