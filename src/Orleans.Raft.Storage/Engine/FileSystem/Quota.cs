@@ -52,28 +52,8 @@ internal static class Quota
                 .Where(one => RootOf(directory).StartsWith(one.Key, StringComparison.Ordinal))
                 .Min(one => Renew(one.Key, one.Value)?.Room);
 
-    private static Mark? Renew(string directory, Mark mark)
-    {
-        var testing = mark with { At = Stopwatch.GetTimestamp(), Lifetime = TestInterval };
-        if (Stopwatch.GetElapsedTime(mark.At) < mark.Lifetime || !Marked.TryUpdate(directory, testing, mark))
-        {
-            return mark;
-        }
-
-        // A refusal that has arrived meanwhile stays.
-        var measured = Measure(directory);
-        _ = measured is null
-            ? Marked.TryRemove(new(directory, testing))
-            : Marked.TryUpdate(directory, measured, testing);
-        return measured;
-    }
-
-    private static Mark? Measure(string directory) =>
-        IsRefused(directory, TestBytes)
-            ? new(IsRefused(directory, LittleBytes) ? 0 : LittleBytes, Stopwatch.GetTimestamp(), TestInterval)
-            : null;
-
-    private static bool IsRefused(string directory, long bytes)
+    /// <summary>Whether a data directory has no room for a test file of this size.</summary>
+    public static bool IsRefused(string directory, long bytes)
     {
         var path = Path.Combine(directory, "quota-test");
         try
@@ -96,6 +76,27 @@ internal static class Quota
             return DiskError.KindOf(failure) is DiskErrorKind.NoRoom;
         }
     }
+
+    private static Mark? Renew(string directory, Mark mark)
+    {
+        var testing = mark with { At = Stopwatch.GetTimestamp(), Lifetime = TestInterval };
+        if (Stopwatch.GetElapsedTime(mark.At) < mark.Lifetime || !Marked.TryUpdate(directory, testing, mark))
+        {
+            return mark;
+        }
+
+        // A refusal that has arrived meanwhile stays.
+        var measured = Measure(directory);
+        _ = measured is null
+            ? Marked.TryRemove(new(directory, testing))
+            : Marked.TryUpdate(directory, measured, testing);
+        return measured;
+    }
+
+    private static Mark? Measure(string directory) =>
+        IsRefused(directory, TestBytes)
+            ? new(IsRefused(directory, LittleBytes) ? 0 : LittleBytes, Stopwatch.GetTimestamp(), TestInterval)
+            : null;
 
     private static string RootOf(string directory) =>
         Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory)) + Path.DirectorySeparatorChar;

@@ -23,6 +23,7 @@ internal sealed class QuotaListener : IDisposable
     private volatile Action? _flush;
     private volatile bool _isWaiting = true;
     private int _isRetryDue;
+    private int _awaitedFlushes;
 
     /// <param name="options">Options of a database that is about to open.</param>
     /// <param name="path">The database's directory, which lies in a data directory.</param>
@@ -68,6 +69,29 @@ internal sealed class QuotaListener : IDisposable
     /// <summary>The database is open, and a flush can be started like this.</summary>
     public void Start(Action flush) => _flush = flush;
 
+    /// <summary>
+    /// Runs a flush that blocks until some flush has succeeded, or tries again later if its bytes do not fit yet.
+    /// </summary>
+    public void FlushIfFits(long bytes, Action flush)
+    {
+        if (_isWaiting && Quota.IsRefused(_dataDirectory, bytes))
+        {
+            Quota.OnRefused(_dataDirectory);
+            ScheduleRetry();
+            return;
+        }
+
+        Interlocked.Increment(ref _awaitedFlushes);
+        try
+        {
+            flush();
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _awaitedFlushes);
+        }
+    }
+
     /// <summary>Must be called after the database was closed.</summary>
     public void Dispose()
     {
@@ -101,7 +125,9 @@ internal sealed class QuotaListener : IDisposable
     {
         if (Interlocked.Exchange(ref _isRetryDue, 1) == 0)
         {
-            _retry.Change(RetryPause, Timeout.InfiniteTimeSpan);
+            // Each awaited flush that has failed holds a thread, so each doubles the pause.
+            var factor = 1 << Math.Min(Volatile.Read(ref _awaitedFlushes), 16);
+            _retry.Change(RetryPause * factor, Timeout.InfiniteTimeSpan);
         }
     }
 

@@ -121,7 +121,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
         {
             database = RocksDb.Open(handles.Options, path);
             var store = new RocksStateStore(path, handles, database, options);
-            handles.Quota.Start(store.FlushLater);
+            handles.Quota.Start(store.RepeatFlush);
             store.Claim(storeId, tables);
             DeleteUnfinishedLoads(path);
             store._writer.Start();
@@ -332,26 +332,6 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
             catch (RocksDbException e)
             {
                 throw Fail(e);
-            }
-        }
-    }
-
-    private void FlushLater()
-    {
-        using var use = _gate.TryEnter();
-        try
-        {
-            if (use is not null)
-            {
-                _database.Flush(_handles.FlushLaterOptions);
-            }
-        }
-        catch (RocksDbException e)
-        {
-            // RocksDB recovers from a full disk by itself.
-            if (!MayGetRoom(e))
-            {
-                Fail(e);
             }
         }
     }
