@@ -18,7 +18,7 @@ internal sealed class StatusRoutes : IAdminRoutes
     private static async Task<object?> ReadStatusAsync(AdminCall call)
     {
         var status = await call.Silo.Status.ReadStatusAsync(call.Aborted);
-        return call.Optional("keys") == "false"
+        return call.Optional("keys") == "false" || !call.Caller.Rights.HasFlag(AdminRights.States)
             ? status with
             {
                 Problems = [.. status.Problems.Select(one => one with { Message = one.WithoutKeys ?? one.Message })],

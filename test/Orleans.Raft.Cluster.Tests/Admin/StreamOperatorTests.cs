@@ -44,7 +44,7 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
         Assert.Contains($"stream=\"ledger/{verb}\"", await ScrapeAsync(), StringComparison.Ordinal);
         Assert.DoesNotContain(
             "ledger/",
-            await GetAsync(0, "status?keys=false") + await GetAsync(0, "diagnostics"),
+            await GetAsync(0, "status") + await GetAsync(0, "diagnostics"),
             StringComparison.Ordinal
         );
         await FollowAsync(problem, "show", "\"bad\"");
