@@ -82,6 +82,9 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
 
         // The first refusal may come from an owner that has just claimed the shard. A job that is due has probably run.
         var retryUntil = job?.DueTime > _time.GetUtcNow() ? 2 * Pause : TimeSpan.Zero;
+
+        // However long a round takes, a refusal counts only if the owner was known before it was asked.
+        var mayGiveUp = retryUntil == TimeSpan.Zero;
         while (!await _inner.CancelAsync(job!, cancellationToken))
         {
             var metadata = _storage is null
@@ -98,12 +101,16 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
                 || _membership.CurrentSnapshot.GetSiloStatus(owner) != SiloStatus.Active
             )
             {
-                retryUntil = elapsed + OpeningTime;
+                (retryUntil, mayGiveUp) = (elapsed + OpeningTime, false);
                 CheckShardsSoon();
             }
-            else if (elapsed >= retryUntil)
+            else if (mayGiveUp && elapsed >= retryUntil)
             {
                 return false;
+            }
+            else
+            {
+                mayGiveUp = true;
             }
 
             await Task.Delay(Pause, _time, cancellationToken);
