@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;

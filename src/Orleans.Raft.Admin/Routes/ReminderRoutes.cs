@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Admin;
 

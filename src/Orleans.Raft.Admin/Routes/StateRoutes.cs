@@ -1,3 +1,4 @@
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Provider;
 
 namespace Orleans.Raft.Admin;

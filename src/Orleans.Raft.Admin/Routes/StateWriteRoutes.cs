@@ -2,6 +2,7 @@ using System.Buffers;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Core.Internal;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 

@@ -1,3 +1,4 @@
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;

@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using System.Text;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;

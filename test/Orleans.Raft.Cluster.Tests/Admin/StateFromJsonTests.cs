@@ -4,6 +4,7 @@ using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Raft.Admin;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 using Orleans.Serialization;

@@ -2,7 +2,7 @@ using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
 
-namespace Orleans.Raft.Admin;
+namespace Orleans.Raft.Hosting;
 
 /// <summary>What a grain's key is in the program.</summary>
 internal enum KeyKind
