@@ -147,6 +147,37 @@ public sealed class FullDiskTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
+    public async Task A_state_store_whose_memory_has_filled_up_under_a_quota_continues_when_there_is_room()
+    {
+        // RocksDB's errors name their file, so with this name a full volume reads as an exceeded quota.
+        using var disk = new SmallDisk(8000);
+        await using var state = RocksStateStore.Open(
+            Path.Combine(disk.Directory, "quota exceeded"),
+            Guid.NewGuid(),
+            Options
+        );
+        disk.Fill();
+        var applied = 0L;
+        while (state.Database().GetProperty("rocksdb.num-immutable-mem-table") != "3")
+        {
+            await WriteAsync(state, ++applied);
+            await Until.TrueAsync(
+                () =>
+                    state.Database().GetProperty("rocksdb.num-entries-active-mem-table") != "0"
+                    || state.Database().GetProperty("rocksdb.num-immutable-mem-table") == $"{applied}",
+                "the row is in the database"
+            );
+            state.RepeatFlush();
+        }
+
+        state.RepeatFlush();
+        await WriteAsync(state, ++applied);
+        disk.Empty();
+        await state.FlushAsync(default).AsTask().WaitAsync(Until.Limit);
+        Assert.Equal(applied, state.GetDurableApplied(1).Position.Index);
+    }
+
+    [SkippableFact]
     public async Task FullDisk_OfTheStateStore_HoldsUpNoEnd_AndARestartWithSpaceHasWhatWasFlushed()
     {
         using var disk = new SmallDisk(4000);

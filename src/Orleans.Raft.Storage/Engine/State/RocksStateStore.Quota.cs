@@ -5,7 +5,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// <content>Repeats a flush that has failed because of the disk quota (<see cref="QuotaListener"/>).</content>
 internal sealed partial class RocksStateStore
 {
-    private void RepeatFlush()
+    internal void RepeatFlush()
     {
         using var use = _gate.TryEnter();
         try
