@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Streams;
 
 namespace Orleans.Raft.Admin;
@@ -51,6 +52,9 @@ internal sealed class StreamRoutes : IAdminRoutes
     private static IRaftStreamManagement Manage(AdminCall call, string? provider = null) =>
         call.Silo.Services.GetRequiredKeyedService<IRaftStreamManagement>(provider ?? Only(call));
 
+    private static string NameOf(AdminCall call, GrainId subscriber) =>
+        new GrainKeys(call.Silo.Services).Describe(subscriber);
+
     private static StreamId StreamOf(AdminCall call) =>
         StreamId.Create(call.Optional("namespace")!, call.Required("key"));
 
@@ -66,7 +70,7 @@ internal sealed class StreamRoutes : IAdminRoutes
             Chosen(call)
                 .Select(async provider =>
                     (await Manage(call, provider.Name).ListFailingAsync(call.Aborted)).Select(one =>
-                        DeliveryView.Of(provider.Name, one)
+                        DeliveryView.Of(call, provider.Name, one)
                     )
                 )
         );
@@ -79,7 +83,7 @@ internal sealed class StreamRoutes : IAdminRoutes
         var notes = new List<string>();
         return new
         {
-            Delivery = DeliveryView.Of(Only(call), found.Delivery),
+            Delivery = DeliveryView.Of(call, Only(call), found.Delivery),
             found.PublishedAt,
             Events = ToJson(() =>
                 found.GetEvents().Select(static one => new { Type = one?.GetType().ToString(), Value = one })
@@ -119,14 +123,13 @@ internal sealed class StreamRoutes : IAdminRoutes
     private static async Task<object?> ListSubscriptionsAsync(AdminCall call) =>
         new
         {
-            Subscriptions = (await Manage(call).ListSubscriptionsAsync(StreamOf(call), call.Aborted)).Select(
-                static one => new
-                {
-                    Id = one.SubscriptionId,
-                    Subscriber = one.GrainId.ToString(),
-                    IsImplicit = OrleansStreaming.IsImplicit(one.SubscriptionId),
-                }
-            ),
+            Subscriptions = (await Manage(call).ListSubscriptionsAsync(StreamOf(call), call.Aborted)).Select(one => new
+            {
+                Id = one.SubscriptionId,
+                Subscriber = one.GrainId.ToString(),
+                SubscriberText = NameOf(call, one.GrainId),
+                IsImplicit = OrleansStreaming.IsImplicit(one.SubscriptionId),
+            }),
         };
 
     // The id is that of a failing delivery, or with a stream that of a subscription.
@@ -164,7 +167,7 @@ internal sealed class StreamRoutes : IAdminRoutes
             found.AddRange(
                 await letters
                     .Take(limit + 1 - found.Count)
-                    .Select(one => DeliveryView.Of(name, one))
+                    .Select(one => DeliveryView.Of(call, name, one))
                     .ToListAsync(call.Aborted)
             );
         }
@@ -196,6 +199,7 @@ internal sealed class StreamRoutes : IAdminRoutes
         string? Namespace,
         string Key,
         string Subscriber,
+        string SubscriberText,
         Guid Subscription,
         bool IsImplicit,
         string? Token,
@@ -207,7 +211,7 @@ internal sealed class StreamRoutes : IAdminRoutes
         DateTimeOffset? ParkedAt
     )
     {
-        public static DeliveryView Of(string provider, RaftFailedDelivery one) =>
+        public static DeliveryView Of(AdminCall call, string provider, RaftFailedDelivery one) =>
             new(
                 provider,
                 one.Id,
@@ -215,6 +219,7 @@ internal sealed class StreamRoutes : IAdminRoutes
                 one.Stream.GetNamespace(),
                 one.Stream.GetKeyAsString(),
                 one.Subscriber.ToString(),
+                NameOf(call, one.Subscriber),
                 one.SubscriptionId,
                 one.IsImplicit,
                 one.Token is { } token

@@ -87,6 +87,9 @@ public static class RaftStreamSiloBuilderExtensions
                 provider.GetRequiredService<RaftHost>(),
                 provider.GetRequiredService<TimeProvider>()
             )
+            {
+                NameOf = grain => new GrainKeys(provider).Describe(grain),
+            }
         );
         services.AddSingleton(provider => provider.GetRequiredKeyedService<StreamQueues>(name));
         services.AddKeyedSingleton<IRaftStreamManagement>(name, (provider, _) =>

@@ -12,6 +12,9 @@ internal sealed class StreamMetrics
 
     private readonly ConcurrentQueue<StreamQueues> _providers = new();
 
+    // The error that each queue's stuck deliveries were last reported with.
+    private readonly ConcurrentDictionary<RaftGroupId, List<(DeliveryId Id, string Error)>> _reported = new();
+
     public StreamMetrics(IMeterFactory meters, TimeProvider time)
     {
         var meter = meters.Create(RaftMetrics.Name);
@@ -61,7 +64,7 @@ internal sealed class StreamMetrics
 
     public void Add(StreamQueues provider) => _providers.Enqueue(provider);
 
-    private static IEnumerable<(double, KeyValuePair<string, object?>[])> ReadStuck(
+    private IEnumerable<(double, KeyValuePair<string, object?>[])> ReadStuck(
         StreamQueues provider,
         StreamQueue queue
     ) =>
@@ -75,13 +78,33 @@ internal sealed class StreamMetrics
                     {
                         new("id", failure.Id.Format(queue.Id.Index)),
                         new("stream", failure.Stream.ToString()),
-                        new("subscriber", failure.Subscriber.ToString()),
+                        new("subscriber", provider.NameOf(failure.Subscriber)),
                         new("token", failure.Token),
-                        new("error", failure.Error),
+                        new("error", SteadyErrorOf(queue, failure)),
                         new("type", failure.UnreadableType),
                     }
                 )
             );
+
+    // Another label is another series, and so another alert. An error that differs only in a time or an id keeps its
+    // label.
+    private string SteadyErrorOf(StreamQueue queue, DeliveryFailure failure)
+    {
+        var reported = _reported.GetOrAdd(queue.Id, static _ => []);
+        lock (reported)
+        {
+            var former = reported.Find(one => one.Id == failure.Id).Error;
+            var error =
+                former is not null && WordsOf(former).SequenceEqual(WordsOf(failure.Error)) ? former : failure.Error;
+            reported.RemoveAll(one => one.Id == failure.Id);
+            reported.Add((failure.Id, error));
+            reported.RemoveRange(0, Math.Max(0, reported.Count - (2 * MaxStuck)));
+            return error;
+        }
+
+        static IEnumerable<string> WordsOf(string text) =>
+            text.Split(' ').Where(static word => !word.Any(char.IsAsciiDigit));
+    }
 
     private List<Measurement<T>> Observe<T>(Func<LocalQueue, QueueHead, T> measure)
         where T : struct => ObserveAll<T>((_, queue) => [(measure(queue.Local, queue.Local.ReadHead()), [])]);

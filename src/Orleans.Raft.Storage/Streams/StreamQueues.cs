@@ -28,6 +28,9 @@ internal sealed class StreamQueues(
 
     public TimeProvider Time => time;
 
+    /// <summary>Names a subscriber for operators.</summary>
+    public Func<GrainId, string> NameOf { get; init; } = static grain => grain.ToString();
+
     /// <summary>False while a restore is incomplete. Valid once the queues have been found.</summary>
     public bool IsOpen => family.IsOpen;
 

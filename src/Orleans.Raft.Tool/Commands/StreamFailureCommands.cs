@@ -88,7 +88,7 @@ internal sealed class StreamFailureCommands
             session.Line($"{one.Text("id")}  {state}, {one.Text("attempts")} attempts");
             session.Line($"  stream      {one.Text("stream")} of {one.Text("provider")}");
             session.Line(
-                $"  subscriber  {one.Text("subscriber")} ({(one.Is("isImplicit") ? "implicit" : "explicit")})"
+                $"  subscriber  {one.Text("subscriberText")} ({(one.Is("isImplicit") ? "implicit" : "explicit")})"
             );
             session.Line($"  token       {one.Text("token", "none")}");
             if (one["unreadableType"] is { } type)
@@ -150,7 +150,7 @@ internal sealed class StreamFailureCommands
                 "The stream has no subscription.",
                 ("id", one => one.Text("id")),
                 ("kind", one => one.Is("isImplicit") ? "implicit" : "explicit"),
-                ("subscriber", one => one.Text("subscriber"))
+                ("subscriber", one => one.Text("subscriberText"))
             )
         );
     }

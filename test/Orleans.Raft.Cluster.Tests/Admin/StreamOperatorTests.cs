@@ -63,6 +63,19 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
     }
 
     [Fact]
+    public async Task A_subscriber_is_also_named_by_the_key_that_its_program_wrote()
+    {
+        const string Stream = "--namespace old --key tills";
+        await SubscribeAsync("tills", Admin.Grains.GetGrain<ITillGrain>(66).GetGrainId());
+        await Admin.ExpectAsync($"stream subscriptions {Stream}", 0, "till/42 (key 66 in the program)");
+        var listed = (await Admin.ExpectAsync($"stream subscriptions {Stream} --json"))
+            .Json.Items("subscriptions")
+            .Single();
+        Assert.Equal("till/42", listed.Text("subscriber"));
+        await Admin.ExpectAsync($"stream unsubscribe {listed.Text("id")} {Stream} --yes", 0, "removed");
+    }
+
+    [Fact]
     [Trait("Remedy", "subscription-stuck: stream show")]
     [Trait("Remedy", "subscription-stuck: stream park")]
     [Trait("Remedy", "subscription-stuck: stream skip")]
@@ -181,16 +194,14 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
         }
     }
 
-    private Task SubscribeRemovedAsync(string key) =>
+    private Task SubscribeRemovedAsync(string key) => SubscribeAsync(key, GrainId.Create("removed", key));
+
+    private Task SubscribeAsync(string key, GrainId subscriber) =>
         Admin
             .Silos[0]
             .GetRequiredService<IStreamSubscriptionManagerAdmin>()
             .GetStreamSubscriptionManager(StreamSubscriptionManagerType.ExplicitSubscribeOnly)
-            .AddSubscription(
-                "events",
-                StreamId.Create("old", key),
-                (GrainReference)Admin.Grains.GetGrain(GrainId.Create("removed", key))
-            );
+            .AddSubscription("events", StreamId.Create("old", key), (GrainReference)Admin.Grains.GetGrain(subscriber));
 
     private Task ExpectAsync(string key, params string[] events) =>
         Until.AsyncTrue(

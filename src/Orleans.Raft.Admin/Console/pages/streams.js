@@ -43,14 +43,14 @@ function actionsOf(one, view) {
   ] : [
     one.token && ask(view, { label: 'Park', route: 'streams/park', body, text: `The subscriber continues after ${what}, which is kept as a dead letter.` }),
     one.token && ask(view, { label: 'Skip', route: 'streams/skip', body, isDangerous: true, text: `The subscriber continues after ${what}, and never gets it.` }),
-    !one.isImplicit && unsubscribe(view, one.subscriber, body),
+    !one.isImplicit && unsubscribe(view, one.subscriberText, body),
   ];
 }
 
 const deliveries = (rows, view) => table(rows, one => `${one.provider} ${one.id}`, [
   { title: 'State', cell: one => [stateOf(one), h('div.soft', date(one.parkedAt ?? one.since))] },
   { title: 'Stream', cell: streamLink },
-  { title: 'Subscriber', cell: one => key(one.subscriber) },
+  { title: 'Subscriber', cell: one => key(one.subscriberText) },
   { title: 'Token', cell: one => one.token ? h('a.key', { href: href('streams', { provider: one.provider, id: one.id }) }, one.token) : '–' },
   { title: 'Last error', cell: one => [one.unreadableType && key(`Unreadable type: ${one.unreadableType}`), key(one.error)] },
   { title: '', cell: one => h('div.actions', actionsOf(one, view)) },
@@ -61,7 +61,7 @@ const renderEvent = ({ delivery, publishedAt, events, requestContext, note, payl
   card(null, facts(
     ['State', stateOf(delivery)],
     ['Stream', streamLink(delivery)],
-    ['Subscriber', key(delivery.subscriber)],
+    ['Subscriber', key(delivery.subscriberText)],
     ['Token', key(delivery.token)],
     ['Published', date(publishedAt)],
     ['Failing since', date(delivery.since)],
@@ -75,10 +75,10 @@ const renderEvent = ({ delivery, publishedAt, events, requestContext, note, payl
 const renderSubscriptions = ({ subscriptions }, view) => [
   heading('Subscriptions', back(), refresh(view)),
   card(visible(`${view.parameters.namespace ?? ''}/${view.parameters.key}`), subscriptions.length === 0 ? empty('The stream has no subscription.') : table(subscriptions, one => one.id, [
-    { title: 'Subscriber', cell: one => key(one.subscriber) },
+    { title: 'Subscriber', cell: one => key(one.subscriberText) },
     { title: 'Kind', cell: one => one.isImplicit ? 'Implicit' : 'Explicit' },
     { title: 'Id', cell: one => key(one.id), isMinor: true },
-    { title: '', cell: one => !one.isImplicit && unsubscribe(view, one.subscriber, { ...view.parameters, id: one.id }) },
+    { title: '', cell: one => !one.isImplicit && unsubscribe(view, one.subscriberText, { ...view.parameters, id: one.id }) },
   ])),
 ];
 

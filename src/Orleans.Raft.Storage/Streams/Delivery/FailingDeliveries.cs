@@ -65,7 +65,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
         if (!notes.IsLogged && failure.AgeAt(Now) >= provider.Options.StuckAfter)
         {
             notes.IsLogged = true;
-            LogStuck(queue.Id, failure.Describe(provider.Name, Now));
+            LogStuck(queue.Id, failure.Describe(provider, Now));
         }
     }
 

@@ -35,7 +35,7 @@ internal sealed class StreamTroubles(IEnumerable<StreamQueues> providers) : IHea
                             .Select(failure => new StuckDelivery(
                                 provider.Name,
                                 failure.Id.Format(queue.Id.Index),
-                                failure.Describe(provider.Name, provider.Time.GetUtcNow()),
+                                failure.Describe(provider, provider.Time.GetUtcNow()),
                                 failure.Since,
                                 failure.HasEvent,
                                 OrleansStreaming.IsImplicit(failure.Id.Subscription)

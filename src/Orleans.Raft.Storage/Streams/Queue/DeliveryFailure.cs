@@ -83,8 +83,9 @@ internal sealed record DeliveryFailure(DeliveryId Id, StreamId Stream, GrainId S
     }
 
     /// <summary>One sentence with all that an operator needs to find the cause.</summary>
-    public string Describe(string provider, DateTimeOffset now) =>
-        $"The delivery of the stream {Stream} of '{provider}' to {Subscriber} is stuck at the token {Token} for "
+    public string Describe(StreamQueues provider, DateTimeOffset now) =>
+        $"The delivery of the stream {Stream} of '{provider.Name}' to {provider.NameOf(Subscriber)} "
+        + $"is stuck at the token {Token} for "
         + $"{AgeAt(now).TotalSeconds:0} s{(UnreadableType.Length > 0 ? $", because the type {UnreadableType} can't be read" : "")}. "
         + $"The last error: {Error.TrimEnd('.')}.";
 }

@@ -75,6 +75,9 @@ internal sealed class GrainKeys(IServiceProvider services)
         : KindOf(type) == KeyKind.Unknown ? $"{type}/{stored} (key {written} in the program, unless it is a string)"
         : $"{type}/{stored} (key {written} in the program)";
 
+    /// <inheritdoc cref="Describe(string, string)"/>
+    public string Describe(GrainId grain) => Describe(grain.Type.ToString()!, grain.Key.ToString());
+
     /// <summary>The grain whose id a text is; null unless this silo has its class. A type may contain slashes.</summary>
     public (string Type, string Key)? Parse(string id) =>
         Enumerable
