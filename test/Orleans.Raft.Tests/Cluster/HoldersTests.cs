@@ -110,7 +110,6 @@ public sealed class HoldersTests
     }
 
     [Fact]
-    [Trait("Remedy", "upgrade-unfinished: silo remove")]
     public void The_removal_of_a_silo_that_is_gone_completes_an_upgrade()
     {
         _scene = new CatalogScene(level: 5);

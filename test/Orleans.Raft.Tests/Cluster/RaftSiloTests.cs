@@ -267,7 +267,6 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
-    [Trait("Remedy", "no-holder: silo add")]
     public async Task A_new_family_waits_while_no_silo_is_in_service_and_is_made_once_one_is()
     {
         var silo = _nodes["s2"].Silo;
