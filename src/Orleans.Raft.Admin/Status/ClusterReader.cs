@@ -242,7 +242,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             .. figures.SelectMany(one => one.Value.Diagnose(one.Key)),
             .. silos
                 .IntersectBy(copies.NonHolders.Intersect(copies.Answering), one => one.Name)
-                .Select(Diagnosis.OfNonHolder),
+                .Select(one => copies.HasNoHolder ? Diagnosis.OfNoHolder(one) : Diagnosis.OfNonHolder(one)),
             .. health.FewCopies is var (few, free) && situation.Precondition is null
                 ? free.Select(name => Finding.Degraded($"{few}.", Remedies.FewCopies(name)))
                 : [],

@@ -196,6 +196,10 @@ internal static class Diagnosis
         }
     }
 
+    /// <summary>Reports a silo with replicas in a cluster that has no holder.</summary>
+    public static Finding OfNoHolder(SiloView silo) =>
+        Finding.Degraded($"The silo {silo.Name} has replicas, and no silo is a holder.", Remedies.NoHolder());
+
     /// <summary>Reports a silo that keeps replicas without being a holder.</summary>
     public static Finding OfNonHolder(SiloView silo) =>
         silo.IsDraining

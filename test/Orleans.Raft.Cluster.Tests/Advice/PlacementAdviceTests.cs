@@ -47,6 +47,10 @@ public sealed class PlacementAdviceTests
                 ),
             static error => error?.Message.Contains(Remedies.NoHolder().Clause, StringComparison.Ordinal) is true
         );
+        await Until.AsyncTrue(
+            () => scene.RunAsync(["status"]),
+            static run => run.Output.Contains(Remedies.NoHolder().Text, StringComparison.Ordinal)
+        );
         await scene.ExpectAsync("silo add s1");
         await scene.Silos.BecomeWholeAsync("more");
         await scene.ExpectAsync("status --wait 60");

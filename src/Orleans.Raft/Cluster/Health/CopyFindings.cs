@@ -51,6 +51,9 @@ internal sealed record CopyFindings(
     /// <summary>The silos that are to give all their replicas away.</summary>
     public ImmutableArray<string> Draining { get; init; } = [];
 
+    /// <summary>No silo is a holder, so draining could move nothing.</summary>
+    public bool HasNoHolder { get; init; }
+
     /// <summary>True when there is nothing to report.</summary>
     public bool IsWell =>
         UnderReplicated.IsEmpty
@@ -128,6 +131,7 @@ internal sealed record CopyFindings(
             Thrown = [.. stopped.SelectMany(FindThrown)],
             Faulted = FindFaulted(lacking.Except(stopped), answers),
             Draining = [.. catalog.Silos.Where(Holders.IsDrained).Select(static silo => silo.Silo)],
+            HasNoHolder = !Holders.Of(catalog).Any(),
         };
     }
 

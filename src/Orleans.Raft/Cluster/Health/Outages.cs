@@ -93,7 +93,11 @@ internal static class Outages
                 .Select(Remedies.SiloDown),
             .. findings
                 .NonHolders.Intersect(findings.Answering)
-                .Select(silo => findings.Draining.Contains(silo) ? Remedies.Draining(silo) : Remedies.NotHolder(silo)),
+                .Select(silo =>
+                    findings.HasNoHolder ? Remedies.NoHolder()
+                    : findings.Draining.Contains(silo) ? Remedies.Draining(silo)
+                    : Remedies.NotHolder(silo)
+                ),
         ];
     }
 
