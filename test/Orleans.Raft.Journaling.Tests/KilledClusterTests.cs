@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using ClusteringSilo;
 using Xunit;
 using Xunit.Abstractions;
 

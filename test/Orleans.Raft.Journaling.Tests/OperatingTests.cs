@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
@@ -97,7 +96,7 @@ public sealed class OperatingTests : IAsyncLifetime
         await other.CreateStorage(new JournalId("\u001b[2Jelse")).CreateIfNotExistsAsync();
 
         var json = JsonNode.Parse(
-            await Child.RunAsync("Tool", "journal", "list", "--limit", "0", "--json", "--url", url)
+            await Child.RunAsync(Programs.Tool, "journal", "list", "--limit", "0", "--json", "--url", url)
         );
         Assert.Equal(
             Enumerable.Range(0, 1200).Select(static n => $"j/{n:d4} 3 json"),
@@ -107,9 +106,19 @@ public sealed class OperatingTests : IAsyncLifetime
         await other.CreateStorage(JournalId.FromGrainId(meter)).CreateIfNotExistsAsync();
         Assert.Matches(
             @"format +program key\s+meter/2A .* 42\s*$",
-            await Child.RunAsync("Tool", "journal", "list", "--storage", "other", "--program-key", "42", "--url", url)
+            await Child.RunAsync(
+                Programs.Tool,
+                "journal",
+                "list",
+                "--storage",
+                "other",
+                "--program-key",
+                "42",
+                "--url",
+                url
+            )
         );
-        var text = await Child.RunAsync("Tool", "journal", "list", "--storage", "other", "--url", url);
+        var text = await Child.RunAsync(Programs.Tool, "journal", "list", "--storage", "other", "--url", url);
         Assert.Contains("[2Jelse", text, StringComparison.Ordinal);
         Assert.DoesNotContain('\u001b', text);
     }
@@ -160,9 +169,9 @@ public sealed class OperatingTests : IAsyncLifetime
     {
         using var folder = new Folder();
         var port = $"{LoopbackPorts.TakeAt([0, 1, 2, 100, 101, 102, 200, 201, 202])}";
-        var first = await Child.RunAsync("Sample", folder.Path, port);
+        var first = await Child.RunAsync(Programs.Sample("Journals"), folder.Path, port);
         Assert.Contains("At the end: 1 is ready, 2 is baking.", first, StringComparison.Ordinal);
-        var second = await Child.RunAsync("Sample", folder.Path, port);
+        var second = await Child.RunAsync(Programs.Sample("Journals"), folder.Path, port);
         Assert.Contains("At the end: 1 is ready, 2 is ready, 3 is ready, 4 is", second, StringComparison.Ordinal);
     }
 

@@ -1,7 +1,6 @@
 using System.IO.Compression;
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
-using ClusteringSilo;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Engine;
 using Xunit;

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using ClusteringSilo;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -79,7 +78,7 @@ public sealed class OperatingTests : IAsyncLifetime
     {
         using var folder = new Folder();
         var port = $"{LoopbackPorts.TakeAt([0, 1, 2, 100, 101, 102, 200, 201, 202])}";
-        var output = await Child.RunAsync("Sample", folder.Path, port);
+        var output = await Child.RunAsync(Programs.Sample("Orders"), folder.Path, port);
         Assert.Contains("The read model: Totals { Orders = 100, ", output, StringComparison.Ordinal);
         Assert.Contains("The totals agree.", output, StringComparison.Ordinal);
     }
@@ -93,7 +92,7 @@ public sealed class OperatingTests : IAsyncLifetime
         var (done, lagging) = await FillAsync(source);
         await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
         await source.DisposeAsync();
-        var verified = await Child.RunAsync("Tool", "backup", "verify", "b", "--from", folder.Path);
+        var verified = await Child.RunAsync(Programs.Tool, "backup", "verify", "b", "--from", folder.Path);
         Assert.Matches(@"[1-9]\d* rows of journals and streams", verified);
 
         var unfit = (await StartAsync(Queues(2))).Services.GetRequiredService<IRaftBackups>();
@@ -142,13 +141,13 @@ public sealed class OperatingTests : IAsyncLifetime
         Assert.InRange(silo.Measure("orleans-raft-stream-lag-age"), 0.001, 200);
         Assert.InRange(silo.Measure("orleans-raft-stream-size"), 100, 2000);
 
-        var queue = JsonNode.Parse(await Child.RunAsync("Tool", "stream", "list", "--json", "--url", url))!["queues"]![
-            0
-        ]!;
+        var queue = JsonNode.Parse(await Child.RunAsync(Programs.Tool, "stream", "list", "--json", "--url", url))![
+            "queues"
+        ]![0]!;
         Assert.Equal("events 3 lagging/lagging", $"{queue["provider"]} {queue["lag"]} {queue["lagging"]![0]}");
         Assert.Matches(
             @"events +0 .* 3 .*lagging/lagging",
-            await Child.RunAsync("Tool", "stream", "list", "--url", url)
+            await Child.RunAsync(Programs.Tool, "stream", "list", "--url", url)
         );
 
         lagging.Before = static _ => Task.CompletedTask;

@@ -1,6 +1,5 @@
 using System.Diagnostics.Metrics;
 using System.Net;
-using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;

@@ -214,7 +214,7 @@ internal static partial class Rules
     /// <summary>Skipping that goes around <c>Requires</c>, and so would stay unseen in CI.</summary>
     public static IEnumerable<Finding> OtherSkips(IEnumerable<SourceFile> tests) =>
         from file in tests
-        where file.Path != "test/Shared/Requires.cs"
+        where file.Path != "test/Orleans.Raft.TestSupport/Requires.cs"
         from node in file.Root.DescendantNodes()
         let what = node switch
         {

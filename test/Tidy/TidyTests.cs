@@ -158,7 +158,7 @@ public sealed class TidyTests(ITestOutputHelper output)
     public void A_test_is_skipped_only_through_Requires() =>
         Allowed.Check(
             "skip",
-            "Requires (test/Shared) turns a skip into a failure in CI; other ways of skipping hide.",
+            "Requires (test/Orleans.Raft.TestSupport) turns a skip into a failure in CI; other ways of skipping hide.",
             Rules.OtherSkips(Repository.Tests)
         );
 

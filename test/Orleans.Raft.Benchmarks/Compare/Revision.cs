@@ -21,6 +21,7 @@ internal static class Revision
         "Provider",
         "Providers",
         "Silos",
+        "../Orleans.Raft.TestSupport/LoopbackPorts.cs",
     ];
 
     /// <summary>Builds the revision and returns the path of its benchmark program.</summary>

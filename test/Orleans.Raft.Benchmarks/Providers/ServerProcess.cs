@@ -61,7 +61,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     }
 
     /// <summary>A port that nobody listens on.</summary>
-    public static int FreePort() => ClusteringSilo.LoopbackPorts.TakeAt([0]);
+    public static int FreePort() => LoopbackPorts.TakeAt([0]);
 
     public async ValueTask DisposeAsync()
     {

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans.Hosting;
-using Orleans.Raft.Tests.Shared;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Failure;

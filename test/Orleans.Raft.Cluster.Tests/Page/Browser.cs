@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text;
 using System.Text.Json.Nodes;
-using Orleans.Raft.Testing;
 
 namespace Orleans.Raft.Cluster.Tests.Page;
 

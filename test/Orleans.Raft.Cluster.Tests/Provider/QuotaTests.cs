@@ -1,8 +1,6 @@
 using ClusteringSilo;
 using Orleans.Raft.Cluster.Tests.History;
 using Orleans.Raft.Cluster.Tests.Upgrade;
-using Orleans.Raft.Storage.Tests.Faults;
-using Orleans.Raft.Testing;
 using Xunit;
 using Xunit.Abstractions;
 

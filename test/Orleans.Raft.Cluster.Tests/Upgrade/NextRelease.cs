@@ -20,6 +20,7 @@ internal sealed class NextRelease : IDisposable
         "test/Directory.Build.props",
         "test/Directory.Build.targets",
         "test/ClusteringSilo",
+        "test/Orleans.Raft.TestSupport/LoopbackPorts.cs",
     ];
 
     // File below src, text that occurs once, and what stands there in the later release.

@@ -1,6 +1,5 @@
 using System.Formats.Tar;
 using System.Security.Cryptography;
-using Orleans.Raft.Testing;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
@@ -28,6 +27,7 @@ internal sealed record Release(string Commit, int FeatureLevel)
         var sources = Directory
             .GetFiles(Path.Combine(SiloBuild.Repository, "test/ReleaseSilo"), "*.cs*")
             .Order()
+            .Append(Path.Combine(SiloBuild.Repository, "test/Orleans.Raft.TestSupport/LoopbackPorts.cs"))
             .ToArray();
         var hash = SHA256.HashData([.. sources.SelectMany(File.ReadAllBytes)]);
         return BuildAsync("ReleaseSilo", sources, $"{Commit}-{Convert.ToHexStringLower(hash)[..12]}");
@@ -58,10 +58,13 @@ internal sealed record Release(string Commit, int FeatureLevel)
             );
             Assert.True(code == 0, output);
             await TarFile.ExtractToDirectoryAsync(archive, building, overwriteFiles: false);
-            var project = Directory.CreateDirectory(Path.Combine(building, "test", program)).FullName;
-            Array.ForEach(sources, file =>
-                File.Copy(file, Path.Combine(project, Path.GetFileName(file)), overwrite: true)
-            );
+            foreach (var file in sources)
+            {
+                var copy = Path.Combine(building, Path.GetRelativePath(SiloBuild.Repository, file));
+                Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
+                File.Copy(file, copy, overwrite: true);
+            }
+
             await SiloBuild.BuildAsync(building, program);
             if (!File.Exists(SiloBuild.AssemblyIn(folder, program)))
             {

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
-using ClusteringSilo;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
 using Xunit;

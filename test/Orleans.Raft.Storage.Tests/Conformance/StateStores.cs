@@ -1,6 +1,5 @@
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Engine;
-using Orleans.Raft.TestDisk;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Conformance;

@@ -1,7 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Engine;
 using Orleans.Raft.Storage.Tests.Kills;
-using Orleans.Raft.Testing;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Faults;

@@ -1,7 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Engine;
-using Orleans.Raft.TestDisk;
 using Xunit;
 using Xunit.Abstractions;
 

@@ -3,7 +3,6 @@ using Orleans.Configuration;
 using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Engine;
 using Orleans.Raft.Storage.Tests.Kills;
-using Orleans.Raft.TestDisk;
 using Xunit;
 using Xunit.Abstractions;
 

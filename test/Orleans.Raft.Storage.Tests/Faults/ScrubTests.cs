@@ -2,7 +2,6 @@ using Microsoft.Extensions.Time.Testing;
 using Orleans.Configuration;
 using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Engine;
-using Orleans.Raft.TestDisk;
 using Xunit;
 using Xunit.Abstractions;
 

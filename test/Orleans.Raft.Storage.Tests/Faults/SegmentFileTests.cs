@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Engine;
 using Orleans.Raft.Storage.Tests.Clustering;
-using Orleans.Raft.TestDisk;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Faults;

@@ -2,7 +2,6 @@ using System.IO.Compression;
 using System.Reflection;
 using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Engine;
-using Orleans.Raft.TestDisk;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Golden;

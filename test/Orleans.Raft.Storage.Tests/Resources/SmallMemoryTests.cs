@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using Orleans.Raft.Storage.Tests.Clustering;
-using Orleans.Raft.Testing;
 using Xunit;
 using Xunit.Abstractions;
 

@@ -1,7 +1,6 @@
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Tests.Shared;
 using Orleans.Raft.Wire;
 using Xunit;
 

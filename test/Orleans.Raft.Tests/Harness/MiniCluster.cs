@@ -7,7 +7,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Tests.Shared;
 using Orleans.Raft.Wire;
 using Xunit;
 

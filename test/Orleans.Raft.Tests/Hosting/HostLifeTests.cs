@@ -10,7 +10,6 @@ using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Tests.Shared;
 using Orleans.Raft.Wire;
 using Orleans.Runtime;
 using Xunit;

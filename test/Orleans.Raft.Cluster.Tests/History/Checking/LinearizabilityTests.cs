@@ -1,6 +1,6 @@
 using CsCheck;
 using Xunit;
-using static Orleans.Raft.Cluster.Tests.History.HistoryVerdict;
+using static Orleans.Raft.Testing.HistoryVerdict;
 
 namespace Orleans.Raft.Cluster.Tests.History;
 

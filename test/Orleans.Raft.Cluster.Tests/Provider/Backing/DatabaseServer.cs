@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Npgsql;
-using Orleans.Raft.Testing;
 
 namespace Orleans.Raft.Cluster.Tests.Provider.Backing;
 

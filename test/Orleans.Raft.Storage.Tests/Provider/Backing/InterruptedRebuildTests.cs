@@ -1,5 +1,4 @@
 using Orleans.Raft.Storage.Provider;
-using Orleans.Raft.TestDisk;
 using Xunit;
 using static Orleans.Raft.Storage.Tests.Provider.BackedStateMachineTests;
 

@@ -1,5 +1,4 @@
 using Orleans.Raft.Core;
-using Orleans.Raft.Tests.Shared;
 using Orleans.Raft.Wire;
 using Xunit;
 

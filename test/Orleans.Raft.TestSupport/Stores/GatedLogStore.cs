@@ -1,6 +1,6 @@
 using Orleans.Raft.Core;
 
-namespace Orleans.Raft.Tests.Shared;
+namespace Orleans.Raft.Testing;
 
 /// <summary>
 /// A store in memory whose disk can be made to hang: writes are taken and nothing more happens to them until it is let

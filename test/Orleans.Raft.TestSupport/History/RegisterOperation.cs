@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Cluster.Tests.History;
+namespace Orleans.Raft.Testing;
 
 /// <summary>What a client wanted of a key.</summary>
 public enum RegisterAction

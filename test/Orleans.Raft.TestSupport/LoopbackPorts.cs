@@ -2,13 +2,13 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 
-namespace ClusteringSilo;
+namespace Orleans.Raft.Testing;
 
 /// <summary>
 /// Ports for silos that listen later. None is given twice, not by two processes either, and all are below those that
 /// the system gives to whoever asks for any: else a cable or a connection could take one before its silo does.
 /// </summary>
-public static class LoopbackPorts
+internal static class LoopbackPorts
 {
     private const int First = 10_000;
     private const int End = 32_000;

@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace Orleans.Raft.Cluster.Tests.History;
+namespace Orleans.Raft.Testing;
 
 /// <summary>What the search found.</summary>
 public enum HistoryVerdict

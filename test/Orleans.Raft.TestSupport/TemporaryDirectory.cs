@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Cluster.Tests;
+namespace Orleans.Raft.Testing;
 
 /// <summary>A directory that is gone after the test.</summary>
 public sealed class TemporaryDirectory : IDisposable

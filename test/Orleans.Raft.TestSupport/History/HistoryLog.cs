@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 
-namespace Orleans.Raft.Cluster.Tests.History;
+namespace Orleans.Raft.Testing;
 
 /// <summary>What all clients did, by key.</summary>
 internal sealed class HistoryLog(TimeProvider time)

@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Engine;
 
-namespace Orleans.Raft.TestDisk;
+namespace Orleans.Raft.Testing;
 
 /// <summary>
 /// A disk in memory with the promises of a real one and none beyond: what was not synced may be lost at a power cut,

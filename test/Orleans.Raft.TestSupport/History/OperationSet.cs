@@ -1,6 +1,6 @@
 using System.Numerics;
 
-namespace Orleans.Raft.Cluster.Tests.History;
+namespace Orleans.Raft.Testing;
 
 /// <summary>A set of operations by number, equal to another one with the same members.</summary>
 public sealed class OperationSet : IEquatable<OperationSet>

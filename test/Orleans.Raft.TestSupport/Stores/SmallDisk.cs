@@ -1,9 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
-using Orleans.Raft.Testing;
 using Xunit;
 
-namespace Orleans.Raft.Storage.Tests.Faults;
+namespace Orleans.Raft.Testing;
 
 /// <summary>A real file system of a few megabytes, in memory; needs root.</summary>
 internal sealed class SmallDisk : IDisposable

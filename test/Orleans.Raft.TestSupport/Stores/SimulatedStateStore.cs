@@ -1,4 +1,4 @@
-namespace Orleans.Raft.TestDisk;
+namespace Orleans.Raft.Testing;
 
 /// <summary>
 /// A state store with RocksDB's promise without its log: batches are atomic and in order, and a crash loses an

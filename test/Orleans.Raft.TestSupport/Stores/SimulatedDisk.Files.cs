@@ -1,6 +1,6 @@
 using Orleans.Raft.Storage.Engine;
 
-namespace Orleans.Raft.TestDisk;
+namespace Orleans.Raft.Testing;
 
 internal sealed partial class SimulatedDisk
 {

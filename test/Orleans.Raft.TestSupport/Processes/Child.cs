@@ -1,9 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Reflection;
 using System.Threading.Channels;
 
-namespace Orleans.Raft;
+namespace Orleans.Raft.Testing;
 
 /// <summary>A .NET program as a process of its own. Lines of its output that begin with "> " are answers.</summary>
 internal sealed class Child : IDisposable
@@ -32,11 +31,10 @@ internal sealed class Child : IDisposable
 
     public string Output => string.Join('\n', _output);
 
-    /// <summary>Runs one of the programs that the project file names, and returns its output.</summary>
-    public static async Task<string> RunAsync(string name, params string[] arguments)
+    /// <summary>Runs a program, and returns its output.</summary>
+    public static async Task<string> RunAsync(string program, params string[] arguments)
     {
-        var paths = typeof(Child).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>();
-        using var child = new Child(paths.Single(path => path.Key == name).Value!, arguments);
+        using var child = new Child(program, arguments);
         await child._process.WaitForExitAsync().WaitAsync(Limit);
         return child._process.ExitCode == 0 ? child.Output : throw new InvalidOperationException(child.Output);
     }
