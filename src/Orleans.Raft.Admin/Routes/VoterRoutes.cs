@@ -45,7 +45,7 @@ internal sealed class VoterRoutes : IAdminRoutes
             RequireSuccessor(await admin.Status.ReadSiloAsync(successor, call.Aborted), voters);
         }
 
-        var began = admin.Time.GetTimestamp();
+        var deadline = Deadline.After(SpareDelay, admin.Time);
         while (true)
         {
             var spares = await admin.Status.TryReadSparesAsync() ?? throw Silent();
@@ -58,12 +58,10 @@ internal sealed class VoterRoutes : IAdminRoutes
                 return found;
             }
 
-            if (admin.Time.GetElapsedTime(began) >= SpareDelay)
+            if (!await deadline.TryPauseAsync(SpareDelay / 10, call.Aborted))
             {
                 throw await RefuseAsync(call, voter, successor, running);
             }
-
-            await Task.Delay(SpareDelay / 10, admin.Time, call.Aborted);
         }
     }
 

@@ -112,7 +112,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
                 pause = failure is TimeoutException ? pause / QuestionsInLease : pause;
             }
 
-            await Task.WhenAny(Task.Delay(pause, _time, _stopping.Token), _declarations.Changed).ConfigureAwait(false);
+            await _declarations.Changed.CompletesWithinAsync(pause, _time, _stopping.Token).ConfigureAwait(false);
         }
     }
 

@@ -52,8 +52,9 @@ internal sealed partial class RaftMembershipTable(
             {
                 var reading = ReadKnowingStartsAsync(either.Token);
                 while (
-                    await Task.WhenAny(reading, Task.Delay(BetweenLooks, node.Time, CancellationToken.None))
-                        .ConfigureAwait(false) != reading
+                    !await reading
+                        .CompletesWithinAsync(BetweenLooks, node.Time, CancellationToken.None)
+                        .ConfigureAwait(false)
                 )
                 {
                     if (node.FindMisconfiguration(hasWaited) is not null)
@@ -94,19 +95,16 @@ internal sealed partial class RaftMembershipTable(
     /// </summary>
     private async Task ReadKnowingStartsAsync(CancellationToken cancellationToken)
     {
-        long? begin = null;
-        while (true)
+        Deadline? deadline = null;
+        do
         {
             _last = await node.Client.ReadAsync(isLinearizable: true, cancellationToken).ConfigureAwait(false);
             node.Learn(_last);
-            begin ??= node.Time.GetTimestamp();
-            if (node.KnowsAllStarts(_last) || node.Time.GetElapsedTime(begin.Value) > StartsKnownAfter)
-            {
-                return;
-            }
-
-            await Task.Delay(BetweenReads, node.Time, CancellationToken.None).ConfigureAwait(false);
-        }
+            deadline ??= Deadline.After(StartsKnownAfter, node.Time);
+        } while (
+            !node.KnowsAllStarts(_last)
+            && await deadline.Value.TryPauseAsync(BetweenReads, CancellationToken.None).ConfigureAwait(false)
+        );
     }
 
     /// <inheritdoc/>

@@ -23,13 +23,13 @@ internal sealed class EarlierSilos : ITransportHandler
         var handshake = new Handshake(node.ClusterId, settings.Process.Secret, () => self) { Protocol = 1 };
         await using var listener = new Listener(handshake, silos, settings.ServerTls, node.Time, NullLogger.Instance);
         settings.StartListening(listener, settings.Listen!);
-        var listening = Task.Delay(settings.EarlierSilosTime, node.Time, cancellationToken);
+        var deadline = Deadline.After(settings.EarlierSilosTime, node.Time);
         if (await node.Links.FindOtherProtocolAsync().ConfigureAwait(false) is { } voter)
         {
             return voter;
         }
 
-        await Task.WhenAny(silos._found.Task, listening).ConfigureAwait(false);
+        await silos._found.Task.CompletesWithinAsync(deadline.Left, node.Time, cancellationToken).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
         return silos._found.Task.IsCompleted ? await silos._found.Task.ConfigureAwait(false) : null;
     }

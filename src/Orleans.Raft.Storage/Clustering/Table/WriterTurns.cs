@@ -19,8 +19,8 @@ internal sealed class WriterTurns(TimeSpan turn, TimeProvider time)
     /// </summary>
     public async Task WaitAsync(string silo, CancellationToken cancellationToken)
     {
-        var since = time.GetTimestamp();
-        while (time.GetElapsedTime(since) < 2 * turn)
+        var deadline = Deadline.After(2 * turn, time);
+        while (!deadline.HasPassed)
         {
             Task ended;
             TimeSpan left;
@@ -36,7 +36,7 @@ internal sealed class WriterTurns(TimeSpan turn, TimeProvider time)
                 ended = _ended.Task;
             }
 
-            await Task.WhenAny(ended, Task.Delay(left, time, cancellationToken)).ConfigureAwait(false);
+            await ended.CompletesWithinAsync(left, time, cancellationToken).ConfigureAwait(false);
             cancellationToken.ThrowIfCancellationRequested();
         }
     }

@@ -9,22 +9,23 @@ namespace Orleans.Raft.Storage.Clustering;
 /// </summary>
 internal sealed class LaggingSpares
 {
-    private static readonly TimeSpan FirstRest = TimeSpan.FromMinutes(10);
-    private static readonly TimeSpan LongestRest = TimeSpan.FromDays(1);
+    private static readonly Backoff Rests = new(TimeSpan.FromMinutes(10), TimeSpan.FromDays(1));
 
-    private readonly Dictionary<string, (Guid Process, TimeSpan Since, TimeSpan Length)> _rests = new(
+    private readonly Dictionary<string, (Guid Process, TimeSpan Since, int Earlier)> _rests = new(
         StringComparer.Ordinal
     );
 
     /// <summary>Notes that a move to a silo was undone.</summary>
     public void Add(SiloBinding silo, TimeSpan now)
     {
-        var length =
-            _rests.TryGetValue(silo.Silo, out var last) && last.Process == silo.Process ? last.Length * 2 : FirstRest;
-        _rests[silo.Silo] = (silo.Process, now, length < LongestRest ? length : LongestRest);
+        var earlier =
+            _rests.TryGetValue(silo.Silo, out var last) && last.Process == silo.Process ? last.Earlier + 1 : 0;
+        _rests[silo.Silo] = (silo.Process, now, earlier);
     }
 
     /// <summary>Whether a silo is to get no vote for now.</summary>
     public bool IsResting(SiloBinding silo, TimeSpan now) =>
-        _rests.TryGetValue(silo.Silo, out var rest) && rest.Process == silo.Process && now - rest.Since < rest.Length;
+        _rests.TryGetValue(silo.Silo, out var rest)
+        && rest.Process == silo.Process
+        && now - rest.Since < Rests.After(rest.Earlier);
 }

@@ -137,15 +137,9 @@ internal sealed partial class BackedStateMachine
             return true;
         }
 
-        try
-        {
-            await searchNow.Task.WaitAsync(pause, time, _stopping.Token).ConfigureAwait(false);
-            return true;
-        }
-        catch (TimeoutException)
-        {
-            return false;
-        }
+        var isWoken = await searchNow.Task.CompletesWithinAsync(pause, time, _stopping.Token).ConfigureAwait(false);
+        _stopping.Token.ThrowIfCancellationRequested();
+        return isWoken;
     }
 
     // Checks a sample of rows, because the WholeNote dates from the previous process. A storage that was emptied or

@@ -23,8 +23,7 @@ internal sealed partial class BackingRows(
     private const string StateName = "raft";
 
     private static readonly GrainType RowType = GrainType.Create("orleans-raft-row");
-    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(2);
+    private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(2));
 
     /// <summary>
     /// Timeout of one storage call. Without it, a call that a driver loses would block the group for ever.
@@ -136,7 +135,7 @@ internal sealed partial class BackingRows(
     )
     {
         await gate.IsOpen.WaitAsync(stopping).ConfigureAwait(false);
-        var pause = FirstPause;
+        var pauses = 0;
         var wasOvertaken = false;
         var started = time.GetTimestamp();
         while (true)
@@ -182,8 +181,7 @@ internal sealed partial class BackingRows(
                 metrics.Failed(backing);
                 LogFailed(exception, backing, key, what, time.GetElapsedTime(started));
                 _refused = new RefusedRow(key, $"'{backing}' does not take row {key}, {what}: {exception.Message}");
-                await Task.Delay(pause, time, stopping).ConfigureAwait(false);
-                pause = pause * 2 < LongestPause ? pause * 2 : LongestPause;
+                await Task.Delay(Pauses.After(pauses++), time, stopping).ConfigureAwait(false);
             }
         }
     }

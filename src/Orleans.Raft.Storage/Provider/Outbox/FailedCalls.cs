@@ -42,8 +42,7 @@ internal sealed class FailedCalls(TimeProvider time)
                 where one.Value.TurnsAtRead is null
                 select (Task)Task.WhenAny(one.Key.Ended, one.Value.Removed.Task)
             )
-            .WaitAsync(WaitLimit, time)
-            .ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+            .CompletesWithinAsync(WaitLimit, time, CancellationToken.None);
 
     /// <summary>A read has replaced the state in memory.</summary>
     public void OnReplaced()

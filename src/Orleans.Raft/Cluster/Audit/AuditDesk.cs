@@ -37,8 +37,9 @@ internal sealed class AuditDesk(RaftSiloSettings settings, GroupRegistry groups,
             throw new InvalidOperationException($"{settings.Silo} has restarted, or has begun another audit");
         }
 
-        await Task.WhenAny(job.Done.Task, Task.Delay(PollWait, settings.Time));
-        return job.Done.Task.IsCompleted ? await job.Done.Task : new Digest { Applied = job.Applied };
+        return await job.Done.Task.CompletesWithinAsync(PollWait, settings.Time, CancellationToken.None)
+            ? await job.Done.Task
+            : new Digest { Applied = job.Applied };
     }
 
     private async Task<Digest> BeginAsync(DigestRequest request, Job job)

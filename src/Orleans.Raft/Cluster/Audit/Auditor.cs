@@ -60,8 +60,8 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
     private async Task RunOnceAsync(CancellationToken stopping)
     {
         var (due, steps) = (await FindDueAsync(stopping), new List<CatalogStep>());
-        var end = settings.Clock.Now + PictureLife;
-        while (settings.Clock.Now < end && !steps.Exists(static step => step is CatalogStep.Note))
+        var deadline = Deadline.After(PictureLife, settings.Time);
+        while (!deadline.HasPassed && !steps.Exists(static step => step is CatalogStep.Note))
         {
             while (MayAudit && due.Find(AreSilosFree) is { } next)
             {
@@ -74,9 +74,7 @@ internal sealed partial class Auditor(RaftSiloSettings settings, RaftSilo silo)
                 break;
             }
 
-            await ((Task)Task.WhenAny(_running.Values))
-                .WaitAsync(ShortestPause, settings.Time, stopping)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAny(_running.Values).CompletesWithinAsync(ShortestPause, settings.Time, stopping);
             stopping.ThrowIfCancellationRequested();
             foreach (var (group, audit) in _running.Where(static one => one.Value.IsCompleted).ToArray())
             {

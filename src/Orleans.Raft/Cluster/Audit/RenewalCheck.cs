@@ -92,7 +92,7 @@ internal sealed class RenewalCheck(RaftSiloSettings settings, IClusterMembers me
     /// </summary>
     public async Task<bool> ConfirmAtStartAsync(CancellationToken cancellationToken)
     {
-        var (end, logged) = (settings.Clock.Now + StartLimit, "");
+        var (deadline, logged) = (Deadline.After(StartLimit, settings.Time), "");
         while (true)
         {
             var obstacle = await FindObstacleAsync([], usableSince: null, cancellationToken);
@@ -102,15 +102,12 @@ internal sealed class RenewalCheck(RaftSiloSettings settings, IClusterMembers me
                 DirectoryWatch.LogKept(settings.Logger, settings.Silo, logged);
             }
 
-            if (obstacle is null or { IsLasting: true } || settings.Clock.Now > end)
+            if (obstacle is null or { IsLasting: true } || deadline.HasPassed)
             {
                 return obstacle is null;
             }
 
-            await Task.WhenAny(
-                members.RefreshAsync(),
-                Task.Delay(PeerClient.Timeout, settings.Time, cancellationToken)
-            );
+            await members.RefreshAsync().CompletesWithinAsync(PeerClient.Timeout, settings.Time, cancellationToken);
             await Task.Delay(Pause, settings.Time, cancellationToken);
         }
     }

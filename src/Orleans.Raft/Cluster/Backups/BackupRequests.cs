@@ -63,7 +63,9 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
             _attempt = new Attempt(hold, leaders, timer);
         }
 
-        await WithinAsync(Task.WhenAll(joins), JoinLimit).ConfigureAwait(false);
+        await Task.WhenAll(joins)
+            .CompletesWithinAsync(JoinLimit, settings.Time, CancellationToken.None)
+            .ConfigureAwait(false);
         return AnswerOf(
             leaders,
             Array.ConvertAll(joins, static join => join is { IsCompletedSuccessfully: true, Result: true } ? 1L : 0)
@@ -95,13 +97,13 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
                     : throw settings.Errors.Refused("its leaders had stopped holding writes when the release arrived");
         }
 
-        var end = settings.Clock.Now + settings.RequestTimeout;
+        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         var applied = new Task<long>[marks.Length];
         for (var i = 0; i < marks.Length; i++)
         {
             // One loop polls for all leaders, and their views are asked for side by side.
             var (leader, appended) = marks[i];
-            var index = await AwaitAppliedAsync(leader, appended, end).ConfigureAwait(false);
+            var index = await AwaitAppliedAsync(leader, appended, deadline).ConfigureAwait(false);
             applied[i] = index == 0 ? Task.FromResult(0L) : ConfirmViewAsync(leader, mark, index);
         }
 
@@ -110,16 +112,17 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
     }
 
     // The index of the mark once an entry is applied there; 0 if there is none.
-    private async Task<long> AwaitAppliedAsync(Replica leader, Task<long> appended, TimeSpan end)
+    private static async Task<long> AwaitAppliedAsync(Replica leader, Task<long> appended, Deadline deadline)
     {
         while (!appended.IsCompleted || !leader.HasApplied(await appended.ConfigureAwait(false)))
         {
-            if (!leader.IsLeader || settings.Clock.Now > end)
+            if (
+                !leader.IsLeader
+                || !await deadline.TryPauseAsync(PollInterval, CancellationToken.None).ConfigureAwait(false)
+            )
             {
                 return 0;
             }
-
-            await Task.Delay(PollInterval, settings.Time).ConfigureAwait(false);
         }
 
         return await appended.ConfigureAwait(false);
@@ -129,7 +132,9 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
     private async Task<long> ConfirmViewAsync(Replica leader, Guid mark, long index)
     {
         var hasView = leader.HasViewAsync(mark);
-        await WithinAsync(hasView, settings.RequestTimeout).ConfigureAwait(false);
+        await hasView
+            .CompletesWithinAsync(settings.RequestTimeout, settings.Time, CancellationToken.None)
+            .ConfigureAwait(false);
         return hasView is { IsCompletedSuccessfully: true, Result: true } ? index : 0;
     }
 
@@ -164,9 +169,6 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
             return Array.ConvertAll(attempt.Leaders, leader => (leader, leader.LeaveAsync(attempt.Hold)));
         }
     }
-
-    private async Task WithinAsync(Task task, TimeSpan limit) =>
-        await task.WaitAsync(limit, settings.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private static BarrierAnswer AnswerOf(Replica[] leaders, long[] numbers)
     {

@@ -46,7 +46,7 @@ internal sealed partial class CatalogFollower(
         {
             var change = catalog.NextChange();
             await RunOnceAsync(stopping);
-            await Task.WhenAny(change, Task.Delay(Interval, settings.Time, stopping));
+            await change.CompletesWithinAsync(Interval, settings.Time, stopping);
         }
 
         await (splits?.EndAsync() ?? Task.CompletedTask);

@@ -142,7 +142,7 @@ internal sealed partial class CommandSkipper(
     {
         // The old replica may hang, and the other groups must not wait for it. Each round tries again.
         var ending = former.EndAsync();
-        if (await Task.WhenAny(ending, Task.Delay(PeerClient.Timeout, settings.Time, cancellationToken)) != ending)
+        if (!await ending.CompletesWithinAsync(PeerClient.Timeout, settings.Time, cancellationToken))
         {
             return;
         }

@@ -22,16 +22,14 @@ internal sealed partial class ReplicaKeeper
         await catalog.CatchUpAsync(genesis);
 
         // The follower may be waiting for the control group, for one request at most.
-        var end = settings.Clock.Now + (3 * settings.RequestTimeout);
+        var deadline = Deadline.After(3 * settings.RequestTimeout, settings.Time);
         while (groups.Replicas.FirstOrDefault(IsRemovedByRecovery) is { } replica)
         {
-            if (settings.Clock.Now > end)
+            if (!await deadline.TryPauseAsync(settings.TickInterval, cancellationToken))
             {
                 return $"{replica.Group} was recovered without the replica on {settings.Silo}, which could not be deleted "
                     + $"in time: {progress.WaitsFor}. Start the silo again, or empty {settings.DataDirectory} first.";
             }
-
-            await Task.Delay(settings.TickInterval, settings.Time, cancellationToken);
         }
 
         return null;
@@ -74,7 +72,7 @@ internal sealed partial class ReplicaKeeper
 
         // The replica may hang, and the other groups must not wait for it. Each round tries again.
         var ending = former.EndAsync();
-        if (await Task.WhenAny(ending, Task.Delay(PeerClient.Timeout, settings.Time, cancellationToken)) != ending)
+        if (!await ending.CompletesWithinAsync(PeerClient.Timeout, settings.Time, cancellationToken))
         {
             return false;
         }

@@ -329,7 +329,7 @@ internal sealed partial class ReplicaKeeper(
         {
             // Its state machine may hang, and the other groups must not wait for it.
             var erasing = replica.EraseAsync();
-            if (await Task.WhenAny(erasing, Task.Delay(PeerClient.Timeout, settings.Time)) != erasing)
+            if (!await erasing.CompletesWithinAsync(PeerClient.Timeout, settings.Time, CancellationToken.None))
             {
                 _erasing[placement.Group] = erasing;
                 return;

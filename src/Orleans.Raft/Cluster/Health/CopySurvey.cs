@@ -73,9 +73,7 @@ internal sealed class CopySurvey(
     /// <summary>The findings after a new round, or after a short wait for it.</summary>
     public async Task<CopyFindings> JudgeAnewAsync(CancellationToken cancellationToken)
     {
-        await JoinRoundAsync()
-            .WaitAsync(CheckWait, settings.Time, cancellationToken)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await JoinRoundAsync().CompletesWithinAsync(CheckWait, settings.Time, cancellationToken).ConfigureAwait(false);
         return Judge();
     }
 

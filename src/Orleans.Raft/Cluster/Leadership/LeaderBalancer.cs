@@ -86,7 +86,7 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
     private void Hold(RaftGroupId group, TimeSpan now)
     {
         var claim = _claims[group];
-        var pause = interval * HoldIntervals * (1 << Math.Min(claim.Holds, MaxDoublings));
+        var pause = Backoff.Doubling(interval * HoldIntervals, MaxDoublings).After(claim.Holds);
         _claims[group] = claim with { Holds = claim.Holds + 1, NotBefore = now + pause };
     }
 

@@ -103,14 +103,10 @@ internal sealed partial class PreferredGroups(
 
         var transfer = new LeaderTransfer { Group = group.ToString(), Replica = replica.Id.Value };
         var answer = await peers.ActAsync(leader, new PeerRequest { Transfer = transfer });
-        var begun = settings.Time.GetTimestamp();
-        using var timer = new PeriodicTimer(settings.TickInterval, settings.Time);
-        while (!replica.IsLeader && settings.Time.GetElapsedTime(begun) < 2 * settings.ElectionTimeout)
-        {
-            await timer.WaitForNextTickAsync(cancellationToken);
-        }
-
-        return replica.IsLeader ? null : $"{leader} answers: {answer.Reason}";
+        var deadline = Deadline.After(2 * settings.ElectionTimeout, settings.Time);
+        return await deadline.UntilAsync(() => replica.IsLeader, settings.TickInterval, cancellationToken)
+            ? null
+            : $"{leader} answers: {answer.Reason}";
     }
 
     /// <inheritdoc/>

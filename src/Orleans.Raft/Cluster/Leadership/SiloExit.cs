@@ -140,12 +140,8 @@ internal sealed partial class SiloExit(
 
     private bool IsThis(string peer) => peer == settings.Silo;
 
-    private async Task WaitWhileAsync(Func<bool> isSo, TimeSpan limit, CancellationToken cancellationToken)
-    {
-        var end = settings.Clock.Now + limit;
-        using var timer = new PeriodicTimer(settings.TickInterval, settings.Time);
-        while (isSo() && settings.Clock.Now < end && await timer.WaitForNextTickAsync(cancellationToken)) { }
-    }
+    private async Task WaitWhileAsync(Func<bool> isSo, TimeSpan limit, CancellationToken cancellationToken) =>
+        await Deadline.After(limit, settings.Time).UntilAsync(() => !isSo(), settings.TickInterval, cancellationToken);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.MajorityLeaves,

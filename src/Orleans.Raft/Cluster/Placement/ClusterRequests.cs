@@ -120,7 +120,7 @@ internal sealed partial class ClusterRequests(
         }
 
         await control.ProposeAsync(new MetaCommand.Skip(request), cancellationToken);
-        var end = settings.Clock.Now + settings.RequestTimeout;
+        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         while (true)
         {
             catalog = await control.ReadAsync(cancellationToken);
@@ -136,7 +136,7 @@ internal sealed partial class ClusterRequests(
                 return;
             }
 
-            if (settings.Clock.Now >= end)
+            if (!await deadline.TryPauseAsync(settings.TickInterval * 2, cancellationToken))
             {
                 var missing = catalog
                     .MayRun(request.Group)
@@ -147,8 +147,6 @@ internal sealed partial class ClusterRequests(
                         + "for it."
                 );
             }
-
-            await Task.Delay(settings.TickInterval * 2, settings.Time, cancellationToken);
         }
     }
 
@@ -160,7 +158,7 @@ internal sealed partial class ClusterRequests(
         CancellationToken cancellationToken
     )
     {
-        var end = settings.Clock.Now + settings.RequestTimeout;
+        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         do
         {
             var catalog = await roster.WithClaimsAsync(await control.ReadAsync(cancellationToken));
@@ -178,7 +176,7 @@ internal sealed partial class ClusterRequests(
             {
                 return (catalog, request);
             }
-        } while (settings.Clock.Now < end);
+        } while (!deadline.HasPassed);
 
         throw settings.Errors.Busy(
             $"Other requests have kept changing the catalog for {settings.RequestTimeout}. Ask again when fewer "
@@ -278,7 +276,7 @@ internal sealed partial class ClusterRequests(
     )
     {
         var successors = changes.SelectMany(change => change.Add).Append(silo).ToHashSet(StringComparer.Ordinal);
-        var end = settings.Clock.Now + settings.RequestTimeout;
+        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         while (
             await control.ReadAsync(cancellationToken) is var catalog
             && ClusterPlanner.FindRetiredSuccessor(catalog, successors) is { } retired
@@ -286,7 +284,7 @@ internal sealed partial class ClusterRequests(
         {
             // Refused while the other removal makes the same change, or while an earlier move is under way.
             var refusal = await TryRelieveAsync(catalog, retired, successors, cancellationToken);
-            if (settings.Clock.Now > end)
+            if (!await deadline.TryPauseAsync(settings.TickInterval, cancellationToken))
             {
                 throw settings.Errors.Busy(
                     $"{silo} is out of service. {retired}, which was taken out of service at the same time, is still to "
@@ -294,8 +292,6 @@ internal sealed partial class ClusterRequests(
                         + $"'orleans-raft silo drain {retired}'. {refusal}"
                 );
             }
-
-            await Task.Delay(settings.TickInterval, settings.Time, cancellationToken);
         }
     }
 

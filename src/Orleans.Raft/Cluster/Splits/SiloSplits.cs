@@ -56,7 +56,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
     /// <summary>Stores an operator's request to split a group, and returns the new group.</summary>
     public async Task<RaftGroupId> RequestAsync(RaftGroupId group, CancellationToken cancellationToken)
     {
-        var end = settings.Clock.Now + settings.RequestTimeout;
+        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         while (true)
         {
             var seen = (await silo.Survey.ObserveAsync(cancellationToken))?.Seen ?? Observations.None;
@@ -75,28 +75,19 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
                 }
             }
 
-            if (isLasting || settings.Clock.Now >= end)
+            if (isLasting || !await deadline.TryPauseAsync(settings.TickInterval, cancellationToken))
             {
                 var reason = $"{group} can't be split: {obstacle ?? CatalogChanges.Outdated}. Nothing was changed.";
                 throw isLasting ? settings.Errors.Refused(reason) : settings.Errors.Unavailable(reason);
             }
-
-            await Task.Delay(settings.TickInterval, settings.Time, cancellationToken);
         }
     }
 
     // The caller may ask this silo about the new group next. The request has succeeded in any case.
     private async Task<RaftGroupId> AwaitKnownAsync(RaftGroupId target, CancellationToken cancellationToken)
     {
-        for (
-            var end = settings.Clock.Now + (2 * NewsTime);
-            !silo.Groups.TryFind(target, out _) && settings.Clock.Now < end;
-
-        )
-        {
-            await Task.Delay(settings.TickInterval, settings.Time, cancellationToken);
-        }
-
+        var deadline = Deadline.After(2 * NewsTime, settings.Time);
+        await deadline.UntilAsync(() => silo.Groups.TryFind(target, out _), settings.TickInterval, cancellationToken);
         return target;
     }
 

@@ -236,7 +236,7 @@ internal sealed partial class GroupClient
     // One silent replica may be down. Several are more likely slow, and repeats would make them slower, so the delay
     // doubles.
     private TimeSpan ResendDelayOf(OpenRead read) =>
-        _settings.ResendAfter * (1 << Math.Clamp(read.SilentCount - 1, 0, 4));
+        Backoff.Doubling(_settings.ResendAfter, times: 4).After(read.SilentCount - 1);
 
     private static void PassOver(OpenRead read)
     {

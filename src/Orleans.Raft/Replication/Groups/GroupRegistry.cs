@@ -86,7 +86,7 @@ internal sealed class GroupRegistry
     )
         where T : class
     {
-        var begun = _time.GetTimestamp();
+        var deadline = Deadline.After(budget, _time);
         while (true)
         {
             // Read before the search, so that a group that is added afterwards is not missed.
@@ -96,10 +96,9 @@ internal sealed class GroupRegistry
                 return found;
             }
 
-            var left = budget - _time.GetElapsedTime(begun);
             try
             {
-                await grown.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, _time, cancellationToken);
+                await grown.WaitAsync(deadline.Left, _time, cancellationToken);
             }
             catch (TimeoutException)
             {
