@@ -47,6 +47,31 @@ public sealed class RaftSiloTests : IAsyncLifetime
         Assert.Null(await _nodes["s2"].Silo.Join.FindOtherClusterAsync());
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_change_of_the_catalog_that_another_has_overtaken_is_planned_again_if_there_is_time(bool hasTime)
+    {
+        var control = _nodes["s2"].Silo.Control;
+        await UntilAsync(() => _nodes["s2"].Silo.Catalog.Current?.FeatureLevel >= FeatureLevels.Backups);
+        var deadline = Deadline.After(TimeSpan.FromMinutes(hasTime ? 1 : 0), TimeProvider.System);
+        var failure = await Record.ExceptionAsync(async () =>
+            Assert.Equal("first", await control.ChangeAsync(AppendAsync, deadline, "It is busy.", default))
+        );
+        Assert.Equal(hasTime ? null : "It is busy. Nothing was changed.", failure?.Message);
+        Assert.Equal(hasTime ? "first, second" : "first", (await control.ReadAsync(default)).BackupNotes);
+
+        async ValueTask<CatalogPlan<string>> AppendAsync(Catalog catalog)
+        {
+            if (catalog.BackupNotes.Length == 0)
+            {
+                await control.ProposeAsync(new CatalogChange(null, [new CatalogStep.SetBackupNotes("first")]), default);
+            }
+
+            return new(catalog.BackupNotes, [new CatalogStep.SetBackupNotes($"{catalog.BackupNotes}, second")]);
+        }
+    }
+
     [Fact]
     public async Task A_silo_whose_name_differs_from_a_known_one_only_in_letter_case_does_not_join_and_says_why()
     {

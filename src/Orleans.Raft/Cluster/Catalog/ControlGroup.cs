@@ -1,7 +1,13 @@
+using System.Collections.Immutable;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
+
+/// <summary>What a request makes of one version of the catalog.</summary>
+/// <param name="Result">What the request's caller gets.</param>
+/// <param name="Steps">The change; null if nothing is to be proposed.</param>
+internal readonly record struct CatalogPlan<T>(T Result, ImmutableArray<CatalogStep>? Steps = null);
 
 /// <summary>
 /// The group that holds the catalog, as the rest of the silo uses it. All of its commands may be repeated, so a command
@@ -49,6 +55,44 @@ internal sealed class ControlGroup(GroupRegistry groups, GroupFinder finder, Sil
 
         ThrowIfRefused(refusal);
         return true;
+    }
+
+    /// <summary>
+    /// Reads the catalog, plans a change from it, and stores the change unless the catalog has another version by then.
+    /// So of two requests that were planned from one catalog, the second is outdated (docs/safety.md#catalog-changes).
+    /// </summary>
+    public async Task<(T Result, bool IsOutdated)> TryChangeAsync<T>(
+        Func<Catalog, ValueTask<CatalogPlan<T>>> plan,
+        CancellationToken cancellationToken
+    )
+    {
+        var catalog = await ReadAsync(cancellationToken);
+        var (result, steps) = await plan(catalog);
+        var change = steps is null ? null : new CatalogChange(catalog.Version, steps.Value);
+        return (result, change is not null && !await ProposeAsync(change, cancellationToken));
+    }
+
+    /// <summary>Repeats <see cref="TryChangeAsync"/> while its plan is outdated.</summary>
+    /// <param name="plan">Called for each attempt. It throws to refuse the request.</param>
+    /// <param name="deadline">After it, no attempt is repeated.</param>
+    /// <param name="whyBusy">The message of the error if all attempts were outdated.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<T> ChangeAsync<T>(
+        Func<Catalog, ValueTask<CatalogPlan<T>>> plan,
+        Deadline deadline,
+        string whyBusy,
+        CancellationToken cancellationToken
+    )
+    {
+        do
+        {
+            if (await TryChangeAsync(plan, cancellationToken) is (var result, IsOutdated: false))
+            {
+                return result;
+            }
+        } while (!deadline.HasPassed);
+
+        throw errors.Busy($"{whyBusy} Nothing was changed.");
     }
 
     /// <summary>The catalog as decided by now.</summary>

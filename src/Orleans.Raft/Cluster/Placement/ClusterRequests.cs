@@ -150,38 +150,36 @@ internal sealed partial class ClusterRequests(
         }
     }
 
-    // Plans a request from the current catalog and stores it; returns both. The command names the catalog's version, so
-    // of two requests that were planned from one catalog the second is planned again (docs/safety.md#catalog-changes).
-    // Until all silos know such commands, it is stored unconditionally.
-    private async Task<(Catalog Catalog, MetaCommand.Move Request)> StoreAsync(
+    // Plans a request from the current catalog and stores it; returns both.
+    private Task<(Catalog Catalog, MetaCommand.Move Request)> StoreAsync(
         Func<Catalog, MetaCommand.Move> plan,
         CancellationToken cancellationToken
     )
     {
-        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
-        do
+        return control.ChangeAsync(
+            PlanAsync,
+            Deadline.After(settings.RequestTimeout, settings.Time),
+            $"Other requests have kept changing the catalog for {settings.RequestTimeout}. Ask again when fewer "
+                + "replicas are moving.",
+            cancellationToken
+        );
+
+        async ValueTask<CatalogPlan<(Catalog, MetaCommand.Move)>> PlanAsync(Catalog decided)
         {
-            var catalog = await roster.WithClaimsAsync(await control.ReadAsync(cancellationToken));
+            var catalog = await roster.WithClaimsAsync(decided);
             var request = plan(catalog);
             if (catalog.FeatureLevel < FeatureLevels.Holders)
             {
+                // Until all silos know commands that name a version, a request is stored unconditionally.
                 await control.ProposeAsync(request, cancellationToken);
-                return (catalog, request);
+                return new((catalog, request));
             }
 
             var steps = StepsOf(request)
                 .Concat(RecordsOf(catalog, request))
                 .Where(step => step.Level <= catalog.FeatureLevel);
-            if (await control.ProposeAsync(new CatalogChange(catalog.Version, [.. steps]), cancellationToken))
-            {
-                return (catalog, request);
-            }
-        } while (!deadline.HasPassed);
-
-        throw settings.Errors.Busy(
-            $"Other requests have kept changing the catalog for {settings.RequestTimeout}. Ask again when fewer "
-                + "replicas are moving. Nothing was changed."
-        );
+            return new((catalog, request), [.. steps]);
+        }
     }
 
     private static IEnumerable<CatalogStep> StepsOf(MetaCommand.Move request)

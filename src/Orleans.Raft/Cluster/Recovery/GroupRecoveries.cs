@@ -21,7 +21,7 @@ internal sealed partial class GroupRecoveries(
     /// <summary>The plans for all groups without a majority.</summary>
     public async Task<IReadOnlyList<RecoveryPlan>> PlanAsync(CancellationToken cancellationToken)
     {
-        var (catalog, reports) = await ObserveAsync(null, cancellationToken);
+        var (catalog, reports) = await ObserveAsync(await control.ReadAsync(cancellationToken), null);
         return
         [
             .. CatalogGroups
@@ -35,10 +35,18 @@ internal sealed partial class GroupRecoveries(
     /// <summary>Plans one group again, and stores its recovery if the plan is the one that was confirmed.</summary>
     public async Task RecoverAsync(RaftGroupId group, string confirmation, CancellationToken cancellationToken)
     {
-        var end = settings.Clock.Now + settings.RequestTimeout;
-        do
+        // A lost silo that returns introduces itself, which changes the catalog's version and so outdates the plan.
+        var description = await control.ChangeAsync(
+            ConfirmAsync,
+            Deadline.After(settings.RequestTimeout, settings.Time),
+            $"{group}: other requests have kept changing the catalog. Ask again.",
+            cancellationToken
+        );
+        LogRequested(settings.Logger, settings.Silo, description);
+
+        async ValueTask<CatalogPlan<string>> ConfirmAsync(Catalog decided)
         {
-            var (catalog, reports) = await ObserveAsync(group, cancellationToken);
+            var (catalog, reports) = await ObserveAsync(decided, group);
             var placement = catalog.PlacementOf(group) ?? throw Refused($"There is no group {group}.");
             var plan = (
                 group == CatalogGroups.MetaId ? null : RecoveryPlanner.Plan(catalog, placement, reports, members.IsGone)
@@ -51,27 +59,15 @@ internal sealed partial class GroupRecoveries(
                 );
             }
 
-            // A lost silo that returns introduces itself, which changes the version.
-            if (await control.ProposeAsync(new CatalogChange(catalog.Version, plan.Steps), cancellationToken))
-            {
-                LogRequested(settings.Logger, settings.Silo, plan.Description);
-                return;
-            }
-        } while (settings.Clock.Now < end);
-
-        throw settings.Errors.Busy(
-            $"{group}: other requests have kept changing the catalog. Ask again. Nothing was changed."
-        );
+            return new(plan.Description, plan.Steps);
+        }
     }
 
     private Exception Refused(string reason) => settings.Errors.Refused($"{reason} Nothing was changed.");
 
-    private async Task<(Catalog, Dictionary<string, SiloReport>)> ObserveAsync(
-        RaftGroupId? group,
-        CancellationToken cancellationToken
-    )
+    private async Task<(Catalog, Dictionary<string, SiloReport>)> ObserveAsync(Catalog decided, RaftGroupId? group)
     {
-        var catalog = await roster.WithClaimsAsync(await control.ReadAsync(cancellationToken));
+        var catalog = await roster.WithClaimsAsync(decided);
         if (catalog.FeatureLevel < FeatureLevels.Holders)
         {
             throw Refused(

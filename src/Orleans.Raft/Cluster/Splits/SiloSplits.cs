@@ -60,19 +60,13 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         while (true)
         {
             var seen = (await silo.Survey.ObserveAsync(cancellationToken))?.Seen ?? Observations.None;
-            var catalog = await silo.Roster.WithClaimsAsync(await silo.Control.ReadAsync(cancellationToken));
-            var (step, obstacle, isLasting) = SplitRule.Request(new ClusterPicture(catalog, seen), group);
-            if (step is not null)
+            var ((target, obstacle, isLasting), isOutdated) = await silo.Control.TryChangeAsync(
+                catalog => PlanAsync(catalog, seen, group),
+                cancellationToken
+            );
+            if (target is not null && !isOutdated)
             {
-                var note = new CatalogStep.Note(step.Event with { Time = settings.Time.GetUtcNow() });
-                var change = new CatalogChange(catalog.Version, step.Steps.Add(note));
-                if (await silo.Control.ProposeAsync(change, cancellationToken))
-                {
-                    return await AwaitKnownAsync(
-                        new(group.Name, catalog.FamilyOf(group.Name)!.Count),
-                        cancellationToken
-                    );
-                }
+                return await AwaitKnownAsync(target.Value, cancellationToken);
             }
 
             if (isLasting || !await deadline.TryPauseAsync(settings.TickInterval, cancellationToken))
@@ -81,6 +75,24 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
                 throw isLasting ? settings.Errors.Refused(reason) : settings.Errors.Unavailable(reason);
             }
         }
+    }
+
+    private async ValueTask<CatalogPlan<(RaftGroupId? Target, string? Obstacle, bool IsLasting)>> PlanAsync(
+        Catalog decided,
+        Observations seen,
+        RaftGroupId group
+    )
+    {
+        var catalog = await silo.Roster.WithClaimsAsync(decided);
+        var (step, obstacle, isLasting) = SplitRule.Request(new ClusterPicture(catalog, seen), group);
+        if (step is null)
+        {
+            return new((null, obstacle, isLasting));
+        }
+
+        var target = new RaftGroupId(group.Name, catalog.FamilyOf(group.Name)!.Count);
+        var note = new CatalogStep.Note(step.Event with { Time = settings.Time.GetUtcNow() });
+        return new((target, obstacle, isLasting), step.Steps.Add(note));
     }
 
     // The caller may ask this silo about the new group next. The request has succeeded in any case.
@@ -132,18 +144,23 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
     // The version keeps a second driver from noting the event again.
     private async Task NoteDoneAsync(RaftGroupId source, RaftGroupId target, CancellationToken stopping)
     {
-        var catalog = await silo.Control.ReadAsync(stopping);
-        var done = new PlanEvent(StepKind.Split, $"the split of {source} is complete, and {target} serves its half")
-        {
-            Time = settings.Time.GetUtcNow(),
-        };
-        var change = new CatalogChange(catalog.Version, [new CatalogStep.EndSplit(target), new CatalogStep.Note(done)]);
         if (
-            catalog.FamilyOf(target.Name)?.OriginOf(target.Index) is { IsDone: false }
-            && await silo.Control.ProposeAsync(change, stopping)
+            await silo.Control.TryChangeAsync<bool>(catalog => new(Plan(catalog)), stopping) is
+            (true, IsOutdated: false)
         )
         {
             LogDone(settings.Logger, settings.Silo, source, target);
+        }
+
+        CatalogPlan<bool> Plan(Catalog catalog)
+        {
+            var done = new PlanEvent(StepKind.Split, $"the split of {source} is complete, and {target} serves its half")
+            {
+                Time = settings.Time.GetUtcNow(),
+            };
+            return catalog.FamilyOf(target.Name)?.OriginOf(target.Index) is { IsDone: false }
+                ? new(true, [new CatalogStep.EndSplit(target), new CatalogStep.Note(done)])
+                : new(false);
         }
     }
 
