@@ -1,74 +1,34 @@
-using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
-using Microsoft.Extensions.Primitives;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
 /// Keeps the list of voters up to date with the configuration, so that a cluster's only voter can pass votes on without
-/// a restart. If a reloaded list is invalid, the silo keeps the last valid one.
+/// a restart.
 /// </summary>
-internal sealed partial class VoterListReloader
+internal sealed partial class VoterListReloader(RaftClusteringOptions first, string silo, IServiceProvider services)
+    : SettingsReloader<RaftClusteringOptions, VoterList>(VoterList.Of(first), services)
 {
-    private readonly IServiceProvider _services;
-    private readonly string _silo;
-    private readonly ILogger _logger;
-    private readonly Lock _gate = new();
-    private VoterList _list;
-    private IChangeToken[] _tokens;
+    private readonly ILogger _logger = services.GetRequiredService<ILogger<VoterListReloader>>();
 
-    public VoterListReloader(RaftClusteringOptions options, string silo, IServiceProvider services)
+    /// <inheritdoc/>
+    protected override VoterList Accept(RaftClusteringOptions options, VoterList former)
     {
-        (_services, _silo, _list) = (services, silo, VoterList.Of(options));
-        _logger = services.GetRequiredService<ILogger<VoterListReloader>>();
-        _tokens = Watch();
+        new RaftClusteringOptionsValidator(options, silo, isSilo: true).ValidateConfiguration();
+        var next = VoterList.Of(options);
+        if (next.ToString() != former.ToString())
+        {
+            LogReloaded(next);
+        }
+
+        return next;
     }
 
-    /// <summary>The list as of now.</summary>
-    public VoterList Read()
-    {
-        lock (_gate)
-        {
-            if (Array.Exists(_tokens, static token => token.HasChanged))
-            {
-                _tokens = Watch();
-                Reload();
-            }
-
-            return _list;
-        }
-    }
-
-    private IChangeToken[] Watch() =>
-        [
-            .. _services
-                .GetServices<IOptionsChangeTokenSource<RaftClusteringOptions>>()
-                .Select(static source => source.GetChangeToken()),
-            .. _services.GetServices<IConfiguration>().Select(static configuration => configuration.GetReloadToken()),
-        ];
-
-    private void Reload()
-    {
-        try
-        {
-            var factory = _services.GetRequiredService<IOptionsFactory<RaftClusteringOptions>>();
-            var options = factory.Create(Options.DefaultName);
-            new RaftClusteringOptionsValidator(options, _silo, isSilo: true).ValidateConfiguration();
-            var former = _list.ToString();
-            _list = VoterList.Of(options);
-            if (_list.ToString() != former)
-            {
-                LogReloaded(_list);
-            }
-        }
-        catch (Exception exception)
-        {
-            LogRejected(exception.Message);
-        }
-    }
+    /// <inheritdoc/>
+    protected override void OnRejected(string reason) => LogRejected(reason);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "RaftClusteringOptions were reloaded: {List} are to vote.")]
     private partial void LogReloaded(VoterList list);
