@@ -31,12 +31,8 @@ internal sealed class StateBackupFamily(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        var query = GrainQuery.Export(group.Mark, default, RaftStorageCatalog.PageBytes);
-        ExportPage page;
-        do
+        await foreach (var page in GroupExport.ReadAsync(group, RaftStorageCatalog.PageBytes, cancellationToken))
         {
-            page = ExportPage.Decode(group.Id, await group.ReadAsync(query.Encode(), cancellationToken));
-            query = query with { Key = page.Next };
             var records = await catalog.ToRecordsAsync(group.Id, page, cancellationToken);
             if (page.Page.IsLast)
             {
@@ -47,7 +43,7 @@ internal sealed class StateBackupFamily(
             }
 
             yield return new MarkedPage(records, page.Index, page.Page.IsLast);
-        } while (!page.Page.IsLast);
+        }
     }
 
     /// <inheritdoc/>

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 
@@ -16,21 +15,10 @@ internal static class OutboxBackup
     public static bool IsEvent(RaftStateRecord record) => record.GrainId.Type == Type;
 
     /// <summary>The pending events in a group's view, in pages that are not empty.</summary>
-    public static async IAsyncEnumerable<RaftStateRecord[]> ReadAsync(
+    public static IAsyncEnumerable<RaftStateRecord[]> ReadAsync(
         MarkedGroup group,
-        [EnumeratorCancellation] CancellationToken cancellationToken
-    )
-    {
-        var query = new OutboxMessage(OutboxMessageKind.Export, Body: group.Mark.ToByteArray());
-        while (
-            OutboxPage.Decode(group.Id, await group.ReadAsync(query.Encode(), cancellationToken))
-                is { Rows.Count: > 0 } page
-        )
-        {
-            yield return [.. page.Rows.Select(RecordOf)];
-            query = query with { Key = page.Rows[^1].Key };
-        }
-    }
+        CancellationToken cancellationToken
+    ) => ViewReader.ReadAsync(group, new Format(), cancellationToken).Where(static events => events.Length > 0);
 
     /// <summary>Adds an event to the group that owns its slot, unless it is there.</summary>
     public static async Task<ImportOutcome> RestoreAsync(
@@ -68,4 +56,15 @@ internal static class OutboxBackup
 
     private static RaftStateRecord RecordOf(Row row) =>
         new(GrainId.Create(Type, new IdSpan(row.Key.ToArray())), "", default(SerializerMark), row.Value);
+
+    private sealed class Format : IViewFormat<RaftStateRecord[]>
+    {
+        public byte[] EncodeQuery(Guid view, ReadOnlyMemory<byte> after) =>
+            new OutboxMessage(OutboxMessageKind.Export, after, view.ToByteArray()).Encode();
+
+        public ViewPage<RaftStateRecord[]> DecodePage(RaftGroupId group, ReadOnlyMemory<byte> answer) =>
+            OutboxPage.Decode(group, answer) is { Rows: [.., var last] rows }
+                ? new([.. rows.Select(RecordOf)], last.Key, IsLast: false)
+                : new([], default, IsLast: true);
+    }
 }

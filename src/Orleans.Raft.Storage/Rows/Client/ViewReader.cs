@@ -1,0 +1,93 @@
+using System.Runtime.CompilerServices;
+using Orleans.Raft.Core;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Storage.Rows;
+
+/// <summary>
+/// Reads a view page by page. A view shows a replica's rows as of one log index, whatever is written later. Each query
+/// names the view and the key at which the page before it ended, so a query can be repeated. A replica keeps only a few
+/// views open, so a reader that has opened one closes it, however the reading ends.
+/// </summary>
+internal static class ViewReader
+{
+    /// <summary>Opens a view on any replica, reads all pages from that replica, and closes the view.</summary>
+    public static async IAsyncEnumerable<TPage> ReadAsync<TPage>(
+        IReplicaReads group,
+        IOwnedViewFormat<TPage> format,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        var opening = OpenAsync(group, format);
+        try
+        {
+            var (page, replica) = await opening.WaitAsync(cancellationToken);
+            yield return page.Content;
+            while (!page.IsLast)
+            {
+                page = format.DecodePage(group.Id, await ReadAfterAsync(page, replica));
+                yield return page.Content;
+            }
+        }
+        finally
+        {
+            // Not awaited, since the replica may be gone: a view that can't be closed now expires.
+            CloseAsync(group, format, opening).Ignore();
+        }
+
+        async Task<ReadOnlyMemory<byte>> ReadAfterAsync(ViewPage<TPage> page, ReplicaId replica)
+        {
+            try
+            {
+                return (
+                    await group.ReadOnAsync(format.EncodeQuery(page.View, page.Next), replica, cancellationToken)
+                ).Answer;
+            }
+            catch (RaftException exception)
+            {
+                throw format.Lost(group.Id, replica, exception);
+            }
+        }
+    }
+
+    /// <summary>Reads the view at a backup's mark, which the backup has opened on all replicas and closes itself.</summary>
+    public static async IAsyncEnumerable<TPage> ReadAsync<TPage>(
+        MarkedGroup group,
+        IViewFormat<TPage> format,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        for (ViewPage<TPage> page = default; !page.IsLast; )
+        {
+            var query = format.EncodeQuery(group.Mark, page.Next);
+            page = format.DecodePage(group.Id, await group.ReadAsync(query, cancellationToken));
+            yield return page.Content;
+        }
+    }
+
+    // Not cancelled with the caller: the answer has the view's id, which closing needs.
+    private static async Task<(ViewPage<TPage>, ReplicaId)> OpenAsync<TPage>(
+        IReplicaReads group,
+        IOwnedViewFormat<TPage> format
+    )
+    {
+        var query = format.EncodeQuery(Guid.Empty, default);
+        var (replica, answer) = await group.ReadOnAsync(query, ReplicaId.None, CancellationToken.None);
+        return (format.DecodePage(group.Id, answer), replica);
+    }
+
+    private static async Task CloseAsync<TPage>(
+        IReplicaReads group,
+        IOwnedViewFormat<TPage> format,
+        Task<(ViewPage<TPage>, ReplicaId)> opening
+    )
+    {
+        var (first, replica) = await opening;
+        if (first.View != Guid.Empty)
+        {
+            await group.ReadOnAsync(format.EncodeClose(first.View), replica, CancellationToken.None);
+        }
+    }
+}
