@@ -34,7 +34,7 @@ internal sealed class ReminderBackupFamily(
 
     /// <inheritdoc/>
     protected override IAsyncEnumerable<MarkedPage> ReadAsync(MarkedGroup group, CancellationToken cancellationToken) =>
-        RowBackupFamily
+        RangeReading
             .ReadPagesAsync(group, cancellationToken)
             .Select(static page => new MarkedPage(
                 [.. page.Rows.Select(RaftReminderCatalog.RecordOf)],

@@ -1,6 +1,6 @@
-using System.Runtime.CompilerServices;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Storage.Rows;
 
@@ -35,42 +35,16 @@ internal static class RangeReading
     /// <param name="isExport">Whether each page reports the log index as of which it was read.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="RaftException">As for <see cref="ReadAsync"/>.</exception>
-    public static async IAsyncEnumerable<RowAnswer> ReadPagesAsync(
+    public static IAsyncEnumerable<RowAnswer> ReadPagesAsync(
         IReplicaReads group,
         KeyRange[] ranges,
         bool isExport,
-        [EnumeratorCancellation] CancellationToken cancellationToken
-    )
-    {
-        var (query, replica) = (new RowQuery(ranges, PageBytes, isExport), default(ReplicaId));
-        try
-        {
-            while (true)
-            {
-                var answer = await AskAsync(group, query, replica, cancellationToken);
-                var page = Decode(group.Id, answer.Answer);
-                if (page.IsLast)
-                {
-                    yield return page;
-                    yield break;
-                }
+        CancellationToken cancellationToken
+    ) => ViewReader.ReadAsync(group, new Format(ranges, isExport), cancellationToken);
 
-                var after = page.Rows.Count > 0 ? page.Rows[^1].Key : throw Unreadable(group.Id, answer.Answer);
-                (query, replica) = (query with { View = page.View, After = after }, answer.By);
-                yield return page;
-            }
-        }
-        finally
-        {
-            if (query.View != Guid.Empty)
-            {
-                // A query without ranges closes the view. Not awaited, since the replica may be gone; a view that is
-                // not closed expires.
-                var last = new RowQuery([], PageBytes, View: query.View);
-                AskAsync(group, last, replica, CancellationToken.None).Ignore();
-            }
-        }
-    }
+    /// <summary>All rows of a group at a backup's mark, in at least one page.</summary>
+    public static IAsyncEnumerable<RowAnswer> ReadPagesAsync(MarkedGroup group, CancellationToken cancellationToken) =>
+        ViewReader.ReadAsync(group, new Format([KeyRange.All], isExport: true), cancellationToken);
 
     /// <summary>Reads the answer to a query.</summary>
     /// <exception cref="RaftException">It is a refusal, or unreadable.</exception>
@@ -86,24 +60,27 @@ internal static class RangeReading
                 + "silos run the same release?"
         );
 
-    private static async Task<ReplicaAnswer> AskAsync(
-        IReplicaReads group,
-        RowQuery query,
-        ReplicaId replica,
-        CancellationToken cancellationToken
-    )
+    private sealed class Format(KeyRange[] ranges, bool isExport) : IOwnedViewFormat<RowAnswer>
     {
-        try
-        {
-            return await group.ReadOnAsync(query.Encode(), replica, cancellationToken);
-        }
-        catch (RaftException exception) when (query.View != Guid.Empty)
-        {
-            throw new RaftUnavailableException(
-                $"{group.Id}: replica {replica} can't continue the read that it began. Read again from "
+        public byte[] EncodeQuery(Guid view, ReadOnlyMemory<byte> after) =>
+            new RowQuery(ranges, PageBytes, isExport, After: after, View: view).Encode();
+
+        public ViewPage<RowAnswer> DecodePage(RaftGroupId group, ReadOnlyMemory<byte> answer) =>
+            Decode(group, answer) switch
+            {
+                { IsLast: true } page => new(page, default, IsLast: true),
+                { Rows: [.., var last] } page => new(page, last.Key, IsLast: false, page.View),
+                _ => throw Unreadable(group, answer),
+            };
+
+        // A query without ranges closes the view.
+        public byte[] EncodeClose(Guid view) => new RowQuery([], PageBytes, View: view).Encode();
+
+        public RaftException Lost(RaftGroupId group, ReplicaId replica, RaftException cause) =>
+            new RaftUnavailableException(
+                $"{group}: replica {replica} can't continue the read that it began. Read again from "
                     + "the start, because another replica would answer as of a different time.",
-                exception
+                cause
             );
-        }
     }
 }

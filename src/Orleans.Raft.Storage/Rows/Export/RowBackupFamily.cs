@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
-using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Storage.Rows;
@@ -13,22 +12,6 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
     : RecordBackupFamily(family.Name, "rows", time)
 {
     private static readonly GrainType RowType = GrainType.Create("row");
-
-    /// <summary>The pages of all rows in a group's view, at least one.</summary>
-    public static async IAsyncEnumerable<RowAnswer> ReadPagesAsync(
-        MarkedGroup group,
-        [EnumeratorCancellation] CancellationToken cancellationToken
-    )
-    {
-        var query = new RowQuery([KeyRange.All], RangeReading.PageBytes, IsExport: true, View: group.Mark);
-        RowAnswer page;
-        do
-        {
-            page = RangeReading.Decode(group.Id, await group.ReadAsync(query.Encode(), cancellationToken));
-            query = page.IsLast ? query : query with { After = page.Rows[^1].Key };
-            yield return page;
-        } while (!page.IsLast);
-    }
 
     /// <summary>
     /// Applies a <see cref="RowCommand.Restore"/>. Its content is the checksum (8) of a value that may be replaced, and
@@ -65,7 +48,8 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
 
     /// <inheritdoc/>
     protected override IAsyncEnumerable<MarkedPage> ReadAsync(MarkedGroup group, CancellationToken cancellationToken) =>
-        ReadPagesAsync(group, cancellationToken)
+        RangeReading
+            .ReadPagesAsync(group, cancellationToken)
             .Select(static page => new MarkedPage([.. page.Rows.Select(RecordOf)], page.Index, page.IsLast));
 
     /// <inheritdoc/>
