@@ -26,26 +26,26 @@ internal sealed partial class AdminSilo : ISiloExtension
     private readonly SiloWatch _watch;
     private readonly Lazy<RaftPrometheusExporter> _metrics;
 
-    private AdminSilo(IServiceProvider services, RaftHost host)
+    private AdminSilo(IServiceProvider services, LocalRaft raft)
     {
-        (Services, Host, Options) = (services, host, AdminSettings.Read(services));
+        (Services, Local, Options) = (services, raft, AdminSettings.Read(services));
         Time = services.GetRequiredService<TimeProvider>();
         Logger = services.GetRequiredService<ILogger<AdminSilo>>();
         var lifetime = services.GetRequiredService<IHostApplicationLifetime>();
         var stopping = lifetime.ApplicationStopping;
         _others = ActivatorUtilities.CreateInstance<ExtensionClient>(services);
-        _figures = new SiloFigureReader(services, host, Time);
+        _figures = new SiloFigureReader(services, raft, Time);
         lifetime.ApplicationStarted.Register(() => Task.Run(_figures.Measure, stopping).Ignore());
         var meters = services.GetRequiredService<System.Diagnostics.Metrics.IMeterFactory>();
-        var watch = _watch = new SiloWatch(services, host, Logger, stopping);
+        var watch = _watch = new SiloWatch(services, raft, Logger, stopping);
         lifetime.ApplicationStarted.Register(() => Task.Run(watch.FollowAsync, stopping).Ignore());
         History = new SiloHistory(meters, Time, Logger, () => watch.Sample(_figures.ReadLevels()), stopping);
-        Jobs = new JobBoard(host.Silo, Options.JobTimeout, Time, Logger, stopping);
+        Jobs = new JobBoard(raft.Silo, Options.JobTimeout, Time, Logger, stopping);
         Status = new ClusterReader(this);
         _metrics = new(() =>
         {
             var exporter = new RaftPrometheusExporter();
-            exporter.Watch(host.Silo, meters);
+            exporter.Watch(raft.Silo, meters);
             stopping.Register(exporter.Dispose);
             return exporter;
         });
@@ -53,7 +53,7 @@ internal sealed partial class AdminSilo : ISiloExtension
 
     public IServiceProvider Services { get; }
 
-    public RaftHost Host { get; }
+    public LocalRaft Local { get; }
 
     public RaftAdminOptions Options { get; }
 
@@ -85,10 +85,10 @@ internal sealed partial class AdminSilo : ISiloExtension
     /// <summary>The instance of a silo, which is created on the first call.</summary>
     public static AdminSilo Of(IServiceProvider services)
     {
-        var host = services.GetRequiredService<RaftHost>();
+        var raft = services.GetRequiredService<LocalRaft>();
         lock (Creating)
         {
-            return (AdminSilo)(host.Extension ??= new AdminSilo(services, host));
+            return (AdminSilo)(raft.Extension ??= new AdminSilo(services, raft));
         }
     }
 
@@ -122,7 +122,7 @@ internal sealed partial class AdminSilo : ISiloExtension
         where T : class
     {
         var question = $"{topic} {argument}";
-        var text = await (silo == Host.Silo ? AnswerAsync(question) : _others.AskAsync(silo, question));
+        var text = await (silo == Local.Silo ? AnswerAsync(question) : _others.AskAsync(silo, question));
         return text is null ? null : JsonSerializer.Deserialize<T>(text, AdminJson.Options);
     }
 
@@ -170,12 +170,12 @@ internal sealed partial class AdminSilo : ISiloExtension
         {
             var asking = Task.Run(() => Answer(question));
             asking.Ignore();
-            return new(Host.Silo, await asking.WaitAsync(AnswerTimeout, Time));
+            return new(Local.Silo, await asking.WaitAsync(AnswerTimeout, Time));
         }
         catch (TimeoutException exception)
         {
-            LogSilent(Logger, exception, Host.Silo);
-            return new(Host.Silo, null, IsSilent: true);
+            LogSilent(Logger, exception, Local.Silo);
+            return new(Local.Silo, null, IsSilent: true);
         }
     }
 

@@ -31,7 +31,7 @@ public static class RaftAdminHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         var services = endpoints.ServiceProvider;
-        if (services.GetService<RaftHost>() is null)
+        if (services.GetService<LocalRaft>() is null)
         {
             throw new OrleansConfigurationException(
                 "MapRaftAdmin needs a silo with Raft in the same host. Call UseOrleans, and add a Raft provider such as "

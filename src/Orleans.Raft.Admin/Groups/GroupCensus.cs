@@ -22,7 +22,7 @@ internal sealed record GroupContent(long Bytes, long? States, DateTimeOffset Tim
 /// </summary>
 internal sealed partial class GroupCensus(
     IServiceProvider services,
-    RaftHost host,
+    LocalRaft raft,
     ILogger logger,
     CancellationToken stopping
 )
@@ -45,11 +45,11 @@ internal sealed partial class GroupCensus(
     /// <summary>The last counts by group, and whether more are under way. Starts those that are due.</summary>
     public (Dictionary<string, GroupContent> Counts, bool IsCounting) Read()
     {
-        var (raft, counts, due) = (host.Opened, new Dictionary<string, GroupContent>(), new List<(Replica, int)>());
-        foreach (var group in raft.Groups.All)
+        var (opened, counts, due) = (raft.Opened, new Dictionary<string, GroupContent>(), new List<(Replica, int)>());
+        foreach (var group in opened.Groups.All)
         {
             var id = group.Descriptor.Id;
-            if (group.Replica is not { IsLeader: true, Fault: null } replica || SlotsOf(raft, id) is not { } slots)
+            if (group.Replica is not { IsLeader: true, Fault: null } replica || SlotsOf(opened, id) is not { } slots)
             {
                 _counts.TryRemove(id, out _);
                 continue;
@@ -61,7 +61,7 @@ internal sealed partial class GroupCensus(
                 counts[id.ToString()] = last.Content;
             }
 
-            if (last is null || IsOutdated(last, replica, raft))
+            if (last is null || IsOutdated(last, replica, opened))
             {
                 due.Insert(last is null ? 0 : due.Count, (replica, slots));
             }
@@ -69,11 +69,11 @@ internal sealed partial class GroupCensus(
 
         lock (_gate)
         {
-            _askedAt = host.Time.GetTimestamp();
+            _askedAt = raft.Time.GetTimestamp();
             if (_counting.IsCompleted && due.Count > 0)
             {
                 _counting = Task.Factory.StartNew(
-                    () => CountAll(raft, due),
+                    () => CountAll(opened, due),
                     stopping,
                     TaskCreationOptions.LongRunning,
                     TaskScheduler.Default
@@ -85,37 +85,37 @@ internal sealed partial class GroupCensus(
     }
 
     // Null during a split, when both groups have some of the rows. Other families keep their state in other forms.
-    private int? SlotsOf(RaftSilo raft, RaftGroupId id) =>
-        host.HasSlots(id.Name)
-        && raft.Catalog.Current?.Families.FirstOrDefault(one => one.Name == id.Name) is { } family
+    private int? SlotsOf(RaftSilo opened, RaftGroupId id) =>
+        raft.HasSlots(id.Name)
+        && opened.Catalog.Current?.Families.FirstOrDefault(one => one.Name == id.Name) is { } family
         && id.Index < family.Count
         && !family.IsSplitting(id.Index)
             ? family.Slots()[id.Index].Count
             : null;
 
-    private bool IsOutdated(Count last, Replica replica, RaftSilo raft)
+    private bool IsOutdated(Count last, Replica replica, RaftSilo opened)
     {
-        var age = host.Time.GetElapsedTime(last.At);
+        var age = raft.Time.GetElapsedTime(last.At);
         return replica.ReportBriefly().Applied != last.Index
             && age >= LeastAge
             && (
                 age >= RepeatFactor * last.Took
-                || Math.Abs(raft.EstimateBytes(replica) - last.Estimate) > NotableChange * last.Estimate
+                || Math.Abs(opened.EstimateBytes(replica) - last.Estimate) > NotableChange * last.Estimate
             );
     }
 
-    private void CountAll(RaftSilo raft, List<(Replica Replica, int Slots)> due)
+    private void CountAll(RaftSilo opened, List<(Replica Replica, int Slots)> due)
     {
-        var began = host.Time.GetTimestamp();
+        var began = raft.Time.GetTimestamp();
         foreach (var (replica, slots) in due)
         {
             try
             {
-                var count = _counts[replica.Group] = CountOne(raft, replica, slots);
-                var rest = host.Time.GetElapsedTime(began) < UnpacedWork ? TimeSpan.Zero : RestFactor * count.Took;
+                var count = _counts[replica.Group] = CountOne(opened, replica, slots);
+                var rest = raft.Time.GetElapsedTime(began) < UnpacedWork ? TimeSpan.Zero : RestFactor * count.Took;
                 if (
                     stopping.WaitHandle.WaitOne(rest)
-                    || host.Time.GetElapsedTime(Volatile.Read(ref _askedAt)) > Interest
+                    || raft.Time.GetElapsedTime(Volatile.Read(ref _askedAt)) > Interest
                 )
                 {
                     return;
@@ -129,11 +129,11 @@ internal sealed partial class GroupCensus(
         }
     }
 
-    private Count CountOne(RaftSilo raft, Replica replica, int slots)
+    private Count CountOne(RaftSilo opened, Replica replica, int slots)
     {
-        var (began, bytes, states) = (host.Time.GetTimestamp(), 0L, 0L);
+        var (began, bytes, states) = (raft.Time.GetTimestamp(), 0L, 0L);
         var hasStates = StateStore.IsProvider(services, replica.Group.Name);
-        using var view = raft.OpenView(replica);
+        using var view = opened.OpenView(replica);
         foreach (var row in GenerationRows.Scan(view, default, default))
         {
             stopping.ThrowIfCancellationRequested();
@@ -141,14 +141,14 @@ internal sealed partial class GroupCensus(
             states += hasStates && RecordRow.IsRecord(row.Key) && RecordRow.Decode(row.Value).Exists ? 1 : 0;
         }
 
-        var content = new GroupContent(bytes, hasStates ? states : null, host.Time.GetUtcNow());
+        var content = new GroupContent(bytes, hasStates ? states : null, raft.Time.GetUtcNow());
         return new(
             content,
             slots,
             view.Applied.Position.Index,
-            raft.EstimateBytes(replica),
+            opened.EstimateBytes(replica),
             began,
-            host.Time.GetElapsedTime(began)
+            raft.Time.GetElapsedTime(began)
         );
     }
 

@@ -10,10 +10,10 @@ internal sealed class DiagnosticRoutes : IAdminRoutes
     private static async Task<object?> ReadAsync(AdminCall call)
     {
         // A silo that has not opened its store knows no other silo, and still describes itself.
-        var (answers, silent) = call.Silo.Host.IsOpen
+        var (answers, silent) = call.Silo.Local.IsOpen
             ? await call.Silo.PollAsync<JsonObject>(SiloTopic.Diagnostics)
             : ([], []);
-        var own = call.Silo.Host.Silo;
+        var own = call.Silo.Local.Silo;
         if (!answers.ContainsKey(own))
         {
             answers[own] = (await call.Silo.AskAsync<JsonObject>(own, SiloTopic.Diagnostics, ""))!;

@@ -89,7 +89,7 @@ internal sealed class GroupRoutes : IAdminRoutes
         });
 
         bool IsDone() =>
-            admin.Host.Groups.Find(id.Name) is { } family
+            admin.Local.Groups.Find(id.Name) is { } family
             && target.Index < family.Count
             && family.OriginOf(target.Index)!.IsDone;
     }

@@ -62,7 +62,7 @@ internal sealed class ReplicaRebuild(AdminSilo admin, RaftGroupId id, string sil
         await WaitAsync(job, replica => replica is { IsWorking: true }, $"Copying {id} to {silo}.");
         if (!before.IsPinned || before.On(silo) is not { IsLeaving: false })
         {
-            await admin.Host.Opened.Requests.UnpinAsync(id, job.Token);
+            await admin.Local.Opened.Requests.UnpinAsync(id, job.Token);
         }
 
         // A new replica is a copy of the leader, which an election may have changed meanwhile.

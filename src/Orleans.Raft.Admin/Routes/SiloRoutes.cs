@@ -74,18 +74,18 @@ internal sealed class SiloRoutes : IAdminRoutes
     // its groups can be recovered, however.
     private static async Task RequireMovableAsync(AdminCall call, SiloView silo)
     {
-        var raft = call.Silo.Host.Opened;
+        var raft = call.Silo.Local.Opened;
         await call.Silo.Status.RequireCatalogAsync(call.Aborted);
         var lost = (await call.Silo.Status.ReadGroupsAsync(call.Aborted))
             .Where(group => group.Health is GroupHealth.Unavailable && group.On(silo.Name) is not null)
             .Select(group => group.Id)
             .ToArray();
-        if (lost.Length > 0 && call.Silo.Host.Management.CanRecoverGroups)
+        if (lost.Length > 0 && call.Silo.Local.Management.CanRecoverGroups)
         {
             throw new AdminException(
                 409,
                 $"The replicas of {silo.Name} cannot move while there is no majority in {Words.List(lost)}. Nothing was "
-                    + $"changed. {Outages.Of(raft.Survey.Judge(), call.Silo.Host.GetHealth().Voters).FirstOrDefault()}"
+                    + $"changed. {Outages.Of(raft.Survey.Judge(), call.Silo.Local.GetHealth().Voters).FirstOrDefault()}"
             );
         }
     }
@@ -101,7 +101,7 @@ internal sealed class SiloRoutes : IAdminRoutes
         var successor = voters.Any(voter => VoterRoutes.IsNamed(voter, silo.Name))
             ? await VoterRoutes.ChooseSuccessorAsync(call, silo.Name, voters)
             : null;
-        await call.Silo.Host.Opened.Requests.CheckRetireAsync(silo.Name, call.Aborted);
+        await call.Silo.Local.Opened.Requests.CheckRetireAsync(silo.Name, call.Aborted);
         return (silo, successor);
     }
 

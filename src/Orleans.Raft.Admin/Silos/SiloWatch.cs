@@ -6,12 +6,12 @@ using Orleans.Runtime;
 namespace Orleans.Raft.Admin;
 
 /// <summary>What a silo observes for diagnosis: the other silos' absences, the use of groups, and its own process.</summary>
-internal sealed class SiloWatch(IServiceProvider services, RaftHost host, ILogger logger, CancellationToken stopping)
+internal sealed class SiloWatch(IServiceProvider services, LocalRaft raft, ILogger logger, CancellationToken stopping)
 {
     private readonly AbsenceLog _absences = new();
-    private readonly GroupCensus _census = new(services, host, logger, stopping);
-    private readonly GroupRates _rates = new(host.Time);
-    private readonly ProcessUse _process = new(host.Time);
+    private readonly GroupCensus _census = new(services, raft, logger, stopping);
+    private readonly GroupRates _rates = new(raft.Time);
+    private readonly ProcessUse _process = new(raft.Time);
 
     private IClusterMembershipService Membership => field ??= services.GetRequiredService<IClusterMembershipService>();
 
@@ -28,21 +28,21 @@ internal sealed class SiloWatch(IServiceProvider services, RaftHost host, ILogge
     public SiloLevels Sample(SiloLevels levels)
     {
         ReadComings();
-        _rates.Sample(host.Opened.Groups.All);
+        _rates.Sample(raft.Opened.Groups.All);
         return levels with { ProcessorPercent = _process.TakeProcessorPercent(), MemoryBytes = Environment.WorkingSet };
     }
 
     /// <summary>Null while the silo's store is not open.</summary>
     public SiloComings? ReadComings(ClusterMembershipSnapshot? membership = null) =>
-        host.IsOpen
+        raft.IsOpen
             ? _absences.Observe(
                 membership ?? Membership.CurrentSnapshot,
-                host.Opened.Survey.Seen,
-                host.Time.GetUtcNow()
+                raft.Opened.Survey.Seen,
+                raft.Time.GetUtcNow()
             )
             : null;
 
     /// <inheritdoc cref="ReadComings"/>
     public GroupFigures? ReadGroups() =>
-        host.IsOpen && _census.Read() is var (counts, isCounting) ? new(_rates.Last, counts, isCounting) : null;
+        raft.IsOpen && _census.Read() is var (counts, isCounting) ? new(_rates.Last, counts, isCounting) : null;
 }

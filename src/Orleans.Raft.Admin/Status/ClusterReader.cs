@@ -28,7 +28,7 @@ internal sealed class ClusterReader(AdminSilo silo)
         catch (RaftUnavailableException exception)
         {
             var starting = DescribeStart(exception.Message);
-            return new(serviceId, silo.Host.Silo, silo.Time.GetUtcNow(), [starting], GroupCounts.Of([]), [], [])
+            return new(serviceId, silo.Local.Silo, silo.Time.GetUtcNow(), [starting], GroupCounts.Of([]), [], [])
             {
                 IsStarting = true,
             };
@@ -42,8 +42,8 @@ internal sealed class ClusterReader(AdminSilo silo)
     /// <exception cref="AdminException">The catalog has no majority.</exception>
     public async Task RequireCatalogAsync(CancellationToken cancellationToken)
     {
-        var findings = await silo.Host.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
-        var voters = silo.Host.GetHealth().Voters;
+        var findings = await silo.Local.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
+        var voters = silo.Local.GetHealth().Voters;
         if (findings.IsCatalogStopped || Outages.OfCatalog(findings, voters) is not null)
         {
             throw new AdminException(
@@ -58,7 +58,7 @@ internal sealed class ClusterReader(AdminSilo silo)
     {
         Require(id);
         var group = await silo.Management.GetGroupAsync(id.Name, id.Index);
-        return ToView(group, [.. silo.Host.Opened.Survey.Judge().WithoutMajority]);
+        return ToView(group, [.. silo.Local.Opened.Survey.Judge().WithoutMajority]);
     }
 
     /// <exception cref="AdminException">There is no such silo.</exception>
@@ -111,16 +111,16 @@ internal sealed class ClusterReader(AdminSilo silo)
             : throw NotFound($"family '{name}'");
 
     /// <exception cref="AdminException">There is no such group.</exception>
-    public RaftGroupId Require(RaftGroupId id) => silo.Host.TryFind(id, out _) ? id : throw NotFound($"group {id}");
+    public RaftGroupId Require(RaftGroupId id) => silo.Local.TryFind(id, out _) ? id : throw NotFound($"group {id}");
 
     /// <summary>All groups that this silo knows.</summary>
     /// <exception cref="RaftUnavailableException">It has no catalog yet.</exception>
     public IEnumerable<RaftGroupId> Known =>
-        silo.Host.Opened.Catalog.Current is null
+        silo.Local.Opened.Catalog.Current is null
             ? throw new RaftUnavailableException(
-                $"The silo {silo.Host.Silo} does not know the cluster's groups yet. Try again, or ask another silo."
+                $"The silo {silo.Local.Silo} does not know the cluster's groups yet. Try again, or ask another silo."
             )
-            : silo.Host.Opened.Groups.All.Select(group => group.Descriptor.Id);
+            : silo.Local.Opened.Groups.All.Select(group => group.Descriptor.Id);
 
     private AdminException NotFound(string what)
     {
@@ -134,13 +134,13 @@ internal sealed class ClusterReader(AdminSilo silo)
     private GroupView ToView(RaftGroupStatus group, HashSet<RaftGroupId> stopped)
     {
         var id = new RaftGroupId(group.Name, group.Index);
-        var members = silo.Host.TryFind(id, out var runtime) ? runtime.Descriptor.Members : [];
+        var members = silo.Local.TryFind(id, out var runtime) ? runtime.Descriptor.Members : [];
         long[] leaving = [.. members.Where(member => member.IsLeaving).Select(member => member.Replica.Value)];
-        return GroupView.Of(group, leaving, stopped.Contains(id)) with { CanSplit = silo.Host.HasSlots(id.Name) };
+        return GroupView.Of(group, leaving, stopped.Contains(id)) with { CanSplit = silo.Local.HasSlots(id.Name) };
     }
 
     private bool WasRemoved(string name) =>
-        silo.Host.Opened.Catalog.Current?.Silos.Any(one =>
+        silo.Local.Opened.Catalog.Current?.Silos.Any(one =>
             one is { IsRetired: true, IsGone: false } && one.Silo.Equals(name, StringComparison.OrdinalIgnoreCase)
         )
             is true;
@@ -151,7 +151,7 @@ internal sealed class ClusterReader(AdminSilo silo)
 
     private Finding DescribeStart(string reason)
     {
-        var (name, voters) = (silo.Host.Silo, silo.Host.GetHealth().Voters);
+        var (name, voters) = (silo.Local.Silo, silo.Local.GetHealth().Voters);
         if (Outages.OfControl(CopyFindings.None, voters) is { } remedy)
         {
             (string Trouble, Func<SurveyedCandidate, bool> Has)[] troubles =
@@ -181,7 +181,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             return Waiting($"The silo {name} waits for the membership table. {node.DescribeWaiting()}", [.. away]);
         }
 
-        return Waiting(reason, [.. silo.Host.AbsentFounders]);
+        return Waiting(reason, [.. silo.Local.AbsentFounders]);
 
         Finding Waiting(string message, string[] absent) =>
             Finding.Unavailable(
@@ -192,7 +192,7 @@ internal sealed class ClusterReader(AdminSilo silo)
 
     private async Task<(GroupView[] Groups, CopyFindings Findings)> SurveyAsync(CancellationToken cancellationToken)
     {
-        var surveying = silo.Host.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
+        var surveying = silo.Local.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
         var groups = await silo.Management.GetGroupsAsync();
         var findings = await surveying;
         var stopped = findings.WithoutMajority.ToHashSet();
@@ -206,7 +206,7 @@ internal sealed class ClusterReader(AdminSilo silo)
         var askComings = silo.ReadComingsAsync();
         await Task.WhenAll(askGroups, askSilos, askFigures, askVoters, askComings);
         var ((groups, copies), (figures, silent), voters) = (await askGroups, await askFigures, await askVoters);
-        var health = silo.Host.GetHealth();
+        var health = silo.Local.GetHealth();
         var survey = voters is null ? health.Voters : null;
         var voting = (
             survey?.Voters.Select(voter => voter.Name) ?? (voters ?? _lastVoters).Select(voter => voter.Name)
@@ -249,7 +249,7 @@ internal sealed class ClusterReader(AdminSilo silo)
         ];
         return new ClusterStatus(
             serviceId,
-            silo.Host.Silo,
+            silo.Local.Silo,
             silo.Time.GetUtcNow(),
             [.. findings.OrderByDescending(finding => finding.Severity)],
             GroupCounts.Of(groups),
@@ -260,7 +260,7 @@ internal sealed class ClusterReader(AdminSilo silo)
 
     private SiloView[] Forecast(SiloView[] silos, GroupView[] groups, SiloComings comings)
     {
-        var (now, settings) = (silo.Time.GetUtcNow(), silo.Host.Opened.Survey.Seen.Settings);
+        var (now, settings) = (silo.Time.GetUtcNow(), silo.Local.Opened.Survey.Seen.Settings);
         return
         [
             .. from one in silos

@@ -90,7 +90,7 @@ internal static class SiloDiagnostics
     private static string[] ReadGauges(AdminSilo silo)
     {
         using var exporter = new RaftPrometheusExporter();
-        exporter.Watch(silo.Host.Silo, silo.Services.GetRequiredService<IMeterFactory>());
+        exporter.Watch(silo.Local.Silo, silo.Services.GetRequiredService<IMeterFactory>());
 
         // The series of stuck deliveries have the keys of streams and grains.
         return

@@ -30,7 +30,7 @@ internal sealed record SiloFigures(string Version, DateTimeOffset Started, long?
 }
 
 /// <summary>Reads the figures of this silo.</summary>
-internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host, TimeProvider time)
+internal sealed class SiloFigureReader(IServiceProvider services, LocalRaft raft, TimeProvider time)
 {
     private readonly DateTimeOffset _started = time.GetUtcNow();
 
@@ -40,7 +40,7 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
 
     // Without the revision that the build adds after a plus sign.
     private static string Version { get; } =
-        typeof(RaftHost)
+        typeof(LocalRaft)
             .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
             .InformationalVersion.Split('+')[0];
 
@@ -49,7 +49,7 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
     /// <summary>Does not walk the data directory, so that a silo whose volume hangs still reports its faults.</summary>
     public SiloFigures Read()
     {
-        var health = host.GetHealth() with { FewCopies = null, Closure = null };
+        var health = raft.GetHealth() with { FewCopies = null, Closure = null };
 
         Finding?[] troubles =
         [
@@ -57,7 +57,7 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
                 ? Finding.Degraded(health.Describe(), remedy)
                 : null,
             services.GetService<ClusteringNode>()?.Voter is { Trouble: { Length: > 0 } trouble }
-                ? Finding.Degraded($"The voter {host.Silo} does not vote: {trouble}", Remedies.VoterIdle(host.Silo))
+                ? Finding.Degraded($"The voter {raft.Silo} does not vote: {trouble}", Remedies.VoterIdle(raft.Silo))
                 : null,
         ];
         Finding[] findings = [.. troubles.OfType<Finding>()];
@@ -72,7 +72,7 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
 
     public SiloLevels ReadLevels()
     {
-        var findings = host.Opened.Survey.Judge();
+        var findings = raft.Opened.Survey.Judge();
         Measure();
         return new SiloLevels(
             findings.UnderReplicated.Except(findings.WithoutMajority).Count(),
@@ -108,7 +108,7 @@ internal sealed class SiloFigureReader(IServiceProvider services, RaftHost host,
 
         try
         {
-            var directory = new DirectoryInfo(host.DataDirectory);
+            var directory = new DirectoryInfo(raft.DataDirectory);
             var files = directory.EnumerateFiles("*", new EnumerationOptions { RecurseSubdirectories = true });
             return files.Sum(file => file.Exists ? file.Length : 0);
         }

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Backup;
 /// Reads and changes the <see cref="BackupNotes"/> in the catalog, and tells providers whether grains may use them
 /// (docs/safety.md#restoring).
 /// </summary>
-internal sealed class BackupLedger(RaftHost host, IOptions<RaftBackupOptions> options) : IServiceGate
+internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> options) : IServiceGate
 {
     private const int MaxAttempts = 20;
 
@@ -26,7 +26,7 @@ internal sealed class BackupLedger(RaftHost host, IOptions<RaftBackupOptions> op
         {
             // After a renewal of its directory, the silo serves grains for a moment without a catalog.
             var parsed = _parsed;
-            var text = host.Opened.Catalog.Current?.BackupNotes ?? parsed.Text;
+            var text = raft.Opened.Catalog.Current?.BackupNotes ?? parsed.Text;
             return ReferenceEquals(text, parsed.Text)
                 ? parsed.Notes
                 : (_parsed = new(text, BackupNotes.Parse(text))).Notes;
@@ -51,7 +51,7 @@ internal sealed class BackupLedger(RaftHost host, IOptions<RaftBackupOptions> op
 
     /// <summary>The silo's ledger; null where a test supplies the groups, and there is no catalog.</summary>
     public static BackupLedger? Of(IServiceProvider services) =>
-        services.GetRequiredService<IRaftGroupFactory>() is RaftGroupFactory
+        SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
             ? services.GetService<BackupLedger>()
             : null;
 
@@ -91,7 +91,7 @@ internal sealed class BackupLedger(RaftHost host, IOptions<RaftBackupOptions> op
             try
             {
                 var step = new CatalogStep.SetBackupNotes(next.Encode());
-                await host.Opened.Control.ProposeAsync(new CatalogChange(catalog.Version, [step]), cancellationToken);
+                await raft.Opened.Control.ProposeAsync(new CatalogChange(catalog.Version, [step]), cancellationToken);
             }
             catch (OutcomeUnknownException)
             {
@@ -106,8 +106,8 @@ internal sealed class BackupLedger(RaftHost host, IOptions<RaftBackupOptions> op
 
     private async Task<Catalog> ReadCatalogAsync(CancellationToken cancellationToken)
     {
-        var catalog = await host.Opened.Control.ReadAsync(cancellationToken);
-        host.Opened.Catalog.Take(catalog);
+        var catalog = await raft.Opened.Control.ReadAsync(cancellationToken);
+        raft.Opened.Catalog.Take(catalog);
         return catalog;
     }
 

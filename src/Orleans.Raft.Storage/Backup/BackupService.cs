@@ -10,11 +10,10 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     : IRaftBackups,
         ILifecycleParticipant<ISiloLifecycle>
 {
-    private static readonly TimeSpan StopLimit = TimeSpan.FromSeconds(6);
+    private const int Stage = ServiceLifecycleStage.Active + 2;
 
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly BackgroundWork _work = new(silo.Time);
     private readonly long _started = silo.Time.GetTimestamp();
-    private Task _loops = Task.CompletedTask;
 
     public BackupSilo Silo => silo;
 
@@ -44,8 +43,9 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
-        silo.Host.AnswerBackupsWith(Peers.AnswerAsync);
-        observer.Subscribe(nameof(BackupService), ServiceLifecycleStage.Active + 2, StartAsync, StopAsync);
+        silo.Local.AnswerBackupsWith(Peers.AnswerAsync);
+        observer.Subscribe(nameof(BackupService), Stage, AnnounceAsync);
+        _work.RunFrom(observer, nameof(BackupScheduler), Stage, RunRoundsAsync);
     }
 
     /// <inheritdoc/>
@@ -171,7 +171,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     {
         try
         {
-            await silo.Ledger.ChangeAsync(change, _stopping.Token);
+            await silo.Ledger.ChangeAsync(change, _work.Stopping);
         }
         catch (Exception exception) when (exception is OrleansException or OperationCanceledException)
         {
@@ -185,7 +185,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         CancellationToken cancellationToken
     )
     {
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _work.Stopping);
         return await Task.Run(() => work(either.Token), either.Token);
     }
 
@@ -205,26 +205,22 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             ? [new(condition.Age?.TotalSeconds ?? silo.Time.GetUtcNow().ToUnixTimeSeconds())]
             : [];
 
-    private Task StartAsync(CancellationToken cancellationToken)
+    private Task AnnounceAsync(CancellationToken cancellationToken)
     {
         ShowAge();
-        _loops = Task.Run(() => RestoreRun.WatchAsync(silo, Peers, _stopping.Token), CancellationToken.None);
         if (silo.Options.Interval is { } interval)
         {
             BackupEvents.LogScheduled(silo.Logger, interval.TotalHours, silo.Sink, silo.Options.Keep);
-            var scheduler = new BackupScheduler(silo, Peers);
-            var schedule = Task.Run(() => scheduler.RunAsync(interval, _stopping.Token), CancellationToken.None);
-            _loops = Task.WhenAll(_loops, schedule);
         }
 
         return Task.CompletedTask;
     }
 
-    private async Task StopAsync(CancellationToken cancellationToken)
-    {
-        await _stopping.CancelAsync();
-        await _loops
-            .WaitAsync(StopLimit, silo.Time, cancellationToken)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-    }
+    private Task RunRoundsAsync() =>
+        Task.WhenAll(
+            RestoreRun.WatchAsync(silo, Peers, _work.Stopping),
+            silo.Options.Interval is { } interval
+                ? new BackupScheduler(silo, Peers).RunAsync(interval, _work.Stopping)
+                : Task.CompletedTask
+        );
 }

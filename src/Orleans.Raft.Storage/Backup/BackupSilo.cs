@@ -10,18 +10,18 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>What the parts of a silo's backup service have in common.</summary>
-internal sealed class BackupSilo(IServiceProvider services, RaftHost host, SiloDirectory members, BackupLedger ledger)
+internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, SiloDirectory members, BackupLedger ledger)
 {
     private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     public IServiceProvider Services => services;
 
-    public RaftHost Host => host;
+    public LocalRaft Local => raft;
 
-    public RaftSilo Opened => host.Opened;
+    public RaftSilo Opened => raft.Opened;
 
-    public string Name => host.Silo;
+    public string Name => raft.Silo;
 
     public BackupLedger Ledger => ledger;
 

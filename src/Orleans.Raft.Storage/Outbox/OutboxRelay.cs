@@ -19,7 +19,7 @@ namespace Orleans.Raft.Storage.Outbox;
 /// A survey finds the events that come without a signal: with the leadership, a split or a restore. It reads only local
 /// rows, and only those of groups that have changed or have events, so idle groups keep sleeping.
 /// </remarks>
-internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle>
 {
     // How many pages this silo has under way to one queue. That bounds its memory, and no queue can block another.
     private const int MaxPages = 16;
@@ -31,12 +31,11 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
     private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(25);
 
     private readonly IServiceProvider _services;
-    private readonly RaftHost _host;
+    private readonly LocalRaft _raft;
     private readonly BackupLedger _ledger;
     private readonly LaneCarrier _carrier;
     private readonly ILogger _logger;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly CancellationToken _stopped;
+    private readonly BackgroundWork _work;
     private readonly ConcurrentDictionary<OutboxLane, SemaphoreSlim> _pages = new();
 
     // The running pumps. The value is true if the lane may have got events since the pump's last read began.
@@ -44,12 +43,11 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
     private readonly Lock _gate = new();
 
     private volatile Dictionary<Replica, Survey> _surveys = [];
-    private Task _surveying = Task.CompletedTask;
 
-    public OutboxRelay(IServiceProvider services, RaftHost host, BackupLedger ledger, IMeterFactory meters)
+    public OutboxRelay(IServiceProvider services, LocalRaft raft, BackupLedger ledger, IMeterFactory meters)
     {
-        (_services, _host, _ledger, _stopped) = (services, host, ledger, _stopping.Token);
-        _carrier = new LaneCarrier(services.GetRequiredService<Serializer>(), host.Time);
+        (_services, _raft, _ledger, _work) = (services, raft, ledger, new BackgroundWork(raft.Time));
+        _carrier = new LaneCarrier(services.GetRequiredService<Serializer>(), raft.Time);
         _logger = services.GetSummarizedLog<OutboxRelay>();
         meters
             .Create(RaftMetrics.Name)
@@ -63,48 +61,26 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer) =>
-        observer.Subscribe(nameof(OutboxRelay), ServiceLifecycleStage.ApplicationServices, StartAsync, StopAsync);
+        _work.RunFrom(observer, nameof(OutboxRelay), ServiceLifecycleStage.ApplicationServices, RunAsync);
 
-    /// <inheritdoc/>
-    public void Dispose() => _stopping.Dispose();
-
-    private Task StartAsync(CancellationToken cancellationToken)
+    private Task RunAsync()
     {
         _services.GetRequiredService<OutboxSignal>().OnAdded = Wake;
-        _surveying = Task.Run(
-            () => RoundLoop.RunAsync(SurveyInterval, _host.Time, SurveyAsync, LogNotSurveyed, _stopped),
-            CancellationToken.None
-        );
-        return Task.CompletedTask;
-    }
-
-    private async Task StopAsync(CancellationToken cancellationToken)
-    {
-        await _stopping.CancelAsync();
-        await _surveying;
+        return RoundLoop.RunAsync(SurveyInterval, _raft.Time, SurveyAsync, LogNotSurveyed, _work.Stopping);
     }
 
     private bool IsDriving(RaftGroupId group) =>
-        !_stopped.IsCancellationRequested
-        && _host.TryFind(group, out var runtime)
+        !_work.Stopping.IsCancellationRequested
+        && _raft.TryFind(group, out var runtime)
         && runtime.Replica is { IsLeader: true };
 
     private Task SurveyAsync(CancellationToken cancellationToken)
     {
-        if (!_host.IsOpen)
-        {
-            return Task.CompletedTask;
-        }
-
         var (keyed, surveys) = (
             _services.GetRequiredService<IServiceProviderIsKeyedService>(),
             new Dictionary<Replica, Survey>()
         );
-        var led = _host
-            .Opened.Groups.Replicas.Where(one =>
-                one.IsLeader && keyed.IsKeyedService(typeof(IRaftStorageCatalog), one.Group.Name)
-            )
-            .ToArray();
+        var led = _raft.Leaders.Where(one => keyed.IsKeyedService(typeof(IRaftStorageCatalog), one.Group.Name));
         foreach (var replica in led)
         {
             var survey = _surveys.GetValueOrDefault(replica);
@@ -187,7 +163,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
             var (carried, reason) = (Carried.Blocked, "the queue is full");
             try
             {
-                carried = await CarryAsync(group, lane, maxEvents, _stopped);
+                carried = await CarryAsync(group, lane, maxEvents, _work.Stopping);
             }
             catch (Exception exception)
             {
@@ -205,7 +181,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
             if (failures > 0)
             {
-                await Task.Delay(FirstPause * (1 << Math.Min(failures - 1, QuietFailures)), _host.Time, _stopped)
+                await Task.Delay(FirstPause * (1 << Math.Min(failures - 1, QuietFailures)), _raft.Time, _work.Stopping)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
@@ -228,7 +204,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         {
             // During a restore a lane has gaps, and the queue would take the missing events for repeats.
             _ledger.RequireOpen();
-            var source = _host.Groups.GetGroup(group.Name, group.Index);
+            var source = _raft.Groups.GetGroup(group.Name, group.Index);
             var carried = await _carrier.CarryAsync(source, lane, queues, maxEvents, cancellationToken);
 
             // One event is enough to let a subscriber go on, and leaves the reserve to other lanes.
@@ -245,7 +221,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
     // Whether the lane is so full that it holds up subscribers, which may be those that have to empty its queue.
     private async Task<bool> RejectsDeliveriesAsync(RaftGroupId group, OutboxLane lane)
     {
-        if (!_host.TryFind(group, out var runtime) || runtime.Replica is not { } replica)
+        if (!_raft.TryFind(group, out var runtime) || runtime.Replica is not { } replica)
         {
             return false;
         }

@@ -17,6 +17,7 @@ internal readonly record struct StateLocation(ushort Slot, ushort Groups, byte[]
 /// </summary>
 internal sealed class GroupRouter(string serviceId, string providerName, IRaftGroupFactory factory)
 {
+    private readonly IFamilyCatalog _catalog = SuppliedGroups.Adapt(factory);
     private volatile Family? _family;
 
     /// <summary>The groups that own the provider's slots.</summary>
@@ -41,10 +42,10 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>A failed task if a request for the state would be rejected for overload; else null.</summary>
     public Task? RejectEarly(GrainId grainId, string stateName, bool isRead) =>
         _family is { } family
-        && factory is IGroupAdmission { IsCrowded: true } admission
+        && _catalog.IsCrowded
         && !grainId.IsDefault
         && stateName is not null
-        && admission.Reject(
+        && _catalog.Reject(
             family.Owners[GrainSlot.Of(family.Rule, serviceId, providerName, grainId, stateName)],
             isRead
         )
@@ -123,8 +124,8 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
 
     private async Task<Family> AskAsync(CancellationToken cancellationToken)
     {
-        var found = await GroupFamily.FindAsync(factory, providerName, cancellationToken);
-        var hasParts = factory is IFamilyCatalog { FeatureLevel: >= FeatureLevels.SlotsOfGrains };
+        var found = await GroupFamily.FindAsync(_catalog, providerName, cancellationToken);
+        var hasParts = _catalog.FeatureLevel >= FeatureLevels.SlotsOfGrains;
         var namedGroups = (ushort)(hasParts ? 0 : found.Groups.Length);
         return _family = new Family(new SlotOwners(found), found.Rule, namedGroups);
     }

@@ -84,7 +84,7 @@ public static class RaftStreamSiloBuilderExtensions
                 name,
                 provider.GetRequiredService<IOptionsMonitor<RaftStreamOptions>>().Get(name),
                 provider.GetRequiredKeyedService<RowFamily>(family),
-                provider.GetRequiredService<RaftHost>(),
+                provider.GetRequiredService<LocalRaft>(),
                 provider.GetRequiredService<TimeProvider>()
             )
             {

@@ -11,13 +11,13 @@ internal sealed class StreamQueue
     private const long MaxReserve = 64 << 20;
 
     private readonly RowFamily _family;
-    private readonly RaftHost _host;
+    private readonly LocalRaft _raft;
     private readonly QueueLimits _limits;
     private readonly Func<int> _featureLevel;
 
-    public StreamQueue(RowFamily family, RaftHost host, int index, QueueLimits limits, Func<int> featureLevel)
+    public StreamQueue(RowFamily family, LocalRaft raft, int index, QueueLimits limits, Func<int> featureLevel)
     {
-        (_family, _host, _limits, _featureLevel) = (family, host, limits, featureLevel);
+        (_family, _raft, _limits, _featureLevel) = (family, raft, limits, featureLevel);
         Id = new RaftGroupId(family.Name, index);
         Keys = QueueKeys.Of(index, limits.Queues);
         Local = new LocalQueue(Keys, () => Replica?.Rows);
@@ -32,7 +32,7 @@ internal sealed class StreamQueue
     public LocalQueue Local { get; }
 
     /// <summary>This silo's replica, if it has one.</summary>
-    public Replica? Replica => _host.TryFind(Id, out var group) ? group.Replica : null;
+    public Replica? Replica => _raft.TryFind(Id, out var group) ? group.Replica : null;
 
     public bool IsLedHere => Replica is { IsLeader: true };
 

@@ -10,7 +10,7 @@ internal sealed class StreamQueues(
     string name,
     RaftStreamOptions options,
     RowFamily family,
-    RaftHost host,
+    LocalRaft raft,
     TimeProvider time
 )
 {
@@ -50,9 +50,7 @@ internal sealed class StreamQueues(
             [
                 .. Enumerable
                     .Range(0, count)
-                    .Select(index => new StreamQueue(family, host, index, limits, () =>
-                        groups.Catalog?.FeatureLevel ?? 0
-                    )),
+                    .Select(index => new StreamQueue(family, raft, index, limits, () => groups.Catalog.FeatureLevel)),
             ];
         }
 

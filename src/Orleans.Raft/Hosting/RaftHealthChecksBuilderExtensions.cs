@@ -61,7 +61,7 @@ public static class RaftHealthChecksBuilderExtensions
     private static HealthCheckRegistration Departure(string tag, bool isForGood) =>
         new(
             $"raft-{tag}",
-            services => new DepartureHealthCheck(services.GetRequiredService<RaftHost>(), isForGood),
+            services => new DepartureHealthCheck(services.GetRequiredService<LocalRaft>(), isForGood),
             HealthStatus.Unhealthy,
             [tag]
         );
@@ -70,7 +70,7 @@ public static class RaftHealthChecksBuilderExtensions
         new(
             name,
             services => new FindingsHealthCheck(
-                new RaftHealthCheck(services.GetRequiredService<RaftHost>(), asksReadiness),
+                new RaftHealthCheck(services.GetRequiredService<LocalRaft>(), asksReadiness),
                 asksReadiness ? [] : services.GetServices<IHealthFindings>()
             ),
             HealthStatus.Unhealthy,

@@ -1,18 +1,15 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
-using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Opens, runs and closes a silo's Raft in the stages of the lifecycle. Replicas belong to it, not to their grains,
-/// since Raft must answer before the silo's first grain and after its last (docs/safety.md#replicas-before-grains,
-/// #stopping).
+/// Ties a silo's <see cref="LocalRaft"/> to Orleans: to the stages of the lifecycle, and to the replica grains. Replicas
+/// do not belong to their grains, since Raft must answer before the silo's first grain and after its last
+/// (docs/safety.md#replicas-before-grains, #stopping).
 /// </summary>
-internal sealed partial class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable
+internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable
 {
     /// <summary>
     /// Before the endpoint answers (8000) and after the silo's services are there. The stores of a damaged directory open
@@ -35,292 +32,82 @@ internal sealed partial class RaftHost : ILifecycleParticipant<ISiloLifecycle>, 
     private const int HandOverStage = ServiceLifecycleStage.Active + 1;
 
     private readonly IServiceProvider _services;
-    private readonly RaftOptions _options;
-    private readonly SiloDirectory _silos;
-    private readonly CallRejections _rejections;
-    private readonly TaskCompletionSource _closing = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile GrainAdoption? _adoption;
 
-    // These three are replaced when the data directory is renewed.
-    private volatile RaftSiloSettings _settings;
-    private volatile Lookup _lookup;
-    private volatile Parts? _parts;
-
-    // Why the stores could not be opened, while the start has yet to find out whether the directory may be renewed.
-    private Exception? _damage;
-    private IReplicaScheduler? _endpoint;
-    private Task _renewing = Task.CompletedTask;
-    private volatile string? _renewalFailure;
-    private volatile bool _isInService;
-
-    public RaftHost(IServiceProvider services, IOptions<RaftOptions> options, SiloDirectory silos)
+    public RaftHost(IServiceProvider services, LocalRaft raft)
     {
-        (_services, _options, _silos) = (services, options.Value, silos);
-        _rejections = services.GetRequiredService<CallRejections>();
-        _settings = RaftSettings.Of(_options, services);
-        _lookup = new Lookup(_settings);
-        Groups = new RaftGroupFactory(this);
+        (_services, Local) = (services, raft);
+        raft.Opening += ConnectGrains;
     }
 
-    /// <summary>This silo's stable name.</summary>
-    public string Silo => _settings.Silo;
-
-    /// <summary>Where this silo keeps its replicas.</summary>
-    public string DataDirectory => _settings.DataDirectory;
-
-    /// <summary>Handles of groups.</summary>
-    public RaftGroupFactory Groups { get; }
-
-    /// <summary>Finds groups, and waits for those that are not there yet.</summary>
-    public GroupFinder Finder => _lookup.Finder;
-
-    /// <summary>False until the stores are open.</summary>
-    public bool IsOpen => _parts is not null;
-
-    /// <summary>The part of another package that answers questions from other silos; null if there is none.</summary>
-    public ISiloExtension? Extension { get; set; }
-
-    /// <summary>The silo's replicas, channels, and part in the cluster.</summary>
-    /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
-    public RaftSilo Opened => Present.Opened;
-
-    /// <summary>The state of the cluster, and requests to it.</summary>
-    /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
-    public RaftManagement Management => Present.Management;
+    /// <summary>The silo's Raft.</summary>
+    public LocalRaft Local { get; }
 
     /// <summary>Connects replicas with their grains.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
-    public GrainAdoption Adoption => Present.Adoption;
+    public GrainAdoption Adoption =>
+        _adoption ?? throw new RaftUnavailableException($"The silo {Local.Silo} has not opened its store yet.");
 
-    private Parts Present =>
-        _parts ?? throw new RaftUnavailableException($"The silo {Silo} has not opened its store yet.");
+    /// <inheritdoc cref="LocalRaft.Opened"/>
+    public RaftSilo Opened => Local.Opened;
 
-    /// <summary>How long a request to a family's groups may take.</summary>
-    public TimeSpan TimeoutOf(string family) => _settings.TimeoutOf(family);
+    /// <inheritdoc cref="LocalRaft.Groups"/>
+    public RaftGroupFactory Groups => Local.Groups;
 
-    /// <summary>Whether this silo is a voter of the membership table, and does not vote.</summary>
-    public bool LacksVote =>
-        _settings.Vote?.Report() is { IsWorking: false } vote
-        && vote.Voters.Contains(vote.Name, StringComparer.OrdinalIgnoreCase);
+    /// <inheritdoc cref="LocalRaft.Finder"/>
+    public GroupFinder Finder => Local.Finder;
 
-    /// <summary>The initial silos that are not in membership.</summary>
-    public IEnumerable<string> AbsentFounders =>
-        _settings.InitialSilos.Where(silo => silo != Silo && _silos.IsGone(silo));
+    public RaftManagement Management => Local.Management;
 
-    /// <summary>The silo's time.</summary>
-    public TimeProvider Time => _settings.Time;
-
-    /// <summary>Whether a family's rows are in slots, which splits move.</summary>
-    public bool HasSlots(string family) => _settings.Families.GetValueOrDefault(family)?.Splitting is not null;
-
-    /// <summary>What this silo has of a group, if it knows the group already.</summary>
-    public bool TryFind(RaftGroupId id, out GroupRuntime runtime) => _lookup.Groups.TryFind(id, out runtime!);
-
-    /// <summary>What is wrong in this silo now.</summary>
-    public RaftHealth GetHealth()
+    public ISiloExtension? Extension
     {
-        var health = _parts?.Health.Report() ?? new RaftHealth { Silo = Silo };
-        return health with
-        {
-            Waits = _lookup.Progress.Waiting,
-            StoreFailure = _renewalFailure ?? health.StoreFailure,
-            Rejection = _rejections.Current,
-            Closure = IsOpen ? _services.GetService<IServiceGate>()?.Closure : null,
-            Voters = _settings.Vote?.Survey,
-        };
+        get => Local.Extension;
+        set => Local.Extension = value;
     }
 
-    /// <summary>What is wrong in this silo, and what the groups of the whole cluster lack.</summary>
-    public async Task<RaftHealth> GetHealthWithClusterAsync(CancellationToken cancellationToken)
-    {
-        var cluster = _parts is { } parts
-            ? await parts.Opened.Survey.JudgeAnewAsync(cancellationToken)
-            : CopyFindings.None;
-        return GetHealth() with { Cluster = cluster };
-    }
+    public Task<RaftHealth> GetHealthWithClusterAsync(CancellationToken token) =>
+        Local.GetHealthWithClusterAsync(token);
+
+    /// <inheritdoc cref="LocalRaft.TryFind"/>
+    public bool TryFind(RaftGroupId id, out GroupRuntime runtime) => Local.TryFind(id, out runtime);
+
+    /// <inheritdoc cref="LocalRaft.GetHealth"/>
+    public RaftHealth GetHealth() => Local.GetHealth();
+
+    /// <inheritdoc cref="LocalRaft.StartOn"/>
+    public void StartOn(IReplicaScheduler endpoint) => Local.StartOn(endpoint);
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
         observer.Subscribe(nameof(RaftHost), OpenStage, OpenAsync, _ => DisposeAsync().AsTask());
-        observer.Subscribe(nameof(RaftHost), PeerCheckStage, CheckPeersAsync);
-        observer.Subscribe(nameof(RaftHost), CheckStage, CheckAsync, token => Opened.Exit.DrainAsync(token));
+        observer.Subscribe(nameof(RaftHost), PeerCheckStage, Local.JoinAsync);
+        observer.Subscribe(nameof(RaftHost), CheckStage, Local.CheckAsync, token => Opened.Exit.DrainAsync(token));
         observer.Subscribe(nameof(RaftHost), ServiceLifecycleStage.Active, OnActiveAsync);
-        observer.Subscribe(nameof(RaftHost), HandOverStage, static _ => Task.CompletedTask, HandOverAsync);
+        observer.Subscribe(nameof(RaftHost), HandOverStage, static _ => Task.CompletedTask, Local.HandOverAsync);
     }
 
-    /// <summary>Names the silo's backup service, also for the stores after a renewal. Call it before the start.</summary>
-    public void AnswerBackupsWith(Func<BackupRequest, Task<BackupAnswer>> service) =>
-        _settings = _settings with { BackupService = service };
+    /// <inheritdoc cref="LocalRaft.DisposeAsync"/>
+    public ValueTask DisposeAsync() => Local.DisposeAsync();
 
-    /// <summary>The endpoint answers from now on. The replicas run beside it, and have no channels yet.</summary>
-    public void StartOn(IReplicaScheduler endpoint)
+    private Task OpenAsync(CancellationToken cancellationToken)
     {
-        _endpoint = endpoint;
-        _parts?.Opened.StartReplicas(endpoint);
+        FilterWrapping.Apply(_services, _services.GetRequiredService<CallRejections>(), Local.Logger);
+        return Local.OpenAsync(cancellationToken);
     }
 
-    /// <summary>
-    /// Closes the silo's Raft. Also after a start that failed, since Orleans does not stop what that leaves behind: the
-    /// replicas would go on, and the directory would stay in use.
-    /// </summary>
-    public async ValueTask DisposeAsync()
+    private void ConnectGrains(RaftSilo opening)
     {
-        _closing.TrySetResult();
-        await _renewing;
-        await (_parts?.Opened.CloseAsync() ?? Task.CompletedTask);
-    }
-
-    private LogStoreSettings StoreSettings => new(_settings.DataDirectory, _settings.ServiceId, Silo);
-
-    private async Task OpenAsync(CancellationToken cancellationToken)
-    {
-        FilterWrapping.Apply(_services, _rejections, _settings.Logger);
-        if (
-            !_options.InMemory
-            && _services.GetRequiredService<ILogStoreFactory>() is IDataDirectories engine
-            && ReferenceEquals(engine, _services.GetService<IStateStoreFactory>())
-        )
-        {
-            _settings = _settings with { Files = engine.At(StoreSettings) };
-        }
-
-        try
-        {
-            await OpenStoresAsync(cancellationToken);
-        }
-        catch (Exception exception) when (_settings.Files?.IsDamage(exception) is true)
-        {
-            // The other silos can't be asked before the endpoint is there.
-            _damage = exception;
-            if (_lookup.Groups.Count > 0)
-            {
-                ForgetGroups();
-            }
-        }
-    }
-
-    private async Task OpenStoresAsync(CancellationToken cancellationToken)
-    {
-        var directory = StoreSettings;
-        var logs = _options.InMemory ? new MemoryLogStoreFactory() : _services.GetRequiredService<ILogStoreFactory>();
-        var states = _options.InMemory ? new MemoryStateStoreFactory() : _services.GetService<IStateStoreFactory>();
-        var store = await logs.OpenAsync(directory, cancellationToken);
-        IStateStore stateStore;
-        try
-        {
-            stateStore = await (states ?? new MemoryStateStoreFactory()).OpenAsync(directory, store, cancellationToken);
-        }
-        catch
-        {
-            await store.DisposeAsync();
-            throw;
-        }
-
-        var (endpoints, groups, progress, former) = (NewPeers(), _lookup.Groups, _lookup.Progress, _parts);
-        var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, groups, Finder, progress);
         var grains = new Lazy<IGrainFactory>(_services.GetRequiredService<IGrainFactory>);
-        _parts = new Parts(
-            raft,
-            new RaftManagement(_settings, raft, Finder, _silos, progress),
-            new RaftHealthReporter(Silo, raft, store, _silos, progress),
-            new GrainAdoption(raft, Silo, grains, _settings.Time, _settings.Logger)
-        );
-        raft.Ticked += _parts.Adoption.OnTick;
-        raft.Replicas.Started += _parts.Adoption.Request;
-        try
-        {
-            if (await raft.OpenAsync(cancellationToken) is { } reason)
-            {
-                throw new OrleansConfigurationException(reason);
-            }
-        }
-        catch
-        {
-            _parts = former;
-            await TryAsync(raft.CloseAsync);
-            throw;
-        }
-
-        if (former is null)
-        {
-            RaftFigures.Show(_settings.Metrics, () => Opened);
-            RaftFigures.ShowOutages(_settings.Metrics, () => Opened, _settings.Vote);
-            _settings.Vote?.Describe(_settings.FullDirectory, () => Opened.Record.Genesis is not null);
-        }
-    }
-
-    private EndpointPeers NewPeers() => new(_services.GetRequiredService<RaftEndpointClient>(), _silos, _rejections);
-
-    // A copied directory is detected before its replicas send anything: they lack votes and entries that the original
-    // has acknowledged (docs/safety.md#openings).
-    private async Task CheckPeersAsync(CancellationToken cancellationToken)
-    {
-        if (_damage is { } damage)
-        {
-            await RenewAtStartAsync(damage, cancellationToken);
-        }
-
-        await RefuseAsync(await Opened.Join.FindDuplicateAsync());
-        await RefuseAsync(await Opened.Join.FindOtherProtocolAsync());
-        Opened.Start();
-    }
-
-    private async Task CheckAsync(CancellationToken cancellationToken)
-    {
-        await RefuseAsync(await Opened.Join.FindDuplicateAsync());
-
-        // Both at once, since each waits for silos that do not answer.
-        var found = await Task.WhenAll(
-            Opened.Join.FindOtherClusterAsync(),
-            Opened.AwaitRecoveriesAsync(cancellationToken)
-        );
-        await RefuseAsync(found[0] ?? found[1]);
+        var adoption = _adoption = new GrainAdoption(opening, Local.Silo, grains, Local.Time, Local.Logger);
+        opening.Ticked += adoption.OnTick;
+        opening.Replicas.Started += adoption.Request;
     }
 
     private Task OnActiveAsync(CancellationToken cancellationToken)
     {
-        Opened.IsInService = _isInService = true;
+        Local.EnterService();
         Adoption.Request();
-        _renewing = Task.Run(RenewWhenDueAsync, CancellationToken.None);
         return Task.CompletedTask;
     }
-
-    private Task HandOverAsync(CancellationToken cancellationToken)
-    {
-        Opened.IsInService = _isInService = false;
-        return Opened.Exit.HandOverAsync(cancellationToken);
-    }
-
-    private async Task RefuseAsync(string? reason)
-    {
-        if (reason is not null)
-        {
-            await DisposeAsync();
-            throw new OrleansConfigurationException(reason);
-        }
-    }
-
-    /// <summary>What callers use before the stores are open, to wait for their groups.</summary>
-    private sealed class Lookup
-    {
-        public Lookup(RaftSiloSettings settings)
-        {
-            Groups = new GroupRegistry(settings.Time, settings.Errors);
-            Finder = new GroupFinder(settings, Groups, Progress);
-        }
-
-        public SiloProgress Progress { get; } = new();
-
-        public GroupRegistry Groups { get; }
-
-        public GroupFinder Finder { get; }
-    }
-
-    /// <summary>What there is once the stores are open.</summary>
-    private sealed record Parts(
-        RaftSilo Opened,
-        RaftManagement Management,
-        RaftHealthReporter Health,
-        GrainAdoption Adoption
-    );
 }

@@ -46,8 +46,13 @@ public static class RaftServiceCollectionExtensions
         services.AddTransient<IConfigurationValidator, RaftOptionsValidator>();
         services.AddTransient<IConfigurationValidator>(RaftSectionValidator.OfRaft);
         services.AddSingleton<IPostConfigureOptions<SiloOptions>, LoneSiloName>();
+        services.AddSingleton(static provider =>
+            RaftSettings.Of(provider.GetRequiredService<IOptions<RaftOptions>>().Value, provider)
+        );
+        services.AddTransient<ISiloLinks, EndpointPeers>();
+        services.AddSingleton<LocalRaft>();
         services.AddSingleton<RaftHost>();
-        services.AddSingleton<IRaftGroupFactory>(provider => provider.GetRequiredService<RaftHost>().Groups);
+        services.AddSingleton<IRaftGroupFactory>(provider => provider.GetRequiredService<LocalRaft>().Groups);
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
             provider.GetRequiredService<RaftHost>()
         );

@@ -45,8 +45,8 @@ internal sealed class NextRelease : IDisposable
         ),
         (
             "Orleans.Raft.Storage/Provider/GroupRouter.cs",
-            "var hasParts = factory",
-            "IsNext = factory is IFamilyCatalog { FeatureLevel: >= FeatureLevels.Known }; var hasParts = factory"
+            "var hasParts = _catalog",
+            "IsNext = _catalog.FeatureLevel >= FeatureLevels.Known; var hasParts = _catalog"
         ),
         (
             "Orleans.Raft.Storage/Provider/GroupRouter.cs",

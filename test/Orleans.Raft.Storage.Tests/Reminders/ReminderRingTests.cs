@@ -64,7 +64,7 @@ public sealed class ReminderRingTests
     private static bool IsIn(byte[] key, in KeyRange range) =>
         key.AsSpan().SequenceCompareTo(range.From.Span) >= 0 && key.AsSpan().SequenceCompareTo(range.To.Span) < 0;
 
-    private HashRing Ring(int rule, int count) => new(new GroupFamily(Groups(count), (SlotRule)rule));
+    private HashRing Ring(int rule, int count) => new(new GroupFamily(_groups, "r", Groups(count), (SlotRule)rule));
 
     private IRaftGroup[] Groups(int count) =>
         [.. Enumerable.Range(0, count).Select(index => _groups.GetGroup("r", index))];

@@ -36,7 +36,7 @@ internal static class BackingFactory
             time,
             logger
         );
-        var others = new GroupPayloadSource(serviceId, name, origin, services.GetRequiredService<RaftHost>().Groups);
+        var others = new GroupPayloadSource(serviceId, name, origin, services.GetRequiredService<LocalRaft>().Groups);
         return new BackedStateMachine(
             origin,
             rows,

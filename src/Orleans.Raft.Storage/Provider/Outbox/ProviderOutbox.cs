@@ -27,7 +27,7 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
     // Each new stream writes such a state, so its changes could feed themselves.
     private static readonly GrainType Subscriptions = GrainType.Create("pubsubrendezvous");
 
-    private readonly IFamilyCatalog? _catalog = services.GetService<IRaftGroupFactory>() as IFamilyCatalog;
+    private readonly IFamilyCatalog _catalog = SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>());
 
     // Null until some activation has an outbox.
     private volatile IGrainContextAccessor? _contexts;
@@ -36,7 +36,7 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
 
     public RaftGrainStorageOptions Options => options;
 
-    public int FeatureLevel => _catalog?.FeatureLevel ?? 0;
+    public int FeatureLevel => _catalog.FeatureLevel;
 
     /// <summary>The staged events of all states of an activation; null if it has no outbox.</summary>
     public static IEnumerable<StagedEvents>? AllOf(IGrainContext context) => context.GetComponent<Attached>()?.Values;
@@ -79,13 +79,9 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
     /// <exception cref="RaftException">Some can't.</exception>
     public async ValueTask RequireLevelAsync(CancellationToken cancellationToken)
     {
-        for (
-            var waited = TimeSpan.Zero;
-            _catalog is not { FeatureLevel: >= FeatureLevels.Outbox };
-            waited += LevelPause
-        )
+        for (var waited = TimeSpan.Zero; FeatureLevel < FeatureLevels.Outbox; waited += LevelPause)
         {
-            var (timeout, time) = _catalog?.BudgetOf(name) ?? (TimeSpan.Zero, TimeProvider.System);
+            var (timeout, time) = _catalog.BudgetOf(name);
             if (waited >= timeout || waited >= LevelLimit)
             {
                 throw new RaftException(

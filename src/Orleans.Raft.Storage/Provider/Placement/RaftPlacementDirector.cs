@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// called and nothing is waited for.
 /// </summary>
 internal sealed class RaftPlacementDirector(
-    RaftHost host,
+    LocalRaft raft,
     SiloDirectory silos,
     IClusterManifestProvider manifests,
     IOptions<ClusterOptions> cluster
@@ -53,7 +53,7 @@ internal sealed class RaftPlacementDirector(
 
     private async Task<SiloAddress?> LeaderSiloAsync(RaftPlacement placement, GrainId grain)
     {
-        if (!host.Finder.TryGet(placement.ProviderName, out _))
+        if (!raft.Finder.TryGet(placement.ProviderName, out _))
         {
             return null;
         }
@@ -61,11 +61,11 @@ internal sealed class RaftPlacementDirector(
         var router = _routers.GetOrAdd(placement.ProviderName, name => new GroupRouter(
             cluster.Value.ServiceId,
             name,
-            host.Groups
+            raft.Groups
         ));
         var location = await router.LocateAsync(grain, placement.StateName, CancellationToken.None);
         return
-            host.TryFind(location.Group.Id, out var runtime)
+            raft.TryFind(location.Group.Id, out var runtime)
             && runtime.Descriptor.SiloOf(runtime.Client.Leader) is { } silo
             ? silos.FindActive(silo)
             : null;

@@ -12,26 +12,32 @@ namespace Orleans.Raft.Storage.Rows;
 internal sealed partial class LeaderWork(
     RowFamily family,
     TimeSpan interval,
-    RaftHost host,
-    TimeProvider time,
+    LocalRaft raft,
     ILogger<LeaderWork> logger
-) : ILifecycleParticipant<ISiloLifecycle>, IDisposable
+) : ILifecycleParticipant<ISiloLifecycle>
 {
     // Keeps a group with endless work from holding up the others.
     private const int MaxSearches = 256;
 
-    private readonly CancellationTokenSource _stopping = new();
-    private Task _running = Task.CompletedTask;
+    private readonly BackgroundWork _work = new(raft.Time);
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer) =>
-        observer.Subscribe($"{nameof(LeaderWork)} {family.Name}", ServiceLifecycleStage.Active, StartAsync, StopAsync);
+        _work.RunFrom(observer, $"{nameof(LeaderWork)} {family.Name}", ServiceLifecycleStage.Active, () =>
+            RoundLoop.RunAsync(
+                interval,
+                raft.Time,
+                token => RunAsync(raft.Time.GetUtcNow(), token),
+                exception => LogFailed(exception, family.Name),
+                _work.Stopping
+            )
+        );
 
     /// <summary>Does the work that is due at a time.</summary>
     public async Task RunAsync(DateTimeOffset now, CancellationToken cancellationToken)
     {
         var query = RowQuery.ForWork(now).Encode();
-        foreach (var replica in host.Opened.Groups.Replicas.Where(one => one.Group.Name == family.Name).ToArray())
+        foreach (var replica in raft.Leaders.Where(one => one.Group.Name == family.Name))
         {
             // During a restore, a row may be there whose related rows are not yet.
             for (var searches = 0; searches < MaxSearches && replica.IsLeader && family.IsOpen; searches++)
@@ -43,9 +49,6 @@ internal sealed partial class LeaderWork(
             }
         }
     }
-
-    /// <inheritdoc/>
-    public void Dispose() => _stopping.Dispose();
 
     // True if a command has changed something, so that there may be more to do.
     private async Task<bool> TryWorkAsync(Replica replica, byte[] query, CancellationToken cancellationToken)
@@ -72,28 +75,6 @@ internal sealed partial class LeaderWork(
             LogPostponed(exception, replica.Group);
             return false;
         }
-    }
-
-    private Task StartAsync(CancellationToken cancellationToken)
-    {
-        _running = Task.Run(
-            () =>
-                RoundLoop.RunAsync(
-                    interval,
-                    time,
-                    token => RunAsync(time.GetUtcNow(), token),
-                    exception => LogFailed(exception, family.Name),
-                    _stopping.Token
-                ),
-            CancellationToken.None
-        );
-        return Task.CompletedTask;
-    }
-
-    private async Task StopAsync(CancellationToken cancellationToken)
-    {
-        await _stopping.CancelAsync();
-        await _running;
     }
 
     [LoggerMessage(1, LogLevel.Information, "The background work of the group {Group} is postponed")]

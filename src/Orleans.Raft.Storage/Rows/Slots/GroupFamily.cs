@@ -3,19 +3,12 @@ using Orleans.Raft.Hosting;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>A family of groups over which keys are spread, as the catalog has it: the same on every silo.</summary>
+/// <param name="Catalog">Knows its splits, and has the groups that they add.</param>
+/// <param name="Name">Its name.</param>
 /// <param name="Groups">The groups with which it was created.</param>
 /// <param name="Rule">How slots follow from keys.</param>
-internal sealed record GroupFamily(IRaftGroup[] Groups, SlotRule Rule)
+internal sealed record GroupFamily(IFamilyCatalog Catalog, string Name, IRaftGroup[] Groups, SlotRule Rule)
 {
-    /// <summary>Its name.</summary>
-    public string Name { get; init; } = "";
-
-    /// <summary>Has the groups that splits add.</summary>
-    public IRaftGroupFactory? Factory { get; init; }
-
-    /// <summary>Knows the splits. A factory that a user's test supplies has no catalog.</summary>
-    public IFamilyCatalog? Catalog => Factory as IFamilyCatalog;
-
     /// <summary>
     /// Whether reminders are placed by slots too, each slot being an equal part of the hash ring. In older families
     /// each group is an equal part of the ring.
@@ -30,14 +23,14 @@ internal sealed record GroupFamily(IRaftGroup[] Groups, SlotRule Rule)
         CancellationToken cancellationToken
     )
     {
-        var known = factory is IFamilyCatalog catalog ? await catalog.FindFamilyAsync(name, cancellationToken) : null;
-        var count = known?.Groups ?? await factory.CountGroupsAsync(name, cancellationToken);
-        IRaftGroup[] groups = [.. Enumerable.Range(0, count).Select(index => factory.GetGroup(name, index))];
-        return new GroupFamily(groups, known?.SlotRule ?? SlotRule.State) { Name = name, Factory = factory };
+        var catalog = SuppliedGroups.Adapt(factory);
+        var known = await catalog.FindFamilyAsync(name, cancellationToken);
+        IRaftGroup[] groups = [.. Enumerable.Range(0, known.Groups).Select(index => catalog.GetGroup(name, index))];
+        return new GroupFamily(catalog, name, groups, known.SlotRule);
     }
 
     /// <summary>A group, of the first ones or of those that splits have added.</summary>
-    public IRaftGroup GroupAt(int index) => index < Groups.Length ? Groups[index] : Factory!.GetGroup(Name, index);
+    public IRaftGroup GroupAt(int index) => index < Groups.Length ? Groups[index] : Catalog.GetGroup(Name, index);
 
     /// <summary>The slots of a group whose answer names none, because it has not been split; null if a split made it.</summary>
     public SlotRange? FirstSlotsOf(RaftGroupId group) =>

@@ -42,7 +42,7 @@ internal sealed class SlotOwners(GroupFamily family)
     }
 
     /// <summary>Begins an operation's wait for owners, which is over after the family's request timeout.</summary>
-    public SlotWait BeginWait() => new(family.Catalog?.BudgetOf(family.Name) ?? (TimeSpan.Zero, TimeProvider.System));
+    public SlotWait BeginWait() => new(family.Catalog.BudgetOf(family.Name));
 
     /// <summary>Called after a group has refused slots. Returns when it is worth asking their last known owner.</summary>
     /// <param name="refusing">The group.</param>
@@ -98,7 +98,7 @@ internal sealed class SlotOwners(GroupFamily family)
 
     private Map Refresh(int? taken = null)
     {
-        var (map, known) = (_map, family.Catalog?.Find(family.Name));
+        var (map, known) = (_map, family.Catalog.Find(family.Name));
         if (taken is null && (known is null || ReferenceEquals(known, map.Seen)))
         {
             return map;

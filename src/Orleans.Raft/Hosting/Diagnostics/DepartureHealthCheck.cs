@@ -3,7 +3,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>Whether this silo can be stopped now, or removed for good, as a health check.</summary>
-internal sealed class DepartureHealthCheck(RaftHost host, bool isForGood) : IHealthCheck
+internal sealed class DepartureHealthCheck(LocalRaft raft, bool isForGood) : IHealthCheck
 {
     /// <inheritdoc/>
     public async Task<HealthCheckResult> CheckHealthAsync(
@@ -14,7 +14,7 @@ internal sealed class DepartureHealthCheck(RaftHost host, bool isForGood) : IHea
         ArgumentNullException.ThrowIfNull(context);
         try
         {
-            var check = await host.Management.Plans.CheckAsync(host.Silo, isForGood, cancellationToken);
+            var check = await raft.Management.Plans.CheckAsync(raft.Silo, isForGood, cancellationToken);
             return new(check.IsSafe ? HealthStatus.Healthy : context.Registration.FailureStatus, check.Description);
         }
         catch (RaftUnavailableException exception)

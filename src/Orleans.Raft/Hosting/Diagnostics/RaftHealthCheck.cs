@@ -3,7 +3,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>Raft's health as a health check: whether something is broken, or whether the silo is ready.</summary>
-internal sealed class RaftHealthCheck(RaftHost host, bool asksReadiness) : IHealthCheck
+internal sealed class RaftHealthCheck(LocalRaft raft, bool asksReadiness) : IHealthCheck
 {
     /// <inheritdoc/>
     public async Task<HealthCheckResult> CheckHealthAsync(
@@ -12,7 +12,7 @@ internal sealed class RaftHealthCheck(RaftHost host, bool asksReadiness) : IHeal
     )
     {
         ArgumentNullException.ThrowIfNull(context);
-        var health = asksReadiness ? host.GetHealth() : await host.GetHealthWithClusterAsync(cancellationToken);
+        var health = asksReadiness ? raft.GetHealth() : await raft.GetHealthWithClusterAsync(cancellationToken);
         var data = new Dictionary<string, object>(StringComparer.Ordinal)
         {
             ["silo"] = health.Silo,

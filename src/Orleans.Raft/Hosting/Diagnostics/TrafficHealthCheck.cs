@@ -12,7 +12,7 @@ namespace Orleans.Raft.Hosting;
 /// its other replicas have caught up and its voter votes. After that, only its own faults count.
 /// </para>
 /// </summary>
-internal sealed class TrafficHealthCheck(RaftHost host) : IHealthCheck
+internal sealed class TrafficHealthCheck(LocalRaft raft) : IHealthCheck
 {
     private volatile bool _hasCaughtUp;
 
@@ -23,14 +23,14 @@ internal sealed class TrafficHealthCheck(RaftHost host) : IHealthCheck
     )
     {
         ArgumentNullException.ThrowIfNull(context);
-        var health = host.GetHealth();
+        var health = raft.GetHealth();
         if (!health.IsReady)
         {
-            health = await host.GetHealthWithClusterAsync(cancellationToken);
+            health = await raft.GetHealthWithClusterAsync(cancellationToken);
         }
 
-        var isInService = host.IsOpen && host.Opened.IsInService;
-        var reason = isInService ? WhyNot(health, _hasCaughtUp, host.LacksVote) : "it is starting or stopping";
+        var isInService = raft.IsOpen && raft.Opened.IsInService;
+        var reason = isInService ? WhyNot(health, _hasCaughtUp, raft.LacksVote) : "it is starting or stopping";
         _hasCaughtUp = reason is null || (_hasCaughtUp && health.Waits is null);
         return reason is null
             ? HealthCheckResult.Healthy($"{health.Silo} takes requests.")

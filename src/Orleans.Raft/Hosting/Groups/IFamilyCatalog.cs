@@ -2,9 +2,15 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Hosting;
 
-/// <summary>The catalog's families of groups, for code that spreads keys over their groups.</summary>
-internal interface IFamilyCatalog
+/// <summary>A silo's groups with what the catalog says of their families, for code that spreads keys over groups.</summary>
+internal interface IFamilyCatalog : IRaftGroupFactory
 {
+    /// <summary>False for groups that the application supplies, which belong to no cluster.</summary>
+    bool IsOfCluster => false;
+
+    /// <summary>False while the silo admits all requests, which is much cheaper to find out than <see cref="Reject"/>.</summary>
+    bool IsCrowded => false;
+
     /// <summary>
     /// What may be written now (<see cref="FeatureLevels"/>). It only rises, and may be more already.
     /// </summary>
@@ -21,4 +27,11 @@ internal interface IFamilyCatalog
 
     /// <summary>How long a request to the family's groups may take, and the time by which that is measured.</summary>
     (TimeSpan Timeout, TimeProvider Time) BudgetOf(string name) => (TimeSpan.Zero, TimeProvider.System);
+
+    /// <summary>
+    /// The error with which a request to the group would be rejected for overload now; null if it would not. Preparing a
+    /// request and throwing through several async methods cost half as much as doing it, so rejections would take the
+    /// processors from admitted requests.
+    /// </summary>
+    Exception? Reject(IRaftGroup group, bool isRead) => null;
 }

@@ -6,7 +6,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Hosting;
 
 /// <inheritdoc cref="IRaftGroup"/>
-internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IReplicaReads
+internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IReplicaReads
 {
     private GroupRuntime? _runtime;
 
@@ -48,7 +48,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         {
             try
             {
-                return await replica.QueryAsync(query).WaitAsync(host.TimeoutOf(Id.Name), cancellationToken);
+                return await replica.QueryAsync(query).WaitAsync(raft.TimeoutOf(Id.Name), cancellationToken);
             }
             catch (Exception exception)
                 when (exception is StateElsewhereException or CorruptionException or RaftException)
@@ -59,7 +59,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
             catch (TimeoutException exception)
             {
                 throw new RaftUnavailableException(
-                    $"{Id}: this silo's replica did not answer the local read within {host.TimeoutOf(Id.Name)}.",
+                    $"{Id}: this silo's replica did not answer the local read within {raft.TimeoutOf(Id.Name)}.",
                     exception
                 );
             }
@@ -70,7 +70,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
         return await (activity is null ? operation : RaftActivities.UntilAsync(activity, operation));
     }
 
-    /// <inheritdoc cref="IGroupAdmission.Reject"/>
+    /// <inheritdoc cref="IFamilyCatalog.Reject"/>
     public Exception? Reject(bool isRead) =>
         _runtime is { IsReplaced: false } runtime ? runtime.Client.Reject(isRead) : null;
 
@@ -99,7 +99,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
     public async Task<RaftGroupStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
         var runtime = await FindAsync(cancellationToken);
-        return await host.Management.GetStatusAsync(runtime, cancellationToken);
+        return await raft.Management.GetStatusAsync(runtime, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -107,7 +107,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
     {
         ArgumentException.ThrowIfNullOrEmpty(silo);
         var runtime = await FindAsync(cancellationToken);
-        await host.Management.TransferAsync(runtime, silo, cancellationToken);
+        await raft.Management.TransferAsync(runtime, silo, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -135,7 +135,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
     private async ValueTask<GroupRuntime> FindAsync(CancellationToken cancellationToken) =>
         _runtime is { IsReplaced: false } runtime
             ? runtime
-            : _runtime = await host.Finder.FindAsync(Id, cancellationToken);
+            : _runtime = await raft.Finder.FindAsync(Id, cancellationToken);
 
     private async Task MoveAsync(
         PlacementChange change,
@@ -144,7 +144,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
     )
     {
         var runtime = await FindAsync(cancellationToken);
-        await host.Management.MoveAsync(change, runtime, progress, cancellationToken);
+        await raft.Management.MoveAsync(change, runtime, progress, cancellationToken);
     }
 
     // Async, so that Activity.Current is restored on return. Otherwise each span would be the parent of the caller's
@@ -170,7 +170,7 @@ internal sealed class RaftGroup(RaftGroupId id, RaftHost host) : IRaftGroup, IRe
 }
 
 /// <inheritdoc cref="IRaftGroupFactory"/>
-internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFamilyCatalog, IGroupAdmission
+internal sealed class RaftGroupFactory(LocalRaft raft) : IFamilyCatalog
 {
     private readonly ConcurrentDictionary<RaftGroupId, RaftGroup> _groups = new();
 
@@ -183,28 +183,31 @@ internal sealed class RaftGroupFactory(RaftHost host) : IRaftGroupFactory, IFami
     }
 
     /// <summary>The handle of a group, with the reads that users don't have.</summary>
-    public RaftGroup Get(RaftGroupId id) => _groups.GetOrAdd(id, static (id, owner) => new RaftGroup(id, owner), host);
+    public RaftGroup Get(RaftGroupId id) => _groups.GetOrAdd(id, static (id, owner) => new RaftGroup(id, owner), raft);
 
     /// <inheritdoc/>
-    public int FeatureLevel => host.Opened.Catalog.Current?.FeatureLevel ?? 0;
+    public int FeatureLevel => raft.Opened.Catalog.Current?.FeatureLevel ?? 0;
 
     /// <inheritdoc/>
-    public bool IsCrowded => host.Opened.Admission.IsCrowded;
+    public bool IsOfCluster => true;
+
+    /// <inheritdoc/>
+    public bool IsCrowded => raft.Opened.Admission.IsCrowded;
 
     /// <inheritdoc/>
     public Exception? Reject(IRaftGroup group, bool isRead) => Get(group.Id).Reject(isRead);
 
     /// <inheritdoc/>
     public ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken) =>
-        host.Finder.CountAsync(name, cancellationToken);
+        raft.Finder.CountAsync(name, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<CatalogFamily> FindFamilyAsync(string name, CancellationToken cancellationToken) =>
-        host.Finder.FindFamilyAsync(name, cancellationToken);
+        raft.Finder.FindFamilyAsync(name, cancellationToken);
 
     /// <inheritdoc/>
-    public CatalogFamily? Find(string name) => host.Finder.TryGet(name, out var family) ? family : null;
+    public CatalogFamily? Find(string name) => raft.Finder.TryGet(name, out var family) ? family : null;
 
     /// <inheritdoc/>
-    public (TimeSpan Timeout, TimeProvider Time) BudgetOf(string name) => (host.TimeoutOf(name), host.Time);
+    public (TimeSpan Timeout, TimeProvider Time) BudgetOf(string name) => (raft.TimeoutOf(name), raft.Time);
 }

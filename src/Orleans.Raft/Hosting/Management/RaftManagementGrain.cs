@@ -8,7 +8,7 @@ namespace Orleans.Raft.Hosting;
 [GrainType("orleans.raft.management")]
 [StatelessWorker]
 [Reentrant]
-internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
+internal sealed class RaftManagementGrain(LocalRaft raft, ClientGuard guard)
     : Grain,
         IRaftManagementGrain,
         IIncomingGrainCallFilter
@@ -17,22 +17,22 @@ internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
     public Task Invoke(IIncomingGrainCallContext context) => guard.AdmitManagementAsync(context);
 
     /// <inheritdoc/>
-    public async Task<ImmutableArray<RaftGroupStatus>> GetGroupsAsync() => [.. await host.Management.GetGroupsAsync()];
+    public async Task<ImmutableArray<RaftGroupStatus>> GetGroupsAsync() => [.. await raft.Management.GetGroupsAsync()];
 
     /// <inheritdoc/>
     public Task<RaftGroupStatus> GetGroupAsync(string name, int index) =>
-        host.Groups.GetGroup(name, index).GetStatusAsync(CancellationToken.None);
+        raft.Groups.GetGroup(name, index).GetStatusAsync(CancellationToken.None);
 
     /// <inheritdoc/>
-    public async Task<ImmutableArray<RaftSiloStatus>> GetSilosAsync() => [.. await host.Management.GetSilosAsync()];
+    public async Task<ImmutableArray<RaftSiloStatus>> GetSilosAsync() => [.. await raft.Management.GetSilosAsync()];
 
     /// <inheritdoc/>
     public Task TransferLeadershipAsync(string name, int index, string silo) =>
-        host.Groups.GetGroup(name, index).TransferLeadershipAsync(silo, CancellationToken.None);
+        raft.Groups.GetGroup(name, index).TransferLeadershipAsync(silo, CancellationToken.None);
 
     /// <inheritdoc/>
     public async Task<ImmutableArray<RaftChecksum>> GetChecksumsAsync(string name, int index) =>
-        [.. await host.Management.GetChecksumsAsync(new RaftGroupId(name, index), CancellationToken.None)];
+        [.. await raft.Management.GetChecksumsAsync(new RaftGroupId(name, index), CancellationToken.None)];
 
     /// <inheritdoc/>
     public Task AddReplicaAsync(string name, int index, string silo) => PlaceAsync(name, index, [silo], []);
@@ -45,14 +45,14 @@ internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
         PlaceAsync(name, index, [newSilo], [oldSilo]);
 
     /// <inheritdoc/>
-    public Task<int> AddSiloAsync(string silo) => host.Opened.Requests.AdmitAsync(silo, CancellationToken.None);
+    public Task<int> AddSiloAsync(string silo) => raft.Opened.Requests.AdmitAsync(silo, CancellationToken.None);
 
     /// <inheritdoc/>
-    public Task<int> RemoveSiloAsync(string silo) => host.Opened.Requests.RetireAsync(silo, CancellationToken.None);
+    public Task<int> RemoveSiloAsync(string silo) => raft.Opened.Requests.RetireAsync(silo, CancellationToken.None);
 
     /// <inheritdoc/>
     public Task SkipCommandAsync(string name, int index, long entry, int command) =>
-        host.Opened.Requests.SkipAsync(
+        raft.Opened.Requests.SkipAsync(
             new SkippedCommand(new RaftGroupId(name, index), entry, command),
             CancellationToken.None
         );
@@ -60,7 +60,7 @@ internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
     /// <inheritdoc/>
     public async Task<ImmutableArray<RaftRecoveryPlan>> GetRecoveryPlansAsync() =>
         [
-            .. (await host.Management.Recoveries.PlanAsync(CancellationToken.None)).Select(
+            .. (await raft.Management.Recoveries.PlanAsync(CancellationToken.None)).Select(
                 static plan => new RaftRecoveryPlan(
                     plan.Group.Name,
                     plan.Group.Index,
@@ -73,41 +73,41 @@ internal sealed class RaftManagementGrain(RaftHost host, ClientGuard guard)
 
     /// <inheritdoc/>
     public Task RecoverGroupAsync(string name, int index, string confirmation) =>
-        host.Management.Recoveries.RecoverAsync(
-            host.Groups.GetGroup(name, index).Id,
+        raft.Management.Recoveries.RecoverAsync(
+            raft.Groups.GetGroup(name, index).Id,
             confirmation,
             CancellationToken.None
         );
 
     /// <inheritdoc/>
-    public Task<RaftPlan> GetPlanAsync() => host.Management.Plans.GetPlanAsync(CancellationToken.None);
+    public Task<RaftPlan> GetPlanAsync() => raft.Management.Plans.GetPlanAsync(CancellationToken.None);
 
     /// <inheritdoc/>
-    public Task<ImmutableArray<RaftPlanStep>> GetEventsAsync() => Task.FromResult(host.Management.Plans.GetEvents());
+    public Task<ImmutableArray<RaftPlanStep>> GetEventsAsync() => Task.FromResult(raft.Management.Plans.GetEvents());
 
     /// <inheritdoc/>
     public Task<RaftSiloCheck> CheckCanStopAsync(string silo) =>
-        host.Management.Plans.CheckAsync(silo, isForGood: false, CancellationToken.None);
+        raft.Management.Plans.CheckAsync(silo, isForGood: false, CancellationToken.None);
 
     /// <inheritdoc/>
     public Task<RaftSiloCheck> CheckRemovableAsync(string silo) =>
-        host.Management.Plans.CheckAsync(silo, isForGood: true, CancellationToken.None);
+        raft.Management.Plans.CheckAsync(silo, isForGood: true, CancellationToken.None);
 
     /// <inheritdoc/>
     public Task UnpinGroupAsync(string name, int index) =>
-        host.Opened.Requests.UnpinAsync(host.Groups.GetGroup(name, index).Id, CancellationToken.None);
+        raft.Opened.Requests.UnpinAsync(raft.Groups.GetGroup(name, index).Id, CancellationToken.None);
 
     /// <inheritdoc/>
     public async Task<int> SplitGroupAsync(string name, int index) =>
-        (await host.Opened.Splits.RequestAsync(host.Groups.GetGroup(name, index).Id, CancellationToken.None)).Index;
+        (await raft.Opened.Splits.RequestAsync(raft.Groups.GetGroup(name, index).Id, CancellationToken.None)).Index;
 
     /// <inheritdoc/>
     public async Task<string> DescribeAsync() =>
-        StatusTable.Of(await host.Management.GetSilosAsync(), await host.Management.GetStatusAsync());
+        StatusTable.Of(await raft.Management.GetSilosAsync(), await raft.Management.GetStatusAsync());
 
     private Task PlaceAsync(string name, int index, ImmutableArray<string> add, ImmutableArray<string> leave) =>
-        host.Opened.Requests.PlaceAsync(
-            new PlacementChange(host.Groups.GetGroup(name, index).Id, add, leave),
+        raft.Opened.Requests.PlaceAsync(
+            new PlacementChange(raft.Groups.GetGroup(name, index).Id, add, leave),
             CancellationToken.None
         );
 }

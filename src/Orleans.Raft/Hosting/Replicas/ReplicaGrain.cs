@@ -31,9 +31,11 @@ internal sealed class ReplicaGrain(RaftHost host, ClientGuard guard) : Grain, IR
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
         var key = this.GetPrimaryKeyString();
-        if (!ReplicaKey.TryParse(key, out _group, out var silo) || silo != host.Silo)
+        if (!ReplicaKey.TryParse(key, out _group, out var silo) || silo != host.Local.Silo)
         {
-            throw new ReplicaNotPlacedException($"The replica \"{key}\" does not belong on the silo {host.Silo}.");
+            throw new ReplicaNotPlacedException(
+                $"The replica \"{key}\" does not belong on the silo {host.Local.Silo}."
+            );
         }
 
         _scheduler = new GrainScheduler(GrainContext.Scheduler);

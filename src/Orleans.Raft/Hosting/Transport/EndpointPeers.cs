@@ -8,8 +8,7 @@ namespace Orleans.Raft.Hosting;
 
 /// <summary>Carries batches and questions to the endpoints of other silos, by grain calls.</summary>
 internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory silos, CallRejections rejections)
-    : IPeers,
-        IChannelTransport
+    : ISiloLinks
 {
     private readonly SilosWithoutRaft _withoutRaft = new(silos);
 

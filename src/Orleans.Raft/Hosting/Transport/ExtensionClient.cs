@@ -6,7 +6,7 @@ namespace Orleans.Raft.Hosting;
 
 /// <summary>Asks the <see cref="ISiloExtension"/> of other silos.</summary>
 internal sealed class ExtensionClient(
-    RaftHost host,
+    LocalRaft raft,
     RaftEndpointClient endpoints,
     SiloDirectory silos,
     ILocalSiloDetails local
@@ -15,7 +15,7 @@ internal sealed class ExtensionClient(
     /// <summary>The other silos that run with Raft, as far as this silo knows.</summary>
     public IEnumerable<string> Others =>
         silos.Members.Keys.Where(silo =>
-            silo != host.Silo && !silos.IsGone(silo) && host.Opened.Catalog.Current?.BindingOf(silo) is not null
+            silo != raft.Silo && !silos.IsGone(silo) && raft.Opened.Catalog.Current?.BindingOf(silo) is not null
         );
 
     /// <summary>The silo's answer; null if it has no extension or no address.</summary>
@@ -30,7 +30,7 @@ internal sealed class ExtensionClient(
         var request = new PeerRequest
         {
             Protocol = ChannelCodec.ProtocolVersion,
-            Silo = host.Silo,
+            Silo = raft.Silo,
             Address = local.SiloAddress.ToParsableString(),
             Report = CatalogGroups.MetaId.ToString(),
         };

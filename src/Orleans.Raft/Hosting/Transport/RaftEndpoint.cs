@@ -11,18 +11,18 @@ internal sealed class RaftEndpoint(
     GrainId id,
     Silo silo,
     ILoggerFactory loggers,
-    RaftHost host,
+    LocalRaft raft,
     ClientGuard guard,
     CallRejections rejections
 ) : GrainService(id, silo, loggers), IRaftEndpoint, IIncomingGrainCallFilter
 {
-    private readonly RaftHost _host = host;
+    private readonly LocalRaft _raft = raft;
 
     /// <inheritdoc/>
     public override async Task Init(IServiceProvider serviceProvider)
     {
         await base.Init(serviceProvider);
-        _host.StartOn(new GrainScheduler(Scheduler));
+        _raft.StartOn(new GrainScheduler(Scheduler));
     }
 
     /// <inheritdoc/>
@@ -31,11 +31,7 @@ internal sealed class RaftEndpoint(
     /// <inheritdoc/>
     public Task DeliverAsync(byte[] batch)
     {
-        if (_host.IsOpen)
-        {
-            _host.Opened.Channels.Receive(batch);
-        }
-
+        _raft.Receive(batch);
         return Task.CompletedTask;
     }
 
@@ -49,28 +45,26 @@ internal sealed class RaftEndpoint(
         if (question.ForExtension is { } text)
         {
             // On the thread pool, so that the extension never delays this silo's batches.
-            var reply = _host.Extension is { } extension ? await Task.Run(() => extension.AnswerAsync(text)) : null;
-            return new EndpointAnswer(_host.Silo, []) { FromExtension = reply };
+            var reply = _raft.Extension is { } extension ? await Task.Run(() => extension.AnswerAsync(text)) : null;
+            return new EndpointAnswer(_raft.Silo, []) { FromExtension = reply };
         }
 
         if (question.Request is { } request)
         {
-            var answer = _host.IsOpen
-                ? await _host.Opened.AnswerAsync(PeerRequest.Parser.ParseFrom(request))
-                : new PeerAnswer { Failure = "its data directory is damaged" };
-            return new EndpointAnswer(_host.Silo, []) { Answer = answer.ToByteArray() };
+            var answer = await _raft.AnswerAsync(PeerRequest.Parser.ParseFrom(request));
+            return new EndpointAnswer(_raft.Silo, []) { Answer = answer.ToByteArray() };
         }
 
-        if (_host.IsOpen)
+        if (_raft.IsOpen)
         {
-            _host.Opened.Router.Refused(
+            _raft.Opened.Router.Refused(
                 question.Silo,
                 DropReason.OtherProtocol,
                 ProtocolVersions.Describe(question.Silo, version: 1)
             );
         }
 
-        return NotForFirstRelease(_host.Silo);
+        return NotForFirstRelease(_raft.Silo);
     }
 
     /// <summary>The answer for a silo of release 0397ad7: a genesis that it can't read, which ends its start.</summary>

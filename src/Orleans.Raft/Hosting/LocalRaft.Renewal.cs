@@ -9,7 +9,7 @@ namespace Orleans.Raft.Hosting;
 /// the emptied directory. To the other silos that is a restart with a new disk. Its grains stay active, and their calls
 /// wait for the new groups.
 /// </content>
-internal sealed partial class RaftHost
+internal sealed partial class LocalRaft
 {
     // How long calls that are under way get before the old groups are closed.
     private static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(2);

@@ -1,0 +1,305 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Hosting;
+
+/// <summary>
+/// This silo's Raft, on which all features stand. It opens, renews and closes the <see cref="RaftSilo"/>, and offers its
+/// groups, the catalog, the time and the replicas that lead here. It needs no running Orleans silo: it reaches the other
+/// silos through <see cref="ISiloLinks"/>, and <see cref="RaftHost"/> tells it when to take each step.
+/// </summary>
+internal sealed partial class LocalRaft : IAsyncDisposable
+{
+    private readonly IServiceProvider _services;
+    private readonly RaftOptions _options;
+    private readonly SiloDirectory _silos;
+    private readonly CallRejections _rejections;
+    private readonly TaskCompletionSource _closing = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // These three are replaced when the data directory is renewed.
+    private volatile RaftSiloSettings _settings;
+    private volatile Lookup _lookup;
+    private volatile Parts? _parts;
+
+    // Why the stores could not be opened, while the start has yet to find out whether the directory may be renewed.
+    private Exception? _damage;
+    private IReplicaScheduler? _endpoint;
+    private Task _renewing = Task.CompletedTask;
+    private volatile string? _renewalFailure;
+    private volatile bool _isInService;
+
+    public LocalRaft(IServiceProvider services, IOptions<RaftOptions> options, SiloDirectory silos)
+    {
+        (_services, _options, _silos) = (services, options.Value, silos);
+        _rejections = services.GetRequiredService<CallRejections>();
+        _settings = services.GetRequiredService<RaftSiloSettings>();
+        _lookup = new Lookup(_settings);
+        Groups = new RaftGroupFactory(this);
+    }
+
+    /// <summary>Raised before the groups of new stores open: at the start, and in each renewal.</summary>
+    public event Action<RaftSilo>? Opening;
+
+    /// <summary>This silo's stable name.</summary>
+    public string Silo => _settings.Silo;
+
+    /// <summary>Where this silo keeps its replicas.</summary>
+    public string DataDirectory => _settings.DataDirectory;
+
+    /// <summary>Handles of groups.</summary>
+    public RaftGroupFactory Groups { get; }
+
+    /// <summary>Finds groups, and waits for those that are not there yet.</summary>
+    public GroupFinder Finder => _lookup.Finder;
+
+    /// <summary>False until the stores are open.</summary>
+    public bool IsOpen => _parts is not null;
+
+    /// <summary>The part of another package that answers questions from other silos; null if there is none.</summary>
+    public ISiloExtension? Extension { get; set; }
+
+    /// <summary>The silo's replicas, channels, and part in the cluster.</summary>
+    /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
+    public RaftSilo Opened => Present.Opened;
+
+    /// <summary>The state of the cluster, and requests to it.</summary>
+    /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
+    public RaftManagement Management => Present.Management;
+
+    /// <summary>The replicas of this silo that lead their groups now.</summary>
+    public Replica[] Leaders => [.. _lookup.Groups.Replicas.Where(static replica => replica.IsLeader)];
+
+    /// <summary>The log of the silo's Raft.</summary>
+    public ILogger Logger => _settings.Logger;
+
+    private Parts Present =>
+        _parts ?? throw new RaftUnavailableException($"The silo {Silo} has not opened its store yet.");
+
+    /// <summary>How long a request to a family's groups may take.</summary>
+    public TimeSpan TimeoutOf(string family) => _settings.TimeoutOf(family);
+
+    /// <summary>Whether this silo is a voter of the membership table, and does not vote.</summary>
+    public bool LacksVote =>
+        _settings.Vote?.Report() is { IsWorking: false } vote
+        && vote.Voters.Contains(vote.Name, StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>The initial silos that are not in membership.</summary>
+    public IEnumerable<string> AbsentFounders =>
+        _settings.InitialSilos.Where(silo => silo != Silo && _silos.IsGone(silo));
+
+    /// <summary>The silo's time.</summary>
+    public TimeProvider Time => _settings.Time;
+
+    /// <summary>Whether a family's rows are in slots, which splits move.</summary>
+    public bool HasSlots(string family) => _settings.Families.GetValueOrDefault(family)?.Splitting is not null;
+
+    /// <summary>What this silo has of a group, if it knows the group already.</summary>
+    public bool TryFind(RaftGroupId id, out GroupRuntime runtime) => _lookup.Groups.TryFind(id, out runtime!);
+
+    /// <summary>What is wrong in this silo now.</summary>
+    public RaftHealth GetHealth()
+    {
+        var health = _parts?.Health.Report() ?? new RaftHealth { Silo = Silo };
+        return health with
+        {
+            Waits = _lookup.Progress.Waiting,
+            StoreFailure = _renewalFailure ?? health.StoreFailure,
+            Rejection = _rejections.Current,
+            Closure = IsOpen ? _services.GetService<IServiceGate>()?.Closure : null,
+            Voters = _settings.Vote?.Survey,
+        };
+    }
+
+    /// <summary>What is wrong in this silo, and what the groups of the whole cluster lack.</summary>
+    public async Task<RaftHealth> GetHealthWithClusterAsync(CancellationToken cancellationToken)
+    {
+        var cluster = _parts is { } parts
+            ? await parts.Opened.Survey.JudgeAnewAsync(cancellationToken)
+            : CopyFindings.None;
+        return GetHealth() with { Cluster = cluster };
+    }
+
+    /// <summary>Names the silo's backup service, also for the stores after a renewal. Call it before the start.</summary>
+    public void AnswerBackupsWith(Func<BackupRequest, Task<BackupAnswer>> service) =>
+        _settings = _settings with { BackupService = service };
+
+    /// <summary>The endpoint answers from now on. The replicas run beside it, and have no channels yet.</summary>
+    public void StartOn(IReplicaScheduler endpoint)
+    {
+        _endpoint = endpoint;
+        _parts?.Opened.StartReplicas(endpoint);
+    }
+
+    /// <summary>Takes a batch from another silo.</summary>
+    public void Receive(byte[] batch) => _parts?.Opened.Channels.Receive(batch);
+
+    /// <summary>Answers another silo.</summary>
+    public Task<PeerAnswer> AnswerAsync(PeerRequest request) =>
+        _parts?.Opened.AnswerAsync(request)
+        ?? Task.FromResult(new PeerAnswer { Failure = "its data directory is damaged" });
+
+    /// <summary>
+    /// Closes the silo's Raft. Also after a start that failed, since Orleans does not stop what that leaves behind: the
+    /// replicas would go on, and the directory would stay in use.
+    /// </summary>
+    public async ValueTask DisposeAsync()
+    {
+        _closing.TrySetResult();
+        await _renewing;
+        await (_parts?.Opened.CloseAsync() ?? Task.CompletedTask);
+    }
+
+    private LogStoreSettings StoreSettings => new(_settings.DataDirectory, _settings.ServiceId, Silo);
+
+    /// <summary>Opens the stores. Those of a damaged directory open only in <see cref="JoinAsync"/>.</summary>
+    public async Task OpenAsync(CancellationToken cancellationToken)
+    {
+        if (
+            !_options.InMemory
+            && _services.GetRequiredService<ILogStoreFactory>() is IDataDirectories engine
+            && ReferenceEquals(engine, _services.GetService<IStateStoreFactory>())
+        )
+        {
+            _settings = _settings with { Files = engine.At(StoreSettings) };
+        }
+
+        try
+        {
+            await OpenStoresAsync(cancellationToken);
+        }
+        catch (Exception exception) when (_settings.Files?.IsDamage(exception) is true)
+        {
+            // The other silos can't be asked before the endpoint is there.
+            _damage = exception;
+            if (_lookup.Groups.Count > 0)
+            {
+                ForgetGroups();
+            }
+        }
+    }
+
+    /// <summary>
+    /// Begins to take part in the cluster. A copied directory is detected before its replicas send anything: they lack
+    /// votes and entries that the original has acknowledged (docs/safety.md#openings).
+    /// </summary>
+    public async Task JoinAsync(CancellationToken cancellationToken)
+    {
+        if (_damage is { } damage)
+        {
+            await RenewAtStartAsync(damage, cancellationToken);
+        }
+
+        await RefuseAsync(await Opened.Join.FindDuplicateAsync());
+        await RefuseAsync(await Opened.Join.FindOtherProtocolAsync());
+        Opened.Start();
+    }
+
+    /// <summary>Throws if the other silos show that this one must not serve grains.</summary>
+    public async Task CheckAsync(CancellationToken cancellationToken)
+    {
+        await RefuseAsync(await Opened.Join.FindDuplicateAsync());
+
+        // Both at once, since each waits for silos that do not answer.
+        var found = await Task.WhenAll(
+            Opened.Join.FindOtherClusterAsync(),
+            Opened.AwaitRecoveriesAsync(cancellationToken)
+        );
+        await RefuseAsync(found[0] ?? found[1]);
+    }
+
+    /// <summary>From now on the silo requests leadership, and renews a directory that is damaged.</summary>
+    public void EnterService()
+    {
+        Opened.IsInService = _isInService = true;
+        _renewing = Task.Run(RenewWhenDueAsync, CancellationToken.None);
+    }
+
+    /// <summary>Leaves service, and hands the leadership of all groups to other silos.</summary>
+    public Task HandOverAsync(CancellationToken cancellationToken)
+    {
+        Opened.IsInService = _isInService = false;
+        return Opened.Exit.HandOverAsync(cancellationToken);
+    }
+
+    private async Task OpenStoresAsync(CancellationToken cancellationToken)
+    {
+        var directory = StoreSettings;
+        var logs = _options.InMemory ? new MemoryLogStoreFactory() : _services.GetRequiredService<ILogStoreFactory>();
+        var states = _options.InMemory ? new MemoryStateStoreFactory() : _services.GetService<IStateStoreFactory>();
+        var store = await logs.OpenAsync(directory, cancellationToken);
+        IStateStore stateStore;
+        try
+        {
+            stateStore = await (states ?? new MemoryStateStoreFactory()).OpenAsync(directory, store, cancellationToken);
+        }
+        catch
+        {
+            await store.DisposeAsync();
+            throw;
+        }
+
+        var (endpoints, groups, progress, former) = (NewPeers(), _lookup.Groups, _lookup.Progress, _parts);
+        var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, groups, Finder, progress);
+        Opening?.Invoke(raft);
+        _parts = new Parts(
+            raft,
+            new RaftManagement(_settings, raft, Finder, _silos, progress),
+            new RaftHealthReporter(Silo, raft, store, _silos, progress)
+        );
+        try
+        {
+            if (await raft.OpenAsync(cancellationToken) is { } reason)
+            {
+                throw new OrleansConfigurationException(reason);
+            }
+        }
+        catch
+        {
+            _parts = former;
+            await TryAsync(raft.CloseAsync);
+            throw;
+        }
+
+        if (former is null)
+        {
+            RaftFigures.Show(_settings.Metrics, () => Opened);
+            RaftFigures.ShowOutages(_settings.Metrics, () => Opened, _settings.Vote);
+            _settings.Vote?.Describe(_settings.FullDirectory, () => Opened.Record.Genesis is not null);
+        }
+    }
+
+    private ISiloLinks NewPeers() => _services.GetRequiredService<ISiloLinks>();
+
+    private async Task RefuseAsync(string? reason)
+    {
+        if (reason is not null)
+        {
+            await DisposeAsync();
+            throw new OrleansConfigurationException(reason);
+        }
+    }
+
+    /// <summary>What callers use before the stores are open, to wait for their groups.</summary>
+    private sealed class Lookup
+    {
+        public Lookup(RaftSiloSettings settings)
+        {
+            Groups = new GroupRegistry(settings.Time, settings.Errors);
+            Finder = new GroupFinder(settings, Groups, Progress);
+        }
+
+        public SiloProgress Progress { get; } = new();
+
+        public GroupRegistry Groups { get; }
+
+        public GroupFinder Finder { get; }
+    }
+
+    /// <summary>What there is once the stores are open.</summary>
+    private sealed record Parts(RaftSilo Opened, RaftManagement Management, RaftHealthReporter Health);
+}
