@@ -145,7 +145,7 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
             : throw JournalProperties.TooLarge();
     }
 
-    private static PartRun NewRun() => new() { Id = (ulong)Random.Shared.NextInt64(1, long.MaxValue) };
+    private static PartRun NewRun() => new() { Id = (ulong)Platform.Current.Random.NextInt64(1, long.MaxValue) };
 
     private ValueTask BeginAsync(CancellationToken cancellationToken)
     {

@@ -88,7 +88,7 @@ internal sealed class BackupRun(
         return new RaftBackup
         {
             Name = name,
-            Id = Guid.NewGuid(),
+            Id = Platform.Current.NewGuid(),
             Time = silo.Time.GetUtcNow(),
             ServiceId = silo.ServiceId,
             Cluster = catalog.Cluster,

@@ -34,7 +34,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers)
         }
 
         var period = BackupSchedule.PeriodOf(silo.Time.GetUtcNow(), silo.Options);
-        var own = new BackupTurn(period, silo.Name, Guid.NewGuid(), Ended: null, last?.Failure);
+        var own = new BackupTurn(period, silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure);
         silo.Runs[own.Run] = own.Run;
         try
         {

@@ -125,7 +125,8 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
             // Writes get at least twice the time for which they were held. Chance keeps two backups from colliding again.
             progress?.Report(new(0, 0, $"Trying again, because {failure}."));
             var pause =
-                (2 * Options.MaxHold) + TimeSpan.FromMilliseconds(Random.Shared.Next(Math.Min(count, 10) * 100));
+                (2 * Options.MaxHold)
+                + TimeSpan.FromMilliseconds(Platform.Current.Random.Next(Math.Min(count, 10) * 100));
             await Task.Delay(pause, Time, cancellationToken);
         }
     }

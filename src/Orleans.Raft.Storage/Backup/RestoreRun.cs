@@ -20,7 +20,7 @@ internal sealed class RestoreRun(
 
     private static readonly TimeSpan WatchInterval = TimeSpan.FromSeconds(5);
 
-    private readonly Guid _run = Guid.NewGuid();
+    private readonly Guid _run = Platform.Current.NewGuid();
 
     /// <summary>Admits grains again when a restore has ended without writing anything, and has left its note.</summary>
     public static Task WatchAsync(BackupSilo silo, BackupPeers peers, CancellationToken stopping) =>

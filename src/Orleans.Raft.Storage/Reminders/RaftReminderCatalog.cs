@@ -140,7 +140,7 @@ internal sealed class RaftReminderCatalog(
         var command = new RowCommand(
             mode is RaftImportMode.Replace ? ReminderMachine.Upsert : ReminderMachine.Add,
             ReminderKey.Create(grain, name),
-            ReminderRow.WithETag(row, Guid.NewGuid())
+            ReminderRow.WithETag(row, Platform.Current.NewGuid())
         );
         for (var attempt = 1; ; attempt++)
         {

@@ -81,7 +81,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily r
     {
         ArgumentNullException.ThrowIfNull(entry);
         var key = ReminderKey.Create(entry.GrainId, entry.ReminderName);
-        var row = new ReminderRow(Guid.NewGuid(), entry.StartAt, entry.Period);
+        var row = new ReminderRow(Platform.Current.NewGuid(), entry.StartAt, entry.Period);
         var command = new RowCommand(ReminderMachine.Upsert, key, row.Encode());
         await rows.RequireOpenAsync(cancellationToken);
         await rows.ProposeAsync(command, cancellationToken);

@@ -25,6 +25,18 @@ public readonly record struct RaftGroupId(string Name, int Index)
     /// <inheritdoc/>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Name}/{Index}");
 
+    /// <summary>A hash that is the same in every process, so that collections of groups have one order everywhere.</summary>
+    public override int GetHashCode()
+    {
+        var hash = 0;
+        foreach (var letter in Name.AsSpan())
+        {
+            hash = unchecked((hash ^ letter) * 16777619);
+        }
+
+        return unchecked(hash + Index);
+    }
+
     /// <summary>Reads what <see cref="ToString"/> prints.</summary>
     public static bool TryParse(string? text, out RaftGroupId group)
     {

@@ -15,7 +15,10 @@ internal sealed record RaftSiloSettings
     public required string Address { get; init; }
 
     /// <summary>Random number of this process; drawn again when the process renews its data directory.</summary>
-    public Guid Process { get; init; } = Guid.NewGuid();
+    public Guid Process { get; init; } = Platform.Current.NewGuid();
+
+    /// <summary>The feature level that the silo announces. A simulated silo of an earlier release has a lower one.</summary>
+    public int FeatureLevel { get; init; } = FeatureLevels.Known;
 
     /// <summary>Silos of different services never begin a cluster together.</summary>
     public required string ServiceId { get; init; }
@@ -161,6 +164,9 @@ internal sealed record RaftSiloSettings
 
     /// <summary>Rate of all snapshots together while the silo serves writes.</summary>
     public long SnapshotBytesPerSecond { get; init; } = 32 << 20;
+
+    /// <summary>The size up to which the pages of a split grow.</summary>
+    public int MaxSplitPageBytes { get; init; } = 4 << 20;
 
     /// <summary>Measures time.</summary>
     public required TimeProvider Time { get; init; }

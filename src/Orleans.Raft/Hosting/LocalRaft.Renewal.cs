@@ -55,7 +55,7 @@ internal sealed partial class LocalRaft
         await TryAsync(() => damaged.Exit.HandOverAsync(CancellationToken.None));
 
         // The new store must not be taken for the one that this process has introduced.
-        _settings = _settings with { Process = Guid.NewGuid() };
+        _settings = _settings with { Process = Platform.Current.NewGuid() };
         ForgetGroups();
         var end = _settings.Clock.Now + CallLimit;
         while (_settings.Clock.Now < end && !damaged.Groups.All.All(static group => group.Client.IsIdle))

@@ -64,7 +64,7 @@ public static class RaftServiceCollectionExtensions
         services.AddSingleton<RaftEndpointClient>();
         services.AddSingleton<CallRejections>();
         services.AddGrainService<RaftEndpoint>();
-        services.TryAddSingleton(TimeProvider.System);
+        services.TryAddSingleton(Platform.Current.Time);
         services.AddPlacementDirector<PinnedPlacement, PinnedPlacementDirector>();
         services.AddGrainDirectory(PinnedGrainDirectory.Name, static (provider, _) =>
             new PinnedGrainDirectory(provider.GetRequiredService<SiloDirectory>())

@@ -75,7 +75,7 @@ internal static class RaftSettings
             CompactionBytes = options.CompactionBytes ?? usualBytes,
             HasConfiguredCompactionBytes = options.CompactionBytes is not null,
             LogMemoryBytes = options is { InMemory: true, CompactionBytes: null }
-                ? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8
+                ? Platform.Current.MemoryBytes / 8
                 : long.MaxValue,
             HeldEntries = HeldEntries(options),
             LeastCompactionBytes = leastBytes,
@@ -108,7 +108,7 @@ internal static class RaftSettings
                 CompactionEntries: RaftOptions.DefaultCompactionEntries,
                 CompactionTailEntries: RaftOptions.DefaultCompactionTailEntries,
             }
-            ? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 1000
+            ? Platform.Current.MemoryBytes / 1000
             : 0;
 
     /// <summary>Settings of the algorithm for a family; a null read mode means that of the options.</summary>

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Security.Cryptography;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -27,7 +26,7 @@ internal static class BackupNames
     public static string New(DateTimeOffset now) =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"{now.UtcDateTime:yyyyMMdd-HHmmss}-{RandomNumberGenerator.GetHexString(4, lowercase: true)}"
+            $"{now.UtcDateTime:yyyyMMdd-HHmmss}-{Platform.Current.NewNumber() % 0x10000:x4}"
         );
 
     /// <summary>The file of a family. The number keeps names apart that differ only in case or other characters.</summary>

@@ -52,7 +52,7 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
         var all = context.GetComponent<Attached>() ?? [];
         context.SetComponent(all);
         return all.GetValueOrDefault((name, stateName))
-            ?? (all[(name, stateName)] = new(stateName, services.GetService<TimeProvider>() ?? TimeProvider.System));
+            ?? (all[(name, stateName)] = new(stateName, services.GetService<TimeProvider>() ?? Platform.Current.Time));
     }
 
     /// <summary>Those of the activation that is running; null if it has no outbox for the state.</summary>

@@ -36,7 +36,7 @@ internal sealed class RaftPlacementDirector(
         var leader = await LeaderSiloAsync((RaftPlacement)strategy, target.GrainIdentity);
         return leader is not null && candidates.Contains(leader)
             ? leader
-            : candidates[Random.Shared.Next(candidates.Length)];
+            : candidates[Platform.Current.Random.Next(candidates.Length)];
     }
 
     // If no silo has the provider, any silo is chosen; the activation then fails with Orleans' error that names it.

@@ -74,7 +74,7 @@ internal static class ImportRun
             }
             catch (RaftBusyException) when (rejections < MaxRejections)
             {
-                await Task.Delay(BusyPause, TimeProvider.System, cancellationToken);
+                await Task.Delay(BusyPause, Platform.Current.Time, cancellationToken);
             }
         }
     }

@@ -10,5 +10,6 @@ internal sealed class DeliveryBackoff : IMessageDeliveryBackoffProvider
 {
     /// <inheritdoc/>
     public TimeSpan Next(int attempt) =>
-        TimeSpan.FromMilliseconds(100 << Math.Clamp(attempt, 0, 6)) * (0.75 + (Random.Shared.NextDouble() / 2));
+        TimeSpan.FromMilliseconds(100 << Math.Clamp(attempt, 0, 6))
+        * (0.75 + (Platform.Current.Random.NextDouble() / 2));
 }

@@ -20,7 +20,7 @@ public sealed class MemoryLogStore : ILogStore
 
     /// <summary>Creates an empty store under a new identity.</summary>
     public MemoryLogStore()
-        : this(new StoreIdentity(Guid.NewGuid(), 1)) { }
+        : this(new StoreIdentity(Platform.Current.NewGuid(), 1)) { }
 
     /// <summary>Creates an empty store under the given identity, for runs that must be repeatable.</summary>
     public MemoryLogStore(StoreIdentity identity) => Identity = identity;

@@ -30,7 +30,7 @@ internal sealed class DigestRound(RaftSiloSettings settings, PeerClient peers, P
     /// <param name="stopping">Ends the round.</param>
     public async Task<ReplicaDigest[]> RunAsync(int[] listed, CancellationToken stopping)
     {
-        var id = Guid.NewGuid();
+        var id = Platform.Current.NewGuid();
         var begun = await BeginAsync(id, DigestRequest.Types.Step.Now, listed);
         if (begun.Any(one => one.Digest.Applied == 0 || one.Digest.Applied != begun[0].Digest.Applied))
         {

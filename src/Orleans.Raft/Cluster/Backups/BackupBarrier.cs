@@ -35,7 +35,7 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
         TimeSpan maxHold
     )
     {
-        var mark = Guid.NewGuid();
+        var mark = Platform.Current.NewGuid();
         var (leading, leaderless) = await PrepareAsync(mark, groups);
         var failure = leaderless.Count > 0 ? $"no leader has answered for {Describe(leaderless)}" : null;
         failure ??= await HoldAsync(mark, leading, maxHold);

@@ -137,7 +137,7 @@ internal sealed class CatalogView(
             .Select(binding => binding.Silo)
             .Concat(members.Others ?? [])
             .Distinct(StringComparer.Ordinal);
-        foreach (var name in names.OrderBy(_ => Random.Shared.Next()))
+        foreach (var name in names.OrderBy(_ => Platform.Current.Random.Next()))
         {
             if (
                 name != settings.Silo

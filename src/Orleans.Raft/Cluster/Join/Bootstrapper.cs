@@ -22,6 +22,7 @@ internal sealed class Bootstrapper
     private readonly ImmutableArray<string> _initial;
     private readonly ImmutableArray<string> _voters;
     private readonly int _founderCount;
+    private readonly int _featureLevel;
     private readonly IClusterMembers _members;
     private readonly PeerClient _peers;
     private readonly string _directory;
@@ -33,6 +34,7 @@ internal sealed class Bootstrapper
     {
         _silo = settings.Silo;
         _store = store;
+        _featureLevel = settings.FeatureLevel;
         _initial = [.. settings.InitialSilos];
         _voters = _initial.IsEmpty ? [.. settings.Voters.Order(StringComparer.OrdinalIgnoreCase)] : [];
         _founderCount = settings.FounderCount;
@@ -326,8 +328,8 @@ internal sealed class Bootstrapper
 
     private static Genesis GenesisOf(BootstrapAnswer answer) => MetaCodec.ReadGenesis(answer.Genesis.Memory);
 
-    private static Genesis NewGenesis(IEnumerable<(string Silo, Guid Store)> founders) =>
-        new(Guid.NewGuid(), [.. founders.Select(Bind)]) { FeatureLevel = FeatureLevels.Known };
+    private Genesis NewGenesis(IEnumerable<(string Silo, Guid Store)> founders) =>
+        new(Platform.Current.NewGuid(), [.. founders.Select(Bind)]) { FeatureLevel = _featureLevel };
 
     private static SiloBinding Bind((string Silo, Guid Store) founder, int place) =>
         new(new ReplicaId(place + 1), founder.Silo, founder.Store, 0, default);

@@ -78,7 +78,7 @@ internal sealed partial class StoreIntroduction(
         var command = new MetaCommand.Announce(
             new SiloBinding(default, settings.Silo, incarnation.StoreId, incarnation.OpenCounter, settings.Process)
             {
-                FeatureLevel = FeatureLevels.Known,
+                FeatureLevel = settings.FeatureLevel,
             },
             isOther ? binding!.Store : default
         );

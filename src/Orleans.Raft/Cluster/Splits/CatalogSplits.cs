@@ -71,7 +71,7 @@ internal static class CatalogSplits
             Target = target,
             First = open?.Slots.First ?? 0,
             Last = open?.Slots.Last ?? 0,
-            History = (ulong)Random.Shared.NextInt64(1, long.MaxValue),
+            History = (ulong)Platform.Current.Random.NextInt64(1, long.MaxValue),
         };
         return SplitCodec.Encode(command);
     }

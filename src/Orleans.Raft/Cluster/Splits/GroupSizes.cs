@@ -95,12 +95,7 @@ internal sealed class GroupSizes(
         foreach (var (replica, slots, limit) in due.TakeWhile(_ => !stopping.IsCancellationRequested))
         {
             var began = settings.Clock.Now;
-            var (bytes, index) = await Task.Factory.StartNew(
-                () => Measure(replica, limit, stopping),
-                CancellationToken.None,
-                TaskCreationOptions.LongRunning,
-                TaskScheduler.Default
-            );
+            var (bytes, index) = await Platform.Current.RunOnOwnThread(() => Measure(replica, limit, stopping));
             var took = settings.Clock.Now - began;
             var rest = bytes == 0 ? EmptyRest : GroupRestFactor * took;
             _sizes[replica.Group] = new(bytes, slots, limit, index, began + rest);

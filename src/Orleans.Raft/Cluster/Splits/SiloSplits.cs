@@ -14,7 +14,6 @@ namespace Orleans.Raft.Cluster;
 internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo silo, GroupSizes sizes)
 {
     private const int FirstPageBytes = 512 << 10;
-    private const int MaxPageBytes = 4 << 20;
 
     // Silos without a replica of the control group fetch the catalog once a second. They should know the new group by
     // the time the source refuses its slots.
@@ -106,7 +105,8 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
     private async Task DriveAsync(GroupSplit split, RaftGroupId target, CancellationToken stopping)
     {
         var port = new Port(settings, silo, new(target.Name, split.Source), stopping);
-        var pageBytes = (int)Math.Min(MaxPageBytes, Math.Min(settings.WindowBytes, settings.MaxRequestBytes) / 4);
+        var pageBytes = (int)
+            Math.Min(settings.MaxSplitPageBytes, Math.Min(settings.WindowBytes, settings.MaxRequestBytes) / 4);
         var pace = new SplitPace(FirstPageBytes, pageBytes, settings.TimeoutOf(target.Name) / 3);
         var driver = new SplitDriver(split, target.Index, port, pace);
         var (begun, failing) = (settings.Clock.Now, (TimeSpan?)null);

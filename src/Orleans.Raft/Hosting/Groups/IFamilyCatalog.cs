@@ -26,7 +26,7 @@ internal interface IFamilyCatalog : IRaftGroupFactory
     CatalogFamily? Find(string name) => null;
 
     /// <summary>How long a request to the family's groups may take, and the time by which that is measured.</summary>
-    (TimeSpan Timeout, TimeProvider Time) BudgetOf(string name) => (TimeSpan.Zero, TimeProvider.System);
+    (TimeSpan Timeout, TimeProvider Time) BudgetOf(string name) => (TimeSpan.Zero, Platform.Current.Time);
 
     /// <summary>
     /// The error with which a request to the group would be rejected for overload now; null if it would not. Preparing a

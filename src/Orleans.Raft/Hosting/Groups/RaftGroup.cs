@@ -48,7 +48,9 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         {
             try
             {
-                return await replica.QueryAsync(query).WaitAsync(raft.TimeoutOf(Id.Name), cancellationToken);
+                return await replica
+                    .QueryAsync(query)
+                    .WaitAsync(raft.TimeoutOf(Id.Name), Platform.Current.Time, cancellationToken);
             }
             catch (Exception exception)
                 when (exception is StateElsewhereException or CorruptionException or RaftException)

@@ -203,7 +203,7 @@ internal sealed class RaftManagement(
     )
     {
         var runtime = await finder.FindAsync(group, cancellationToken);
-        var mark = new GroupMark { Group = group.ToString(), Mark = Guid.NewGuid().ToBytes() };
+        var mark = new GroupMark { Group = group.ToString(), Mark = Platform.Current.NewGuid().ToBytes() };
         await MarkAsync(runtime, mark, cancellationToken);
         return await Task.WhenAll(
             runtime.Descriptor.Members.OrderBy(member => member.Replica).Select(member => ChecksumAsync(member, mark))

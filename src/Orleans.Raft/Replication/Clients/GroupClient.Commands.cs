@@ -57,7 +57,7 @@ internal sealed partial class GroupClient
 
         if (_nonce == default)
         {
-            _nonce = Guid.NewGuid();
+            _nonce = Platform.Current.NewGuid();
         }
 
         var target = Target_NeedsGate();

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Core;
 
@@ -33,7 +32,7 @@ internal sealed class ReplicaFactory(
     public IReplicaScheduler Scheduler { get; set; } = scheduler;
 
     /// <summary>A number that no other incarnation of the silo has drawn, as far as chance goes.</summary>
-    public static long RandomNumber() => RandomNumberGenerator.GetInt32(int.MaxValue) * (1L << 31);
+    public static long RandomNumber() => (long)(Platform.Current.NewNumber() % int.MaxValue) * (1L << 31);
 
     /// <summary>Makes a group without a replica.</summary>
     public GroupRuntime NewGroup(GroupDescriptor group) =>

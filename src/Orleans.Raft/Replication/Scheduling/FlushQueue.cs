@@ -23,7 +23,7 @@ internal sealed class FlushQueue(Func<long> countPending, Action<IThreadPoolWork
     public static readonly FlushQueue Shared = new(
         static () => ThreadPool.PendingWorkItemCount,
         static item => ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false),
-        TimeProvider.System
+        Platform.Current.Time
     );
 
     private readonly ConcurrentQueue<(IReplicaScheduler? On, Action<object?> Flush, object? State)> _flushes = new();

@@ -50,7 +50,7 @@ internal sealed class SnapshotTransfer : IDisposable
         SnapshotTurn? turn = null
     )
     {
-        Id = turn?.Id ?? Guid.NewGuid();
+        Id = turn?.Id ?? Platform.Current.NewGuid();
         Ticket = turn?.Ticket;
         _roundTrip = turn?.RoundTrip ?? TimeSpan.Zero;
         _view = view;
@@ -127,12 +127,7 @@ internal sealed class SnapshotTransfer : IDisposable
     public Task ReadAhead()
     {
         var (number, bytes) = (Number + 1, _partBytes);
-        return _ahead = Task.Factory.StartNew(
-            () => Cut(number, bytes),
-            CancellationToken.None,
-            TaskCreationOptions.LongRunning,
-            TaskScheduler.Default
-        );
+        return _ahead = Platform.Current.RunOnOwnThread(() => Cut(number, bytes));
     }
 
     /// <summary>Goes to the next part, which must be ready.</summary>

@@ -141,7 +141,7 @@ internal sealed class SnapshotTurns(ReplicaContext context)
 
     private sealed class Request
     {
-        public Guid Id { get; } = Guid.NewGuid();
+        public Guid Id { get; } = Platform.Current.NewGuid();
 
         public SnapshotUrgency Urgency { get; set; }
 

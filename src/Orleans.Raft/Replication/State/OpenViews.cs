@@ -91,7 +91,7 @@ internal sealed class OpenViews(IStateStore store, TimeProvider time)
                 );
             }
 
-            return Add_NeedsGate(Guid.NewGuid(), generation);
+            return Add_NeedsGate(Platform.Current.NewGuid(), generation);
         }
     }
 

@@ -20,7 +20,7 @@ internal sealed class StateMarks
     /// A mark at which only replicas stop that were told to <see cref="Expect"/> it, so a log that is replayed causes no
     /// work. Its UUID version distinguishes it from the marks of checksums.
     /// </summary>
-    public static Guid NewExpectedMark() => Guid.CreateVersion7();
+    public static Guid NewExpectedMark() => Platform.Current.NewGuidVersion7();
 
     /// <summary>
     /// Passes the state at a mark, and the mark's index, to <paramref name="take"/>, which runs on the replica's scheduler.

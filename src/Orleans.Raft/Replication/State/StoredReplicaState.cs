@@ -58,7 +58,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         {
             if (_views is null)
             {
-                Interlocked.CompareExchange(ref _views, new OpenViews(Store, TimeProvider.System), null);
+                Interlocked.CompareExchange(ref _views, new OpenViews(Store, Platform.Current.Time), null);
             }
 
             return _views;

@@ -1,0 +1,47 @@
+using System.Security.Cryptography;
+
+namespace Orleans.Raft;
+
+/// <summary>What the process gives the library, and what differs from run to run: chance, real time and threads.</summary>
+/// <remarks>
+/// The simulation runs many silos on one thread, and a seed must determine all that they do. It gives each of them a
+/// platform of its own, and makes that one current while the silo runs. So the simulated layers take these things from
+/// here, and <c>src/BannedSymbols.txt</c> keeps them from going elsewhere. A real silo never replaces the platform.
+/// </remarks>
+internal class Platform
+{
+    private long _serial;
+
+    /// <summary>The platform of the code that is running.</summary>
+    public static Platform Current { get; set; } = new();
+
+    /// <summary>Random for each process, and never zero.</summary>
+    public ulong Id { get; protected init; } = NewSecureNumber() | 1;
+
+    /// <summary>The machine's clock, for code that has no access to the silo's <see cref="TimeProvider"/>.</summary>
+    public virtual TimeProvider Time => TimeProvider.System;
+
+    /// <summary>A fast generator that any thread may use.</summary>
+    public virtual Random Random => Random.Shared;
+
+    /// <summary>The memory that the process may use.</summary>
+    public virtual long MemoryBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+
+    /// <summary>An identity that nothing else has.</summary>
+    public virtual Guid NewGuid() => Guid.NewGuid();
+
+    /// <summary>Such an identity with the UUID version 7.</summary>
+    public virtual Guid NewGuidVersion7() => Guid.CreateVersion7();
+
+    /// <summary>A number from the operating system's generator, for values that other processes must not repeat.</summary>
+    public virtual ulong NewNumber() => NewSecureNumber();
+
+    /// <summary>A number that this process has not had before, from 1 on.</summary>
+    public ulong NextSerial() => (ulong)Interlocked.Increment(ref _serial);
+
+    /// <summary>Runs work that may wait for the disk, without occupying a thread of the pool.</summary>
+    public virtual Task<T> RunOnOwnThread<T>(Func<T> work) =>
+        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    private static ulong NewSecureNumber() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+}
