@@ -95,6 +95,28 @@ public sealed class FormatTests
     }
 
     [Fact]
+    public void The_rows_for_lagging_streams_keep_their_bytes()
+    {
+        var keys = QueueKeys.Of(1, 3);
+        byte[][] all =
+        [
+            [.. keys.CheckpointHead, .. keys.Open("abc"u8), .. keys.OpenOrder(1, "abc"u8), .. keys.Released(2)],
+            new CheckpointHead(1, 2, 3, 4, 5, 6, 7).Encode(),
+            new CheckpointChange(1, 2, [new(Stream, CheckpointChange.Closed)]).Encode(),
+            QueueKeys.BytesOf(CheckpointChange.RevisionAfter([])),
+        ];
+        Assert.Equal(
+            """
+            0155600000121355600000016162631555600000000000000000000161626317556000000000000000000002
+            0100000000000000020000000000000003000000000000000400000000000000050000000000000006000000000000000700000000000000
+            00000000000000010200000000000000FFFFFFFFFFFFFF7F0200000061620100000063
+            77A36D9BA8EC74CC
+            """.ReplaceLineEndings("\n"),
+            string.Join('\n', all.Select(static bytes => Convert.ToHexString(bytes)))
+        );
+    }
+
+    [Fact]
     public void A_checkpoint_with_too_many_open_streams_goes_back_to_the_first_that_it_omits()
     {
         var open = Enumerable.Range(1, 10_000).Select(static n => new OpenStream(StreamId.Create("s", n), n)).Reverse();

@@ -269,9 +269,9 @@ public sealed class OperatingTests : IAsyncLifetime
         var rows = silo.Queues(Events).Found[0].Local;
         await Wait.UntilAsync(
             () =>
-                QueueCheckpoint.Decode(rows.ReadCheckpoint()) is { Open: [var open] } checkpoint
-                && (checkpoint.Position - rows.ReadHead().First, checkpoint.Position - open.Oldest) == (12, 3),
-            () => $"The checkpoint stays at {QueueCheckpoint.Decode(rows.ReadCheckpoint())}"
+                rows.ReadCheckpoint() is { Head: { OpenStreams: 1 } head }
+                && (head.Position - rows.ReadHead().First, head.Position - head.OpenFrom) == (12, 3),
+            () => $"The checkpoint stays at {rows.ReadCheckpoint().Head}"
         );
         return (done, lagging);
     }

@@ -163,9 +163,9 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
         cache.OnJoining(stream, subscription, timestamp: 5);
         await silo.PublishAsync("s", ["1"]);
         await Wait.UntilAsync(() => cache.Read(rows.ReadHead()).Count > 0, () => "The entry is not read.");
-        Assert.Equal([new OpenStream(stream, next)], cache.TakeCheckpoint([], joinedAfter: 0).Open);
+        Assert.Equal([new OpenStream(stream, next)], cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Open);
         cache.OnLeft(stream, subscription);
-        Assert.Equal(next + 1, cache.TakeCheckpoint([], joinedAfter: 0).Undelivered);
+        Assert.Equal(next + 1, cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Undelivered);
 
         // The agent finds subscribers, but an unsubscribe has made it forget the stream, so it adds none of them.
         using (cache.GetCacheCursor(stream, new StreamNotice(stream, next).SequenceToken))
@@ -173,7 +173,7 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
             cache.OnLookedUp(stream);
         }
 
-        Assert.Equal([new OpenStream(stream, next)], cache.TakeCheckpoint([], joinedAfter: 0).Open);
+        Assert.Equal([new OpenStream(stream, next)], cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Open);
         Assert.Equal(next, Assert.Single(cache.Read(rows.ReadHead())).SequenceToken.SequenceNumber);
     }
 

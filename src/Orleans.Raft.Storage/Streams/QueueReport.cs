@@ -58,7 +58,7 @@ internal sealed record QueueReport(string Provider, int Queue, string Group)
         try
         {
             var head = QueueHead.Decode(await queue.ReadRowAsync(queue.Keys.Head, token));
-            var checkpoint = QueueCheckpoint.Decode(await queue.ReadRowAsync(queue.Keys.Checkpoint, token));
+            var lagging = await ReadLaggingAsync(queue, token);
             var range = new KeyRange(queue.Keys.Entry(head.Undelivered), queue.Keys.Entry(head.Next));
             var oldest =
                 head.Undelivered < head.Next
@@ -77,7 +77,7 @@ internal sealed record QueueReport(string Provider, int Queue, string Group)
                     ? 0
                     : Math.Round(AgeOf(QueueEntry.Decode(oldest), provider.Time).TotalSeconds, 1),
                 Dropped = head.Dropped,
-                Lagging = [.. checkpoint.Open.Take(MaxLagging).Select(static open => open.Stream.ToString())],
+                Lagging = [.. lagging.Select(static open => open.Stream.ToString())],
             };
         }
         catch (RaftException exception)
@@ -85,4 +85,13 @@ internal sealed record QueueReport(string Provider, int Queue, string Group)
             return report with { Problem = exception.Message };
         }
     }
+
+    private static async Task<IEnumerable<OpenStream>> ReadLaggingAsync(StreamQueue queue, CancellationToken token) =>
+        CheckpointHead.Decode(await queue.ReadRowAsync(queue.Keys.CheckpointHead, token)) is { } head
+            ? await queue
+                .ReadRowsAsync(queue.Keys.OpenFrom(head.OpenFrom), token)
+                .Take(MaxLagging)
+                .Select(static row => CheckpointRows.DecodeOpen(row.Key.Span, row.Value.Span))
+                .ToListAsync(token)
+            : QueueCheckpoint.Decode(await queue.ReadRowAsync(queue.Keys.Checkpoint, token)).Open.Take(MaxLagging);
 }

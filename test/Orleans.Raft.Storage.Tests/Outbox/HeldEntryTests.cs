@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Raft.Storage.Tests.Provider;
@@ -27,6 +28,7 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
             new QueueMachine(maxDeletedStreams: 3)
         )
     );
+    private readonly XxHash64 _history = new();
     private QueueLimits _limits = new(1, MaxBytes, false) { MayHold = true };
     private DateTimeOffset _now = new(2027, 1, 1, 0, 0, 0, TimeSpan.Zero);
     private long _term = 1;
@@ -50,67 +52,15 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
     {
         var seed = Random.Shared.Next();
         output.WriteLine($"seed {seed}");
-        _limits = _limits with { MayDrop = mayDrop };
-        var (random, all, open) = (
-            new Random(seed),
-            new List<(long Number, StreamId Stream, int Size)>(),
-            new Dictionary<StreamId, long>()
-        );
-        var (needs, everHeld, dropped) = (QueueCheckpoint.Decode(default).Needs(), 0L, 0);
-        for (var step = 0; step < 800; step++)
-        {
-            var (stream, before) = (Streams[random.Next(Streams.Length)], Entries);
-            _term += random.Next(30) == 0 ? 1 : 0;
-            if (random.Next(3) == 0 && all.Count > 0)
-            {
-                // A subscriber gets stuck, moves on a little, rewinds, or catches up.
-                open[stream] = all[Math.Max(0, all.Count - 1 - random.Next(random.Next(4) == 0 ? 60 : 5))].Number;
-                open.Remove(Streams[random.Next(Streams.Length)]);
-                var checkpoint = QueueCheckpoint.Of(
-                    Head.Next - random.Next(2),
-                    open.Select(static one => new OpenStream(one.Key, one.Value))
-                );
-                Assert.True(Apply(QueueCommandKind.Checkpoint, 0, checkpoint.Encode()));
-                needs = checkpoint.Needs();
-            }
-            else if (random.Next(10) == 0)
-            {
-                Apply(QueueCommandKind.Expire, (ulong)_now.AddSeconds(-random.Next(60)).UtcTicks, []);
-            }
-            else if (
-                EntryOf(stream, random.Next(100)) is var entry
-                && Apply(QueueCommandKind.Append, QueueCommand.WithGaps, entry)
-            )
-            {
-                all.Add((Head.Next - 1, stream, entry.Length));
-            }
-            else
-            {
-                Assert.False(mayDrop);
-                Assert.True(
-                    all.Where(one => before.ContainsKey(one.Number) && needs(one.Stream, one.Number))
-                        .Sum(static one => one.Size) + entry.Length
-                        > MaxBytes
-                );
-            }
-
-            var (entries, head) = (Entries, Head);
-            dropped += all.Count(one =>
-                before.ContainsKey(one.Number) && !entries.ContainsKey(one.Number) && needs(one.Stream, one.Number)
-            );
-            Assert.InRange(dropped, 0, head.Dropped);
-            Assert.True(mayDrop || head.Dropped == 0);
-            Assert.All(all.GroupBy(static one => one.Stream), same =>
-                Assert.All(same.SkipWhile(one => !entries.ContainsKey(one.Number)), one =>
-                    Assert.True(entries.ContainsKey(one.Number))
-                )
-            );
-            AssertCounted(entries, head);
-            everHeld = Math.Max(everHeld, head.HeldEntries);
-        }
-
-        Assert.True(everHeld > 2);
+        Run(seed, mayDrop, rowsFrom: seed % 400);
     }
+
+    // A replica that applies its log again must come to the rows that the others have.
+    [Theory]
+    [InlineData(false, "1CC38F51A9BBE406")]
+    [InlineData(true, "654B3EB023DB26DD")]
+    public void Commands_with_whole_checkpoints_keep_their_effects(bool mayDrop, string expected) =>
+        Assert.Equal(expected, Run(seed: 1, mayDrop, rowsFrom: int.MaxValue));
 
     [Fact]
     public void A_queue_holds_nothing_until_all_replicas_know_how()
@@ -155,6 +105,106 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
                 DeadLetters.EncodeSkip(new(id, Streams[0], GrainId.Create("a", "b"), 0), entry)
             );
     }
+
+    // Returns a checksum of the rows after all steps.
+    private string Run(int seed, bool mayDrop, int rowsFrom)
+    {
+        _limits = _limits with { MayDrop = mayDrop, MaxBytes = MaxBytes / 3 };
+        var (random, all, open) = (
+            new Random(seed),
+            new List<(long Number, StreamId Stream, int Size)>(),
+            new Dictionary<StreamId, long>()
+        );
+        var (needs, everHeld, dropped) = (QueueCheckpoint.Decode(default).Needs(), 0L, 0);
+        for (var step = 0; step < 800; step++)
+        {
+            var (stream, before) = (Streams[random.Next(Streams.Length)], Entries);
+            _term += random.Next(30) == 0 ? 1 : 0;
+            if (random.Next(3) == 0 && all.Count > 0)
+            {
+                // A subscriber gets stuck, moves on a little, rewinds, or catches up.
+                open[stream] = all[Math.Max(0, all.Count - 1 - random.Next(random.Next(4) == 0 ? 60 : 5))].Number;
+                open.Remove(Streams[random.Next(Streams.Length)]);
+                var checkpoint = new QueueCheckpoint(
+                    Head.Next - random.Next(2),
+                    [.. open.OrderBy(static one => one.Value).Select(static one => new OpenStream(one.Key, one.Value))]
+                );
+                Assert.True(
+                    step < rowsFrom ? Apply(QueueCommandKind.Checkpoint, 0, checkpoint.Encode()) : ChangeTo(checkpoint)
+                );
+                needs = checkpoint.Needs();
+            }
+            else if (random.Next(10) == 0)
+            {
+                Apply(QueueCommandKind.Expire, (ulong)_now.AddSeconds(-random.Next(60)).UtcTicks, []);
+            }
+            else if (
+                EntryOf(stream, random.Next(100)) is var entry
+                && Apply(QueueCommandKind.Append, QueueCommand.WithGaps, entry)
+            )
+            {
+                all.Add((Head.Next - 1, stream, entry.Length));
+            }
+            else
+            {
+                Assert.False(mayDrop);
+                Assert.True(
+                    all.Where(one => before.ContainsKey(one.Number) && needs(one.Stream, one.Number))
+                        .Sum(static one => one.Size) + entry.Length
+                        > _limits.MaxBytes
+                );
+            }
+
+            var (entries, head) = (Entries, Head);
+            dropped += all.Count(one =>
+                before.ContainsKey(one.Number) && !entries.ContainsKey(one.Number) && needs(one.Stream, one.Number)
+            );
+            Assert.InRange(dropped, 0, head.Dropped);
+            Assert.True(mayDrop || head.Dropped == 0);
+            Assert.All(all.GroupBy(static one => one.Stream), same =>
+                Assert.All(same.SkipWhile(one => !entries.ContainsKey(one.Number)), one =>
+                    Assert.True(entries.ContainsKey(one.Number))
+                )
+            );
+            AssertCounted(entries, head);
+            _group.Rows.ForEach(row => _history.Append([.. row.Key, .. row.Value]));
+            everHeld = Math.Max(everHeld, head.HeldEntries);
+        }
+
+        Assert.True(everHeld > 2);
+        return Convert.ToHexString(_history.GetCurrentHash());
+    }
+
+    private bool ChangeTo(QueueCheckpoint checkpoint)
+    {
+        var closed = Streams.Select(static stream => new OpenStream(stream, CheckpointChange.Closed));
+        var streams = checkpoint.Open.UnionBy(closed, static one => one.Stream).Except(ReadCheckpoint().ReadOpen());
+        var change = new CheckpointChange(ReadCheckpoint().Revision, checkpoint.Position, [.. streams]);
+        var isDone = Apply(QueueCommandKind.ChangeCheckpoint, 0, change.Encode());
+        var held = RowsOf(Keys.Held([])).Select(static row => HeldStream.Decode(row.Value)).ToArray();
+        Assert.Equal((held.Length, RowsOf(Keys.Released(0)).Length), ReadCheckpoint().CountHeld());
+        Assert.Equal(
+            held.Where(one => !checkpoint.Needs()(one.Stream, one.Oldest)).OrderBy(static one => one.Oldest),
+            ReadCheckpoint().ReadReleased()
+        );
+        Assert.Equal(checkpoint.Undelivered, ReadCheckpoint().Head?.OpenFrom);
+        return isDone;
+    }
+
+    private StoredCheckpoint ReadCheckpoint() =>
+        new(
+            Keys,
+            key => _group.Rows.Find(row => row.Key.SequenceEqual(key)).Value,
+            (range, most) =>
+                [
+                    .. _group
+                        .Rows.Where(row =>
+                            range.From.Span.SequenceCompareTo(row.Key) <= 0
+                            && range.To.Span.SequenceCompareTo(row.Key) > 0
+                        )
+                        .Take(most),
+                ]
+        );
 
     private void AssertCounted(Dictionary<long, byte[]> entries, QueueHead head)
     {

@@ -17,7 +17,7 @@ internal sealed class ModelQueues(int count = 2, int maxRuns = 1000) : IRelayQue
     public const string Name = "events";
 
     // A change gets its services from Orleans when it is deserialized. This client is never started.
-    private static readonly Serializer Serializer = new ServiceCollection()
+    public static readonly Serializer Serializer = new ServiceCollection()
         .AddLogging()
         .AddOrleansClient(static _ => { })
         .BuildServiceProvider()

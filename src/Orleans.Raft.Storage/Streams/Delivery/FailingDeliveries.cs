@@ -33,6 +33,8 @@ internal sealed class DeliveryNotes
 /// </summary>
 internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQueue queue, ILogger logger)
 {
+    private const int MaxSkipReads = 1000;
+
     // Longer than the pause between two attempts, with the calls that report the failure to the subscriber.
     private static readonly TimeSpan Validity = TimeSpan.FromMinutes(3);
     private static readonly TimeSpan DoubtfulValidity = TimeSpan.FromSeconds(10);
@@ -73,7 +75,7 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     public void Doubt(DeliveryNotes notes) => notes.ValidUntil = (Now + DoubtfulValidity).UtcTicks;
 
     /// <summary>Ends the failures that are over. Returns the row for the others, if it is time to store it and it has changed.</summary>
-    public byte[]? TakeChange(QueueCheckpoint checkpoint)
+    public byte[]? TakeChange(DeliveryProgress progress)
     {
         if (provider.Time.GetElapsedTime(_storedAt) < StoreInterval)
         {
@@ -82,15 +84,10 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
 
         Begin();
         _storedAt = provider.Time.GetTimestamp();
-        var (needs, now, failures) = (checkpoint.Needs(), Now.UtcTicks, new List<DeliveryFailure>());
+        var (now, failures) = (Now.UtcTicks, new List<DeliveryFailure>());
         foreach (var (key, notes) in _notes)
         {
-            if (
-                notes.Failure is { } failure
-                && notes.ValidUntil > now
-                && needs(key.Stream, failure.Id.Number)
-                && !IsSkipped(failure)
-            )
+            if (notes.Failure is { } failure && notes.ValidUntil > now && progress.Needs(key.Stream, failure.Id.Number))
             {
                 failures.Add(failure);
             }
@@ -104,6 +101,14 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
             }
         }
 
+        // A skip ends a failure at its next attempt. Those that operators can see are to leave the list at once.
+        var skipped = failures
+            .OrderBy(static one => one.Since)
+            .Take(MaxSkipReads)
+            .Where(IsSkipped)
+            .Select(static one => one.Id)
+            .ToHashSet();
+        failures.RemoveAll(one => skipped.Contains(one.Id));
         var row = FailureList.Encode(failures);
         return row.AsSpan().SequenceEqual(queue.Local.ReadFailures()) ? null : row;
     }

@@ -30,8 +30,8 @@ internal sealed class QueueCache(
 
     private readonly Dictionary<StreamId, KnownStream> _streams = [];
 
-    // The streams that may be open or obsolete, so that a checkpoint need not walk all of them.
-    private readonly HashSet<KnownStream> _touched = [];
+    // The streams that are stalled or may have changed since the last checkpoint, so that the next need not walk all of them.
+    private readonly HashSet<StreamId> _touched = [];
 
     // Subscriptions that the agent knows and has no cursor for yet, with the reader's position and the time then.
     private readonly Dictionary<(StreamId Stream, Guid Subscription), (long From, long Since)> _joining = [];
@@ -41,7 +41,7 @@ internal sealed class QueueCache(
 
     // Open streams of which the agent has yet to be told: those of the checkpoint at which the reader began, and those
     // that the agent has dropped.
-    private readonly Queue<OpenStream> _inherited = new();
+    private readonly Dictionary<StreamId, long> _inherited = [];
 
     // Streams whose subscribers the agent has looked up and not yet added, with the oldest entry that those need.
     private readonly Dictionary<StreamId, long> _lookedUp = [];
@@ -74,6 +74,9 @@ internal sealed class QueueCache(
     /// <summary>Decides how long entries gather between two reads.</summary>
     public ReadPace Pace { get; init; } = new(TimeProvider.System);
 
+    /// <summary>What had been delivered at the last checkpoint.</summary>
+    public DeliveryProgress Progress => field ??= new(rows);
+
     /// <summary>The number of the next entry to read; 0 until the reader has begun.</summary>
     public long Position { get; private set; }
 
@@ -85,12 +88,13 @@ internal sealed class QueueCache(
         var notices = new List<IBatchContainer>();
         if (Position == 0 && head.Next > 1)
         {
-            var checkpoint = QueueCheckpoint.Decode(rows.ReadCheckpoint());
-            Position = checkpoint.Position;
-            foreach (var open in checkpoint.Open)
+            var checkpoint = rows.ReadCheckpoint();
+            foreach (var (stream, oldest) in checkpoint.ReadOpen())
             {
-                _inherited.Enqueue(open with { Oldest = Math.Min(open.Oldest, Position) });
+                Inherit(stream, Math.Min(oldest, checkpoint.Position));
             }
+
+            Position = checkpoint.Position;
         }
 
         ReopenDropped();
@@ -99,77 +103,57 @@ internal sealed class QueueCache(
             FollowFront(head);
         }
 
-        // These come first, since the agent starts a subscriber without a token at the stream's first notice.
-        while (notices.Count < MaxRead && _inherited.TryDequeue(out var open))
+        // New entries and inherited streams share each read, so that neither waits for all of the others.
+        if (Position > 0)
         {
-            notices.Add(new StreamNotice(open.Stream, open.Oldest));
+            ReadEntries(head, notices, MaxRead - Math.Min(_inherited.Count, MaxRead / 2));
         }
 
-        if (Position > 0 && notices.Count == 0)
+        foreach (var (stream, oldest) in _inherited.Take(MaxRead - notices.Count))
         {
-            ReadEntries(head, notices);
+            notices.Add(Announce(stream, oldest));
         }
 
         return notices;
     }
 
     /// <summary>
-    /// What has been delivered. Valid only while the agent waits for the receiver: at other times a stream may be between
-    /// two cursors, or the agent may be looking up its subscribers.
+    /// Updates <see cref="Progress"/>. Valid only while the agent waits for the receiver: at other times a stream may be
+    /// between two cursors, or the agent may be looking up its subscribers.
     /// </summary>
     /// <param name="stalled">Gets notices for the cursors that the agent has to ask again.</param>
     /// <param name="joinedAfter">Subscriptions that began to join before this timestamp have failed.</param>
-    /// <param name="maxBytes">Bounds its size.</param>
-    public QueueCheckpoint TakeCheckpoint(
-        List<IBatchContainer> stalled,
-        long joinedAfter,
-        int maxBytes = QueueCheckpoint.UsualBytes
-    )
+    public DeliveryProgress TakeCheckpoint(List<IBatchContainer> stalled, long joinedAfter)
     {
         ReopenDropped();
-        var open = new Dictionary<StreamId, long>();
-        foreach (var one in _inherited)
-        {
-            Note(one.Stream, one.Oldest);
-        }
-
+        var open = _touched.ToDictionary(static id => id, static _ => CheckpointChange.Closed);
+        _touched.Clear();
         foreach (var (key, (from, since)) in _joining)
         {
+            // The next checkpoint looks at the stream again, however its joining ends.
+            _touched.Add(key.Stream);
             if (since < joinedAfter)
             {
                 _joining.Remove(key);
             }
             else
             {
-                Note(key.Stream, from);
+                open[key.Stream] = Math.Min(from, open.GetValueOrDefault(key.Stream, from));
             }
         }
 
-        foreach (var stream in _touched)
+        foreach (var (id, joining) in open)
         {
-            if (stream.Cursors.Min(static cursor => cursor.Oldest) is not { } oldest)
-            {
-                _touched.Remove(stream);
-                if (stream.Cursors.Count == 0)
-                {
-                    _streams.Remove(stream.Id);
-                }
-
-                continue;
-            }
-
-            Note(stream.Id, oldest);
-            if (stream.Cursors.Exists(static cursor => cursor.IsStalled))
-            {
-                stalled.Add(new StreamNotice(stream.Id, oldest));
-            }
+            var awaited = Math.Min(joining, _inherited.GetValueOrDefault(id, joining));
+            Progress.Set(id, Math.Min(awaited, CheckCursors(id, stalled)));
         }
 
-        return QueueCheckpoint.Of(Position, open.Select(static one => new OpenStream(one.Key, one.Value)), maxBytes);
-
-        void Note(StreamId stream, long number) =>
-            open[stream] = Math.Min(number, open.GetValueOrDefault(stream, long.MaxValue));
+        Progress.Position = Position;
+        return Progress;
     }
+
+    /// <summary>A cursor of a stream is about to move, or to stall.</summary>
+    public void OnChanging(KnownStream stream) => _touched.Add(stream.Id);
 
     /// <summary>The agent has found that a stream has subscribers. It holds a cursor at the entry that made it look.</summary>
     public void OnLookedUp(StreamId stream) =>
@@ -285,7 +269,7 @@ internal sealed class QueueCache(
     {
         if (stream.Cursors.Remove(cursor))
         {
-            _touched.Add(stream);
+            _touched.Add(stream.Id);
         }
     }
 
@@ -312,13 +296,50 @@ internal sealed class QueueCache(
         return MaxRead;
     }
 
+    // Returns the oldest entry that a stream's cursors need, and forgets a stream that has none.
+    private long CheckCursors(StreamId id, List<IBatchContainer> stalled)
+    {
+        if (_streams.GetValueOrDefault(id)?.Cursors is not [_, ..] cursors)
+        {
+            _streams.Remove(id);
+            return CheckpointChange.Closed;
+        }
+
+        var oldest = cursors.Min(static cursor => cursor.Oldest);
+        if (oldest is not null && cursors.Exists(static cursor => cursor.IsStalled))
+        {
+            stalled.Add(new StreamNotice(id, oldest.Value));
+            _touched.Add(id);
+        }
+
+        return oldest ?? CheckpointChange.Closed;
+    }
+
+    private void Inherit(StreamId stream, long oldest)
+    {
+        _inherited[stream] = Math.Min(oldest, _inherited.GetValueOrDefault(stream, oldest));
+        _touched.Add(stream);
+    }
+
+    // The agent starts a subscriber without a token at the stream's first notice, so that names the inherited entry.
+    private StreamNotice Announce(StreamId stream, long number)
+    {
+        if (_inherited.Remove(stream, out var oldest))
+        {
+            _touched.Add(stream);
+            number = Math.Min(number, oldest);
+        }
+
+        return new StreamNotice(stream, number);
+    }
+
     // An agent adds the subscribers in the turn in which it has looked them up. If it has not, an unsubscribe has made it
     // forget the stream meanwhile, and the remaining subscribers would miss the entry.
     private void ReopenDropped()
     {
         foreach (var (stream, oldest) in _lookedUp)
         {
-            _inherited.Enqueue(new OpenStream(stream, oldest));
+            Inherit(stream, oldest);
         }
 
         _lookedUp.Clear();
@@ -330,18 +351,18 @@ internal sealed class QueueCache(
     {
         foreach (var held in head.HeldEntries > 0 ? rows.ReadHeld() : [])
         {
-            _inherited.Enqueue(new OpenStream(held.Stream, Math.Max(held.Oldest, Position)));
+            Inherit(held.Stream, Math.Max(held.Oldest, Position));
         }
 
         Position = head.First;
         foreach (var stream in _streams.Values)
         {
             stream.ForgetBefore(Position);
-            _touched.Add(stream);
+            _touched.Add(stream.Id);
         }
     }
 
-    private void ReadEntries(QueueHead head, List<IBatchContainer> notices)
+    private void ReadEntries(QueueHead head, List<IBatchContainer> notices, int most)
     {
         var (entries, from, bytes) = (new List<(StreamId, bool)>(), Position, 0L);
 
@@ -349,7 +370,7 @@ internal sealed class QueueCache(
         from = head.Unused > 0 && from < head.Next && rows.ReadEntry(from) is null ? rows.ReadFollowing(from) : from;
         while (
             from + entries.Count < head.Next
-            && entries.Count < MaxRead
+            && entries.Count < most
             && bytes < 4 << 20
             && rows.ReadEntry(from + entries.Count) is { } entry
         )
@@ -366,7 +387,7 @@ internal sealed class QueueCache(
                 Touch(stream).Add(Position);
             }
 
-            notices.Add(new StreamNotice(stream, Position++));
+            notices.Add(Announce(stream, Position++));
         }
     }
 
@@ -389,7 +410,7 @@ internal sealed class QueueCache(
             _streams[id] = stream = new KnownStream(id, Position);
         }
 
-        _touched.Add(stream);
+        _touched.Add(stream.Id);
         return stream;
     }
 

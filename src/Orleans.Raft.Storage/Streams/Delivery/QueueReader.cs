@@ -22,8 +22,8 @@ internal sealed partial class QueueReader(
     // Keeps a long backlog of deletions from delaying the next checkpoint.
     private const int MaxExpiries = 32;
 
-    // With more lagging streams, checkpoints are too large to be taken often.
-    private const int MaxOpenIfUrgent = 200;
+    // Checkpoints that carry more streams are too large to be taken often.
+    private const int MaxSentIfUrgent = 200;
 
     private static readonly TimeSpan CheckpointInterval = TimeSpan.FromMilliseconds(500);
 
@@ -36,8 +36,8 @@ internal sealed partial class QueueReader(
     private Task _keeping = Task.CompletedTask;
     private long _keptAt;
     private TimeSpan _interval = CheckpointInterval;
-    private int _openStreams;
-    private int _checkpointBytes = QueueCheckpoint.UsualBytes;
+    private int _sentStreams;
+    private bool _hasRead;
     private bool _hasCaughtUp;
 
     /// <summary>How long Orleans may take to get a subscriber's token, with all its retries.</summary>
@@ -127,15 +127,13 @@ internal sealed partial class QueueReader(
     {
         var head = queue.Local.ReadHead();
         var isFilling = QueueFill.AtMost(head) > provider.Options.MaxQueueBytes / 4.0;
+        _interval = isFilling && _sentStreams <= MaxSentIfUrgent ? UrgentInterval : CheckpointInterval;
 
-        // A command may be as large as an event.
-        var largest = Math.Clamp(provider.Options.MaxEventSize, QueueCheckpoint.UsualBytes, QueueCheckpoint.MostBytes);
-        _checkpointBytes = isFilling ? largest : QueueCheckpoint.UsualBytes;
-        _interval = isFilling && _openStreams <= MaxOpenIfUrgent ? UrgentInterval : CheckpointInterval;
-        if (cache.Position > 0 && _keeping.IsCompleted && Time.GetElapsedTime(_keptAt) >= _interval)
+        // A read comes between any two checkpoints, or many stalled streams could take all turns.
+        if (_hasRead && _keeping.IsCompleted && Time.GetElapsedTime(_keptAt) >= _interval)
         {
             var stalled = new List<IBatchContainer>();
-            _keptAt = Time.GetTimestamp();
+            (_keptAt, _hasRead) = (Time.GetTimestamp(), false);
             _keeping = KeepAfterAsync(Task.CompletedTask, TakeCheckpoint(stalled));
             if (stalled.Count > 0)
             {
@@ -143,30 +141,33 @@ internal sealed partial class QueueReader(
             }
         }
 
-        return cache.Read(head);
+        var notices = cache.Read(head);
+        _hasRead = cache.Position > 0;
+        return notices;
     }
 
-    private QueueCheckpoint TakeCheckpoint(List<IBatchContainer> stalled) =>
-        cache.TakeCheckpoint(
-            stalled,
-            Time.GetTimestamp() - (long)(JoinLimit.TotalSeconds * Time.TimestampFrequency),
-            _checkpointBytes
-        );
+    private DeliveryProgress TakeCheckpoint(List<IBatchContainer> stalled) =>
+        cache.TakeCheckpoint(stalled, Time.GetTimestamp() - (long)(JoinLimit.TotalSeconds * Time.TimestampFrequency));
 
     // Proposes nothing while nothing changes, so that the group can sleep.
-    private async Task KeepAfterAsync(Task earlier, QueueCheckpoint checkpoint)
+    private async Task KeepAfterAsync(Task earlier, DeliveryProgress progress)
     {
-        _openStreams = checkpoint.Open.Count;
+        _sentStreams = progress.Unsent;
         await earlier;
         try
         {
-            var encoded = checkpoint.Encode();
-            if (queue.IsLedHere && !encoded.AsSpan().SequenceEqual(queue.Local.ReadCheckpoint()))
+            while (queue.IsLedHere && progress.TakeCommand(queue.CanSetAside) is var (kind, content))
             {
-                await queue.ProposeAsync(QueueCommandKind.Checkpoint, 0, encoded, CancellationToken.None);
+                if (
+                    !await queue.ProposeAsync(kind, 0, content, CancellationToken.None)
+                    || kind is QueueCommandKind.Checkpoint
+                )
+                {
+                    break;
+                }
             }
 
-            if (queue.IsLedHere && queue.CanSetAside && failures.TakeChange(checkpoint) is { } failing)
+            if (queue.IsLedHere && queue.CanSetAside && failures.TakeChange(progress) is { } failing)
             {
                 await queue.ProposeAsync(QueueCommandKind.Failures, 0, failing, CancellationToken.None);
             }
@@ -195,17 +196,13 @@ internal sealed partial class QueueReader(
             return head.First < head.Undelivered && IsDue(queue.Local.ReadEntry(head.First)?.Time);
         }
 
-        var checkpoint = QueueCheckpoint.Decode(queue.Local.ReadCheckpoint());
-        var needs = checkpoint.Needs();
-        return (
-                head.HeldEntries > 0
-                && queue.Local.ReadHeld().Any(held => !needs(held.Stream, held.Oldest) && IsDue(held.Time))
-            )
+        var checkpoint = queue.Local.ReadCheckpoint();
+        return (head.HeldEntries > 0 && checkpoint.ReadReleased().Take(1).Any(held => IsDue(held.Time)))
             || (
                 head.First < checkpoint.Position
                 && queue.Local.ReadEntry(head.First) is { } front
                 && (
-                    !front.IsMark && needs(front.StreamId, head.First)
+                    !front.IsMark && checkpoint.Needs(front.StreamId, head.First)
                         ? HeldStream.IsHeldEarly(front.Time, before, head.Bytes, maxBytes)
                         : IsDue(front.Time)
                 )

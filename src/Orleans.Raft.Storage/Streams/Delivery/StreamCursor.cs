@@ -75,6 +75,7 @@ internal sealed class StreamCursor(QueueCache cache, KnownStream stream, long fr
     /// this on to it, whereas it would hide a cache miss.</exception>
     public bool MoveNext()
     {
+        cache.OnChanging(stream);
         if (_isRepeating)
         {
             _isRepeating = false;
@@ -103,6 +104,7 @@ internal sealed class StreamCursor(QueueCache cache, KnownStream stream, long fr
     /// <inheritdoc/>
     public void RecordDeliveryFailure()
     {
+        cache.OnChanging(stream);
         _isRepeating = _current is not null && cache.MustRepeatFailed();
         if (_isRepeating && _current is { HasEvents: true } && cache.IsDeleted(_current.FirstNumber))
         {

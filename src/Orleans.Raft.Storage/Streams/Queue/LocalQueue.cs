@@ -13,7 +13,7 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
 {
     public QueueHead ReadHead() => QueueHead.Decode(Get(keys.Head));
 
-    public byte[]? ReadCheckpoint() => Get(keys.Checkpoint);
+    public StoredCheckpoint ReadCheckpoint() => new(keys, Get, Scan);
 
     /// <summary>An entry; null if it was deleted, or has not been applied here.</summary>
     public QueueEntry? ReadEntry(long number) => Get(keys.Entry(number)) is { } row ? QueueEntry.Decode(row) : null;

@@ -10,15 +10,13 @@ internal readonly record struct OpenStream(StreamId Stream, long Oldest);
 /// subscriber makes only its own stream repeat. Little-endian: position (8), then of each open stream its oldest number
 /// (8), namespace (4 + n) and key (4 + n).
 /// </summary>
+/// <remarks>A queue stores this until all its replicas know <see cref="CheckpointRows"/>.</remarks>
 /// <param name="Position">Where the next reader begins.</param>
 /// <param name="Open">Oldest first.</param>
 internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> Open)
 {
-    /// <summary>The usual bound of a checkpoint's size.</summary>
-    public const int UsualBytes = 128 << 10;
-
-    /// <summary>The bound in a queue that is filling up, since it can delete nothing from its checkpoint's position on.</summary>
-    public const int MostBytes = 1 << 20;
+    /// <summary>The most bytes of streams in one command.</summary>
+    public const int MaxBytes = 128 << 10;
 
     /// <summary>The oldest entry that may be undelivered.</summary>
     public long Undelivered => Open.Count > 0 ? Math.Min(Open[0].Oldest, Position) : Position;
@@ -38,13 +36,13 @@ internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> 
     /// <summary>
     /// A checkpoint of bounded size. If the open streams don't all fit, the position goes back far enough to cover the rest.
     /// </summary>
-    public static QueueCheckpoint Of(long position, IEnumerable<OpenStream> streams, int maxBytes = UsualBytes)
+    public static QueueCheckpoint Of(long position, IEnumerable<OpenStream> streams)
     {
         var (open, bytes) = (new List<OpenStream>(), 0);
         foreach (var stream in streams.OrderBy(static one => one.Oldest))
         {
             bytes += SizeOf(stream);
-            if (bytes > maxBytes)
+            if (bytes > MaxBytes)
             {
                 return new QueueCheckpoint(Math.Min(position, stream.Oldest), open);
             }
@@ -84,5 +82,5 @@ internal sealed record QueueCheckpoint(long Position, IReadOnlyList<OpenStream> 
         return bytes;
     }
 
-    private static int SizeOf(OpenStream open) => sizeof(long) + (2 * sizeof(int)) + open.Stream.FullKey.Length;
+    public static int SizeOf(OpenStream open) => sizeof(long) + (2 * sizeof(int)) + open.Stream.FullKey.Length;
 }

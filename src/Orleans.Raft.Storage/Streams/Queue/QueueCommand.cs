@@ -27,6 +27,9 @@ internal enum QueueCommandKind : byte
     /// <summary>Deletes the dead letter whose <see cref="DeliveryId"/> is its content.</summary>
     DeleteLetter = 19,
 
+    /// <summary>Applies the <see cref="CheckpointChange"/> that is its content, if the checkpoint has its revision.</summary>
+    ChangeCheckpoint = 20,
+
     /// <summary>Adds the <see cref="RelayedEvents"/> that are its content, except those that the queue has taken before.</summary>
     Relay = 80,
 }

@@ -21,7 +21,7 @@ internal static class QueueFill
             return 0;
         }
 
-        var needs = QueueCheckpoint.Decode(rows.ReadCheckpoint()).Needs();
+        var checkpoint = rows.ReadCheckpoint();
         var from = Math.Max(head.Undelivered, head.First);
         var (span, sampled, read, needed) = (UnheldLag(head), 0, 0L, 0L);
         var gaps = head.Unused > 0 ? rows.ReadGaps(from) : [];
@@ -37,17 +37,28 @@ internal static class QueueFill
             {
                 sampled++;
                 read += entry.Size;
-                needed += needs(entry.StreamId, number) ? entry.Size : 0;
+                needed += checkpoint.Needs(entry.StreamId, number) ? entry.Size : 0;
             }
         }
 
-        // Held entries that have been delivered since are deleted as soon as a producer needs their room.
-        var held = head.HeldEntries > 0 ? rows.ReadHeld() : [];
-        var heldShare = held.Count(one => needs(one.Stream, head.First - 1)) / Math.Max(1.0, held.Length);
+        var heldShare = head.HeldEntries > 0 ? HeldShare(checkpoint, head.First) : 0;
         return (
                 (head.HeldBytes * heldShare)
                 + Math.Min((double)needed * span / Math.Max(1, sampled), head.Bytes - head.HeldBytes)
             ) / maxBytes;
+    }
+
+    // Held entries that have been delivered since are deleted as soon as a producer needs their room.
+    private static double HeldShare(StoredCheckpoint checkpoint, long front)
+    {
+        var (held, released) = checkpoint.CountHeld();
+        var delivered = checkpoint
+            .ReadReleased()
+            .Take(1 << SampleBits)
+            .Select(one => checkpoint.Needs(one.Stream, front - 1) ? 0.0 : 1.0)
+            .DefaultIfEmpty()
+            .Average();
+        return (held - (released * delivered)) / Math.Max(1, held);
     }
 
     private static long UnheldLag(QueueHead head) => Math.Min(head.Lag, head.Entries - head.HeldEntries);

@@ -19,6 +19,9 @@ internal readonly struct QueueKeys(uint hash)
     private const byte SkipTable = 13;
     private const byte LetterTable = 15;
     private const byte LetterEntryTable = 17;
+    private const byte OpenTable = 19;
+    private const byte OpenOrderTable = 21;
+    private const byte ReleasedTable = 23;
     private const byte GapTable = 83;
 
     /// <summary>The <see cref="QueueHead"/>. Commands name this row.</summary>
@@ -32,6 +35,9 @@ internal readonly struct QueueKeys(uint hash)
 
     /// <summary>The <see cref="LetterTotals"/>.</summary>
     public byte[] LetterTotals => RowKey.Create(OwnTable, hash, [17]);
+
+    /// <summary>The <see cref="Streams.CheckpointHead"/>.</summary>
+    public byte[] CheckpointHead => RowKey.Create(OwnTable, hash, [18]);
 
     /// <summary>All rows <see cref="Held"/>.</summary>
     public KeyRange AllHeld => KeyRange.OfPrefix(RowKey.Create(HeldTable, hash, [1]));
@@ -86,6 +92,22 @@ internal readonly struct QueueKeys(uint hash)
 
     /// <summary>A <see cref="HeldStream"/>.</summary>
     public byte[] Held(ReadOnlySpan<byte> stream) => RowKey.Create(HeldTable, hash, [1, .. stream]);
+
+    /// <summary>The number from which a stream is open (<see cref="CheckpointRows"/>).</summary>
+    public byte[] Open(ReadOnlySpan<byte> stream) => RowKey.Create(OpenTable, hash, [1, .. stream]);
+
+    /// <summary>The reverse of <see cref="Open"/>. Its value is the length of the stream's namespace.</summary>
+    public byte[] OpenOrder(long number, ReadOnlySpan<byte> stream) =>
+        RowKey.Create(OpenOrderTable, hash, [.. BytesOf(number), .. stream]);
+
+    /// <summary>The rows <see cref="OpenOrder"/> from a number on.</summary>
+    public KeyRange OpenFrom(long number) => new(OpenOrder(number, []), OpenOrder(long.MaxValue, []));
+
+    /// <summary>A released <see cref="HeldStream"/>, by the number of its oldest entry.</summary>
+    public byte[] Released(long number) => RowKey.Create(ReleasedTable, hash, BytesOf(number));
+
+    /// <summary>The rows <see cref="Released"/> of a range, whose end is exclusive.</summary>
+    public KeyRange ReleasedBetween(long from, long to) => new(Released(from), Released(to));
 
     /// <summary>The <see cref="SkippedEvents"/> of an entry.</summary>
     public byte[] Skips(long number) => RowKey.Create(SkipTable, hash, BytesOf(number));

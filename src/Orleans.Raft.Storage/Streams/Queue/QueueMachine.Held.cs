@@ -25,22 +25,27 @@ internal sealed partial class QueueMachine
                 }
             }
 
-            var checkpoint = QueueCheckpoint.Decode(rows.Get(keys.Checkpoint));
-            var needs = checkpoint.Needs();
-            var held = DeleteHeld((stream, number) => !needs(stream, number), isDue);
+            var checkpoint = Checkpoint.Read();
+            DeleteHeld(checkpoint.ReadReleased().Select(static one => one.Oldest), checkpoint.Needs, isDue);
+            var added = new Dictionary<StreamId, HeldStream?>();
             for (; ReadFront(checkpoint.Position) is { } stored; _head.First++)
             {
                 var (entry, stream) = (stored.Decoded, stored.Decoded.StreamId);
-                if (!entry.IsMark && needs(stream, stored.Number))
+                if (!entry.IsMark && checkpoint.Needs(stream, stored.Number))
                 {
                     if (!isInTheWay(entry) || _held.Entries >= MaxHeldEntries || _held.Bytes >= MaxHeldBytes)
                     {
                         break;
                     }
 
-                    Hold(stored, isFirst: held.Add(stream));
+                    if (!IsHeld(stream))
+                    {
+                        added[stream] = new HeldStream(stream, stored.Number, entry.Time);
+                    }
+
+                    Hold(stored);
                 }
-                else if (isDue(entry) && (entry.IsMark || !held.Contains(stream)))
+                else if (isDue(entry) && (entry.IsMark || !IsHeld(stream)))
                 {
                     Delete(stored);
                 }
@@ -49,68 +54,87 @@ internal sealed partial class QueueMachine
                     break;
                 }
             }
+
+            Checkpoint.SetHeld(added);
+
+            bool IsHeld(StreamId stream) =>
+                added.ContainsKey(stream) || rows.Get(keys.Held(stream.FullKey.Span)) is not null;
         }
 
-        private void Hold(StoredEntry stored, bool isFirst)
+        private void Hold(StoredEntry stored)
         {
-            var (number, row, entry) = stored;
-            if (isFirst)
-            {
-                rows.Put(keys.Held(entry.Stream.Span), new HeldStream(entry.StreamId, number, entry.Time).Encode());
-            }
-
+            var (number, row, _) = stored;
             _head.HeldFrom = _head.HeldEntries++ == 0 ? number : _head.HeldFrom;
             _head.HeldBytes += row.Value.Length;
             _held = (_held.Entries + 1, _held.Bytes + row.Value.Length);
         }
 
-        // Deletes held entries, the oldest first. Returns the streams that still have some.
-        private HashSet<StreamId> DeleteHeld(Func<StreamId, long, bool> mayDelete, Func<QueueEntry, bool> isDue)
+        // Deletes held entries, the oldest first: those with some ascending numbers, and the later ones of their streams
+        // as far as they are not needed.
+        private void DeleteHeld(
+            IEnumerable<long> numbers,
+            Func<StreamId, long, bool> needs,
+            Func<QueueEntry, bool> isDue
+        )
         {
-            if (_head.HeldEntries == 0)
+            using var given = numbers.GetEnumerator();
+            if (_head.HeldEntries == 0 || !given.MoveNext())
             {
-                return [];
+                return;
             }
 
-            var held = rows.Scan(keys.AllHeld, int.MaxValue, long.MaxValue)
-                .Select(static row => HeldStream.Decode(row.Value))
-                .ToDictionary(static one => one.Stream, static one => one.Oldest);
-            var next = new PriorityQueue<StreamId, long>(
-                held.Where(one => mayDelete(one.Key, one.Value)).Select(static one => (one.Key, one.Value))
-            );
-            while (
-                next.TryDequeue(out var stream, out var number) && Read(number) is var stored && isDue(stored.Decoded)
+            var (deleted, moved) = (new List<StoredEntry>(), new Dictionary<StreamId, HeldStream?>());
+            var (next, lastGiven) = (new SortedSet<long> { given.Current }, given.Current);
+            while (next.Count > 0 && Read(next.Min) is var stored && isDue(stored.Decoded))
+            {
+                CountDeleted(stored);
+                deleted.Add(stored);
+                next.Remove(stored.Number);
+                var stream = stored.Decoded.StreamId;
+                moved[stream] = FindHeld(stream, stored.Number + 1);
+                if (moved[stream] is { } following && !needs(stream, following.Oldest))
+                {
+                    next.Add(following.Oldest);
+                }
+
+                if (stored.Number == lastGiven && given.MoveNext())
+                {
+                    lastGiven = given.Current;
+                    next.Add(lastGiven);
+                }
+            }
+
+            // The rows change only now, because each scan takes time for all earlier changes of its batch.
+            deleted.ForEach(DeleteRows);
+            Checkpoint.SetHeld(moved);
+            _head.HeldEntries -= deleted.Count;
+            _head.HeldBytes -= deleted.Sum(static one => (long)one.Row.Value.Length);
+            if (deleted is [var first, ..] && first.Number == _head.HeldFrom)
+            {
+                _head.HeldFrom = _head.HeldEntries > 0 ? ReadHeldNumbers().First() : 0;
+            }
+        }
+
+        // A stream's first held entry from a number on.
+        private HeldStream? FindHeld(StreamId stream, long from) =>
+            FindNumber(keys.Index(stream.FullKey.Span, from), keys.Index(stream.FullKey.Span, _head.First))
+                is { } number
+                ? new HeldStream(stream, number, Read(number).Decoded.Time)
+                : null;
+
+        private IEnumerable<long> ReadHeldNumbers()
+        {
+            for (
+                var from = _head.HeldFrom;
+                FindNumber(keys.Entry(from), keys.Entry(_head.First)) is { } number;
+                from = number + 1
             )
             {
-                Delete(stored);
-                _head.HeldEntries--;
-                _head.HeldBytes -= stored.Row.Value.Length;
-                var name = stream.FullKey.Span;
-                if (
-                    rows.Scan(
-                        new KeyRange(keys.Index(name, number + 1), keys.Index(name, _head.First)),
-                        1,
-                        long.MaxValue
-                    )
-                    is [var row, ..]
-                )
-                {
-                    number = held[stream] = QueueKeys.NumberOf(row.Key);
-                    rows.Put(keys.Held(name), new HeldStream(stream, number, Read(number).Decoded.Time).Encode());
-                    if (mayDelete(stream, number))
-                    {
-                        next.Enqueue(stream, number);
-                    }
-                }
-                else
-                {
-                    held.Remove(stream);
-                    rows.Delete(keys.Held(name));
-                }
+                yield return number;
             }
-
-            _head.HeldFrom = held.Count > 0 ? held.Values.Min() : 0;
-            return [.. held.Keys];
         }
+
+        private long? FindNumber(byte[] from, byte[] to) =>
+            rows.Scan(new KeyRange(from, to), 1, long.MaxValue) is [var row] ? QueueKeys.NumberOf(row.Key) : null;
     }
 }

@@ -38,6 +38,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
         {
             QueueCommandKind.Append => queue.TryAppend(decoded.Content),
             QueueCommandKind.Checkpoint => queue.TryCheckpoint(decoded.Content),
+            QueueCommandKind.ChangeCheckpoint => queue.TryChangeCheckpoint(decoded.Content),
             QueueCommandKind.Expire => queue.TryExpire((long)decoded.Argument),
             QueueCommandKind.Failures => queue.TryNoteFailures(decoded.Content),
             QueueCommandKind.Skip => letters.TrySkip(decoded.Content),
@@ -69,6 +70,8 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
         public bool AllowsGaps { get; init; }
 
         private QueueGaps Gaps => new(rows, keys);
+
+        private CheckpointRows Checkpoint => new(rows, keys);
 
         public void Save()
         {
@@ -107,13 +110,24 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
         public bool TryCheckpoint(ReadOnlyMemory<byte> content)
         {
             var checkpoint = QueueCheckpoint.Decode(content);
-            if (_head.Next == 1 || checkpoint.Position > _head.Next)
+            if (_head.Next == 1 || checkpoint.Position > _head.Next || rows.Get(keys.CheckpointHead) is not null)
             {
                 return false;
             }
 
             rows.Put(keys.Checkpoint, content.ToArray());
             _head = Gaps.WithUndelivered(_head, Math.Max(checkpoint.Undelivered, _head.Oldest));
+            return true;
+        }
+
+        public bool TryChangeCheckpoint(ReadOnlyMemory<byte> content)
+        {
+            if (_head.Next == 1 || Checkpoint.Change(content, _head.Next) is not { } undelivered)
+            {
+                return false;
+            }
+
+            _head = Gaps.WithUndelivered(_head, Math.Max(undelivered, _head.Oldest));
             return true;
         }
 
@@ -168,7 +182,7 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
             if (limits.MayDrop && _head.Bytes > most)
             {
                 deleted = _deleted;
-                DeleteHeld(static (_, _) => true, _ => _head.Bytes > most);
+                DeleteHeld(ReadHeldNumbers(), static (_, _) => false, _ => _head.Bytes > most);
                 DeleteOldest(_head.Next, _ => _head.Bytes > most);
                 _head.Dropped += _deleted - deleted;
             }
@@ -215,10 +229,20 @@ internal sealed partial class QueueMachine(int maxDeletedStreams = 100_000, int 
 
         private void Delete(StoredEntry stored)
         {
+            CountDeleted(stored);
+            DeleteRows(stored);
+        }
+
+        private void CountDeleted(StoredEntry stored)
+        {
+            _head.Bytes -= stored.Row.Value.Length;
+            _deleted++;
+        }
+
+        private void DeleteRows(StoredEntry stored)
+        {
             var (number, row, entry) = stored;
             rows.Delete(row);
-            _head.Bytes -= row.Value.Length;
-            _deleted++;
             if (!entry.IsMark)
             {
                 rows.Delete(keys.Index(entry.Stream.Span, number));

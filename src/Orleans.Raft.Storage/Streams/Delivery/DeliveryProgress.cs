@@ -1,0 +1,126 @@
+namespace Orleans.Raft.Storage.Streams;
+
+/// <summary>
+/// A reader's latest checkpoint, and the commands that bring the stored one up to it (docs/safety.md#checkpoint-changes).
+/// </summary>
+/// <remarks>
+/// It remembers which streams have changed since it last sent them, and which revision the queue has if all its commands
+/// were applied. Another revision means that a command was lost or late, or that another reader was at work. Only then
+/// does it compare all streams with the rows. All members run on the agent's scheduler.
+/// </remarks>
+/// <param name="rows">The queue.</param>
+internal sealed class DeliveryProgress(LocalQueue rows)
+{
+    private const int MaxStreamsPerChange = 1000;
+
+    private readonly Dictionary<StreamId, long> _open = [];
+    private readonly HashSet<StreamId> _unsent = [];
+    private long? _revision;
+
+    /// <summary>All entries before it are delivered, except those of the open streams.</summary>
+    public long Position { get; set; }
+
+    /// <summary>How many streams the next commands have to carry.</summary>
+    public int Unsent => _revision is null ? _open.Count : _unsent.Count;
+
+    /// <summary>Notes a stream's oldest undelivered entry, or <see cref="CheckpointChange.Closed"/>.</summary>
+    public void Set(StreamId stream, long oldest)
+    {
+        if (oldest == OldestOf(stream))
+        {
+            return;
+        }
+
+        if (_revision is not null)
+        {
+            _unsent.Add(stream);
+        }
+
+        if (oldest == CheckpointChange.Closed)
+        {
+            _open.Remove(stream);
+        }
+        else
+        {
+            _open[stream] = oldest;
+        }
+    }
+
+    /// <summary>Whether a subscriber may still need the entry of a stream with a number.</summary>
+    public bool Needs(StreamId stream, long number) => number >= Math.Min(Position, OldestOf(stream));
+
+    /// <summary>The checkpoint as a single row.</summary>
+    public QueueCheckpoint ToWhole() =>
+        QueueCheckpoint.Of(Position, _open.Select(static one => new OpenStream(one.Key, one.Value)));
+
+    /// <summary>The next command to propose; null if there is nothing to store.</summary>
+    /// <param name="mayUseRows">Whether all replicas know <see cref="CheckpointRows"/>.</param>
+    public (QueueCommandKind Kind, byte[] Content)? TakeCommand(bool mayUseRows)
+    {
+        var stored = rows.ReadCheckpoint();
+        if (stored.Head is null && !mayUseRows)
+        {
+            var whole = ToWhole().Encode();
+            return CheckpointChange.RevisionAfter(whole) == stored.Revision
+                ? null
+                : (QueueCommandKind.Checkpoint, whole);
+        }
+
+        // Another reader was ahead. This one would close streams whose undelivered entries it has yet to read.
+        if (Position < stored.Position)
+        {
+            return null;
+        }
+
+        if (_revision != stored.Revision)
+        {
+            Compare(stored);
+        }
+
+        if (_unsent.Count == 0 && Position == stored.Position && stored.Head is not null)
+        {
+            return null;
+        }
+
+        // The new position calls every stream delivered that is not open, so it goes with the last of them.
+        var streams = TakeUnsent();
+        var position = _unsent.Count == 0 ? Position : stored.Position;
+        var change = new CheckpointChange(stored.Revision, position, streams).Encode();
+        _revision = CheckpointChange.RevisionAfter(change);
+        return (QueueCommandKind.ChangeCheckpoint, change);
+    }
+
+    private long OldestOf(StreamId stream) => _open.GetValueOrDefault(stream, CheckpointChange.Closed);
+
+    private void Compare(StoredCheckpoint stored)
+    {
+        var open = stored.ReadOpen();
+        _unsent.Clear();
+        _unsent.UnionWith(_open.Keys);
+        foreach (var (stream, oldest) in open)
+        {
+            if (oldest == OldestOf(stream))
+            {
+                _unsent.Remove(stream);
+            }
+            else
+            {
+                _unsent.Add(stream);
+            }
+        }
+
+        _revision = stored.Revision;
+    }
+
+    private List<OpenStream> TakeUnsent()
+    {
+        var bytes = 0;
+        var streams = _unsent
+            .Take(MaxStreamsPerChange)
+            .Select(stream => new OpenStream(stream, OldestOf(stream)))
+            .TakeWhile(open => (bytes += QueueCheckpoint.SizeOf(open)) <= QueueCheckpoint.MaxBytes)
+            .ToList();
+        _unsent.ExceptWith(streams.Select(static open => open.Stream));
+        return streams;
+    }
+}
