@@ -1,0 +1,115 @@
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Whether a cluster has healed: by what its silos really have, and by what they report.</summary>
+internal static class Health
+{
+    /// <summary>How long healing may take after the last fault.</summary>
+    public static readonly TimeSpan Limit = Seconds(300);
+
+    public static Task AwaitAsync(SimCluster cluster) =>
+        cluster.World.UntilAsync("the cluster does not heal", Limit, async () =>
+            WhyNotWhole(cluster) ?? await WhyNotWellAsync(cluster)
+        );
+
+    /// <summary>Null if all silos run, and each group has a leader and all its replicas, with nothing under way.</summary>
+    public static string? WhyNotWhole(SimCluster cluster)
+    {
+        if (
+            cluster.Present.FirstOrDefault(static one =>
+                one.Silo is not { IsActive: true } || one.Disk.Content.IsDamaged
+            ) is
+            { } down
+        )
+        {
+            return $"{down.Name} is not active, or its directory is damaged";
+        }
+
+        if (
+            cluster
+                .Active.Select(static silo => silo.Local.GetHealth() with { Closure = null })
+                .FirstOrDefault(static one => !one.IsReady) is
+            { } unready
+        )
+        {
+            return unready.Describe();
+        }
+
+        return
+            cluster.Catalog is not { } catalog
+            || catalog.Families.Length < cluster.Active.First().Services.GetServices<RaftGroupFamily>().Count()
+            ? "a family has not been created"
+            : CatalogGroups
+                .Placements(catalog)
+                .Select(one => WhyNotWhole(cluster, catalog, one) is { } why ? $"{one.Group} {why}" : null)
+                .FirstOrDefault(static why => why is not null);
+    }
+
+    /// <summary>Requires that the replicas of each group have the same state at the same entry.</summary>
+    public static async Task CompareReplicasAsync(SimCluster cluster)
+    {
+        foreach (var group in CatalogGroups.All(cluster.Catalog!))
+        {
+            await cluster.World.UntilAsync($"the replicas of {group} do not agree", Limit, async () =>
+            {
+                var sums = await cluster.InsistAsync($"{group} has no checksums", silo =>
+                    silo.Local.Management.GetChecksumsAsync(group, default)
+                );
+                var differ = sums.Where(static one => one.Sha256 is not null)
+                    .GroupBy(static one => one.Applied)
+                    .Any(static same => same.DistinctBy(static one => one.Sha256).Count() > 1);
+
+                // An audit has yet to find an injected row.
+                return differ && !cluster.Injected.HasFlag(Fault.WrongRow)
+                        ? throw new ViolationException($"the replicas of {group} differ: {string.Join(", ", sums)}")
+                    : sums.All(one => one.Sha256 is not null && one.Sha256 == sums[0].Sha256) ? null
+                    : string.Join(", ", sums);
+            });
+        }
+    }
+
+    private static string? WhyNotWhole(SimCluster cluster, Catalog catalog, GroupPlacement placement)
+    {
+        foreach (var placed in placement.Replicas)
+        {
+            var machine = cluster[placed.Silo];
+            if (placed.IsLeaving || machine.IsGone || !machine.HoldsReplicas || placed.Store != machine.Disk.Content.Id)
+            {
+                return $"has yet to give up its replica on {placed.Silo}";
+            }
+
+            if (
+                machine.Silo!.Local.Opened.Groups.ReplicaOf(placement.Group)
+                    is not { IsVoter: true, Fault: null, IsQuarantined: false } replica
+                || replica.Id != placed.Replica
+            )
+            {
+                return $"has no working replica on {placed.Silo}";
+            }
+        }
+
+        var factor = Math.Min(cluster.Mix.Factor, cluster.Present.Count(static one => one.HoldsReplicas));
+        return placement.Replicas.Length < factor && !placement.IsPinned
+                ? $"has {placement.Replicas.Length} of {factor} replicas"
+            : catalog.IsUnfinished(placement.Group) ? "is still being split off"
+            : !placement.Replicas.Any(one =>
+                cluster[one.Silo].Silo!.Local.Opened.Groups.ReplicaOf(placement.Group)!.IsLeader
+            )
+                ? "has no leader"
+            : null;
+    }
+
+    private static async Task<string?> WhyNotWellAsync(SimCluster cluster)
+    {
+        var (health, plan) = await cluster.InsistAsync("the cluster gives no status", static async silo =>
+            (
+                await silo.Local.GetHealthWithClusterAsync(default),
+                await silo.Local.Management.Plans.GetPlanAsync(default)
+            )
+        );
+        var level = cluster.Present.Min(static one => one.FeatureLevel);
+        return !health.Cluster.IsWell ? health.Describe()
+            : plan.UnderWay.Length + plan.Advised.Length > 0 ? $"the autopilot is not done: {plan}"
+            : cluster.Catalog!.FeatureLevel < level ? $"the feature level has not risen to {level}"
+            : null;
+    }
+}

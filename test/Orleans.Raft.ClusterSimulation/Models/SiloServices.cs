@@ -1,0 +1,101 @@
+using System.Reflection;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Serialization;
+using Orleans.Serialization.Serializers;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Registers the product as an application does, and models in place of Orleans' runtime and the disk.</summary>
+internal static class SiloServices
+{
+    public const string Storage = "states";
+    public const string Streams = "events";
+
+    // Finding the codecs takes longer than a whole run, and they have no state.
+    private static readonly ServiceProvider Serialization = new ServiceCollection()
+        .AddSerializer(static serializer => serializer.AddAssembly(typeof(SiloServices).Assembly))
+        .BuildServiceProvider();
+
+    public static Serializer Serializer { get; } = Serialization.GetRequiredService<Serializer>();
+
+    public static ServiceProvider Build(SimSilo silo)
+    {
+        var (builder, machine) = (new Builder(), silo.Machine);
+        machine.Mix.Configure(builder, machine);
+        IServiceCollection services = new ServiceCollection();
+        builder.Services.Where(IsSimulated).ToList().ForEach(services.Add);
+        services.Configure<SiloOptions>(options => options.SiloName = silo.Name);
+        services.AddSingleton<ILocalSiloDetails>(silo).AddSingleton(silo).AddSingleton(silo.Process.Time);
+        services.AddSingleton<IClusterMembershipService>(silo.Membership).AddSingleton<ISiloLinks, SimLinks>();
+        services.AddSingleton<ILogStoreFactory>(machine.Disk).AddSingleton<IStateStoreFactory>(machine.Disk);
+        services.AddSingleton<IRaftBackupSink>(machine.Cluster.Sink);
+        services
+            .AddSingleton<ILoggerFactory>(new SimLogger(machine.Cluster, ""))
+            .AddSingleton(typeof(ILogger<>), typeof(Logger<>));
+        services.AddSingleton(Serializer).AddSingleton(Serialization.GetRequiredService<IActivatorProvider>());
+        services.AddSingleton<IGrainContextAccessor, SimActivation.Accessor>();
+        services.AddSingleton(
+            StandIn.For<IGrainReferenceRuntime>(static (method, _) => throw new NotSupportedException(method.Name))
+        );
+        services.AddSingleton(StandIn.For<IGrainFactory>((method, arguments) => GetGrain(silo, method, arguments[0])));
+        services.AddSingleton(provider => SettingsOf(machine, provider));
+
+        var built = services.BuildServiceProvider();
+        built.GetServices<IConfigurationValidator>().ToList().ForEach(static one => one.ValidateConfiguration());
+        return built;
+    }
+
+    private static RaftSiloSettings SettingsOf(SimMachine machine, IServiceProvider provider)
+    {
+        var settings = RaftSettings.Of(provider.GetRequiredService<IOptions<RaftOptions>>().Value, provider);
+        return settings with
+        {
+            FeatureLevel = machine.FeatureLevel,
+            MaxSplitPageBytes = machine.Mix.SplitPageBytes,
+            Placement = () => settings.Placement() with { HoldsReplicas = machine.HoldsReplicas },
+        };
+    }
+
+    // Leaves out what would start a part of Orleans, look into one, or open a port.
+    private static bool IsSimulated(ServiceDescriptor service)
+    {
+        if (
+            service.ServiceType != typeof(ILifecycleParticipant<ISiloLifecycle>)
+            && service.ServiceType != typeof(IConfigurationValidator)
+        )
+        {
+            return service.ServiceType != typeof(IIncomingGrainCallFilter)
+                && service.ServiceType != typeof(IOutgoingGrainCallFilter);
+        }
+
+        var origin = service.IsKeyedService
+            ? null
+            : service.ImplementationType ?? service.ImplementationFactory?.Method.DeclaringType;
+        return origin?.Assembly.FullName!.StartsWith("Orleans.Raft", StringComparison.Ordinal) is true
+            && origin != typeof(PortGuard)
+            && origin != typeof(Raft.Storage.Streams.OrleansStreaming.Validator);
+    }
+
+    // A restore asks Orleans to deactivate all grains. No simulated grain is active at that time.
+    private static object GetGrain(SimSilo silo, MethodInfo method, object? key) =>
+        method.ReturnType == typeof(IManagementGrain)
+            ? StandIn.For<IManagementGrain>(static (_, _) => Task.CompletedTask)
+            : StandIn.For<IReplicaGrain>(
+                (_, _) =>
+                {
+                    ReplicaKey.TryParse((string)key!, out var group, out _);
+                    silo.Services.GetRequiredService<RaftHost>().Adoption.Adopt(group, new SimScheduler(silo));
+                    return Task.CompletedTask;
+                }
+            );
+
+    private sealed class Builder : ISiloBuilder
+    {
+        public IServiceCollection Services { get; } = new ServiceCollection();
+
+        public IConfiguration Configuration { get; } = new ConfigurationBuilder().Build();
+    }
+}

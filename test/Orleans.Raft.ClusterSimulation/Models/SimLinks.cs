@@ -1,0 +1,71 @@
+using Google.Protobuf;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Stands for the grain calls between the silos' endpoints.</summary>
+internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
+{
+    private readonly SimCluster _cluster = own.Machine.Cluster;
+
+    public void Send(string peer, byte[] batch)
+    {
+        var target = _cluster.Processes[
+            silos.Find(peer) ?? throw new RaftUnavailableException($"No address of the silo {peer} is known yet.")
+        ];
+        _cluster.Network.Send(own, target, batch, mayRepeat: true, () =>
+            target.Endpoint?.Post(_ => target.Local.Receive(batch), null)
+        );
+    }
+
+    public async Task ProbeAsync(string peer)
+    {
+        await _cluster.World.WaitAsync(2 * _cluster.Network.NextLatency());
+        if (silos.Find(peer) is { } address && Refuses(_cluster.Processes[address]))
+        {
+            throw new SiloUnavailableException($"{peer} refuses the connection");
+        }
+    }
+
+    public Task<PeerAnswer?> AskAsync(string address, PeerRequest request)
+    {
+        var (target, question) = (_cluster.Processes[SiloAddress.FromParsableString(address)], request.ToByteArray());
+        var answered = new TaskCompletionSource<PeerAnswer?>();
+        _cluster.OnAsked(request);
+        if (Refuses(target))
+        {
+            own.Process.After(2 * _cluster.Network.NextLatency(), () =>
+                answered.SetResult(new PeerAnswer { Failure = "it refuses the connection" })
+            );
+        }
+        else
+        {
+            _cluster.Network.Send(own, target, question, mayRepeat: false, () =>
+                target.Endpoint?.Post(_ => _cluster.World.Spawn(AnswerAsync), null)
+            );
+        }
+
+        return answered.Task;
+
+        async Task AnswerAsync()
+        {
+            byte[] answer;
+            try
+            {
+                answer = (await target.Local.AnswerAsync(PeerRequest.Parser.ParseFrom(question))).ToByteArray();
+            }
+            catch (Exception exception) when (Outcomes.IsExpected(exception) || exception is TimeoutException)
+            {
+                answer = new PeerAnswer { Failure = exception.Message }.ToByteArray();
+            }
+
+            _cluster.Network.Send(target, own, answer, mayRepeat: false, () =>
+                answered.SetResult(PeerAnswer.Parser.ParseFrom(answer))
+            );
+        }
+    }
+
+    // A machine without power stays silent. Orleans rejects calls to a silo that it knows to be dead.
+    private bool Refuses(SimSilo target) =>
+        silos.StatusOf(target.SiloAddress) is SiloStatus.Dead
+        || (!target.Process.IsAlive && target.Machine.HasPower && !_cluster.Network.IsCut(own.Machine, target.Machine));
+}

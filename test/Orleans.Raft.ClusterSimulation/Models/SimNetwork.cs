@@ -1,0 +1,44 @@
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>The network between the silos. Each message has a delay of its own, so messages overtake each other.</summary>
+internal sealed class SimNetwork(World world, Mix mix)
+{
+    /// <summary>Each tells whether the way from one machine to another is cut.</summary>
+    public List<Func<SimMachine, SimMachine, bool>> Cuts { get; } = [];
+
+    public int LossPercent { get; set; }
+
+    public int RepeatPercent { get; set; }
+
+    /// <summary>The share of messages that take up to seconds.</summary>
+    public int DelayPercent { get; set; }
+
+    public bool IsCut(SimMachine from, SimMachine to) => Cuts.Count > 0 && Cuts.Exists(cut => cut(from, to));
+
+    public TimeSpan NextLatency() =>
+        world.Random.Percent(DelayPercent)
+            ? world.Random.Between(Millis(20), Seconds(5))
+            : world.Random.Between(mix.NetworkLatency, 2 * mix.NetworkLatency);
+
+    /// <summary>Runs <paramref name="arrive"/> in the receiver, unless the message is lost.</summary>
+    public void Send(SimSilo from, SimSilo to, byte[] bytes, bool mayRepeat, Action arrive)
+    {
+        world.Mix(bytes);
+        if (world.ShowsEvents)
+        {
+            world.Print($"to {to.Name}: {Convert.ToHexString(bytes.AsSpan(0, Math.Min(bytes.Length, 4096)))}");
+        }
+
+        if (IsCut(from.Machine, to.Machine) || world.Random.Percent(LossPercent))
+        {
+            return;
+        }
+
+        // A gigabit per second.
+        to.Process.After(NextLatency() + new TimeSpan(bytes.Length / 12), arrive);
+        if (mayRepeat && world.Random.Percent(RepeatPercent))
+        {
+            to.Process.After(world.Random.Between(mix.NetworkLatency, Seconds(2)), arrive);
+        }
+    }
+}

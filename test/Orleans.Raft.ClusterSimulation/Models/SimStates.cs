@@ -1,0 +1,79 @@
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>An open state store. Writes are visible before they are durable, and may have to wait for the disk.</summary>
+internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, ISizedStates
+{
+    private const long VolumeBytes = 100L << 30;
+
+    private readonly World _world = machine.World;
+    private readonly DiskContent _content = machine.Disk.Content;
+    private readonly MemoryStateStore _rows = machine.Disk.Content.States.Fork();
+    private Task _lastWrite = Task.CompletedTask;
+
+    // What the store has flushed of its own accord, if that is more than it was asked to.
+    private MemoryStateStore? _flushed;
+
+    public event Action<LogStoreException>? Failed
+    {
+        add { }
+        remove { }
+    }
+
+    public IReadOnlyCollection<long> Generations => _rows.Generations;
+
+    public bool IsSlow => machine.Mix.HasColdRows;
+
+    public AppliedState GetApplied(long generation) => _rows.GetApplied(generation);
+
+    public AppliedState GetDurableApplied(long generation) => _content.States.GetApplied(generation);
+
+    public byte[]? Get(long generation, ReadOnlySpan<byte> key) => _rows.Get(generation, key);
+
+    public IStateView OpenView(long generation) => _rows.OpenView(generation);
+
+    public ValueTask WriteAsync(StateBatch batch) =>
+        new(
+            _lastWrite = InTurnAsync(async () =>
+            {
+                await _rows.WriteAsync(batch);
+                machine.Cluster.OnApplied(machine, batch);
+            })
+        );
+
+    public ValueTask DeleteAsync(long generation) => new(_lastWrite = InTurnAsync(() => _rows.DeleteAsync(generation)));
+
+    public async ValueTask FlushAsync(CancellationToken cancellationToken)
+    {
+        await _lastWrite;
+        await _world.WaitAsync(machine.Disk.NextLatency()).WaitAsync(cancellationToken);
+        (_content.States, _flushed) = (_rows.Fork(), null);
+    }
+
+    public ValueTask DisposeAsync() => FlushAsync(default);
+
+    public void Crash() => _content.States = _flushed ?? _content.States;
+
+    public bool IsCached(long generation, ReadOnlySpan<byte> key) => _world.Random.Percent(70);
+
+    public bool TryReadAside(Action read, bool isUrgent)
+    {
+        _world.Running.After(machine.Disk.NextLatency(), read);
+        return true;
+    }
+
+    public long MeasureRows(long generation) => 100L * ((MemoryState)OpenView(generation)).Rows.Count;
+
+    public (long Free, long Size)? MeasureVolume() => (machine.Disk.IsFull ? 0 : VolumeBytes / 2, VolumeBytes);
+
+    private async Task InTurnAsync(Func<ValueTask> write)
+    {
+        await _lastWrite;
+        if (_world.Random.Percent(machine.Mix.StalledWritePercent))
+        {
+            await _world.WaitAsync(machine.Disk.NextLatency());
+        }
+
+        await write();
+        _flushed = _world.Random.Percent(2) ? _rows.Fork() : _flushed;
+    }
+}

@@ -1,0 +1,167 @@
+using Orleans.Configuration;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>What callers do.</summary>
+[Flags]
+internal enum Work
+{
+    None = 0,
+    Reminders = 1,
+    Journals = 2,
+    Bank = 4,
+    LargeValues = 8,
+    Listings = 16,
+    ScheduledBackups = 32,
+}
+
+/// <summary>
+/// The size, options, workloads and faults of a run. Each seed leaves many of them out, since faults that always occur
+/// together hide each other's effects.
+/// </summary>
+internal sealed record Mix
+{
+    public int Silos { get; init; } = 3;
+    public int Founders { get; init; } = 3;
+    public int Zones { get; init; }
+    public int Factor { get; init; } = 3;
+    public int Groups { get; init; } = 2;
+    public int Queues { get; init; } = 1;
+    public int FirstLevel { get; init; } = FeatureLevels.Known;
+    public Work Work { get; init; }
+    public Fault Faults { get; init; }
+    public TimeSpan Duration { get; init; } = Seconds(60);
+    public TimeSpan CallPause { get; init; } = Seconds(1);
+    public TimeSpan FaultPause { get; init; } = Seconds(5);
+    public TimeSpan NetworkLatency { get; init; } = Millis(0.5);
+    public TimeSpan DiskLatency { get; init; } = Millis(0.5);
+    public int LateTurnPercent { get; init; }
+    public int StalledWritePercent { get; init; }
+    public bool HasColdRows { get; init; }
+    public bool ReadsByLease { get; init; }
+    public bool Hibernates { get; init; } = true;
+    public bool DeletesOnClear { get; init; }
+    public bool HasTinyLogs { get; init; }
+    public bool HasTinyQueues { get; init; }
+    public bool HasTinyWindows { get; init; }
+    public int SplitPageBytes { get; init; } = 4 << 20;
+    public TimeSpan RequestTimeout { get; init; } = Seconds(10);
+    public TimeSpan DeadAfter { get; init; } = Seconds(20);
+    public TimeSpan SettleTime { get; init; } = Seconds(5);
+    public TimeSpan AuditInterval { get; init; } = TimeSpan.FromDays(1);
+    public bool WaitsForRestore { get; init; }
+
+    public static Mix Choose(Random random)
+    {
+        var (silos, share) = (
+            random.OneOf(1, 2, 3, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 5, 6, 7, 8, 9),
+            random.OneOf(15, 30, 50)
+        );
+        var faults = Enum.GetValues<Fault>()
+            .Where(one => random.Percent(one is Fault.Split or Fault.Backup or Fault.Crash ? 60 : share))
+            .Aggregate(Fault.None, static (all, one) => all | one);
+        return new Mix
+        {
+            Silos = silos,
+            Founders = Math.Min(silos, faults.HasFlag(Fault.LostMajority) ? 5 : random.OneOf(1, 3, 3, 3, 5)),
+            Zones = random.OneOf(0, 0, 2, 3),
+            Factor = random.OneOf(1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5),
+            Groups = random.OneOf(1, 2, 3, 5),
+            Queues = random.OneOf(1, 1, 2, 3),
+            FirstLevel = faults.HasFlag(Fault.Upgrade)
+                ? random.Next(FeatureLevels.Autopilot, FeatureLevels.Known)
+                : FeatureLevels.Known,
+            Work = Enum.GetValues<Work>()
+                .Where(one => random.Percent(one is Work.Bank or Work.Listings ? 60 : 25))
+                .Aggregate(Work.None, static (all, one) => all | one),
+            Faults = faults,
+            Duration = Seconds(random.OneOf(20, 40, 40, 90)),
+            CallPause = Seconds(random.OneOf(0.5, 1, 1, 16)),
+            FaultPause = Seconds(random.OneOf(2, 5, 12)),
+            NetworkLatency = Millis(random.OneOf(0.1, 0.5, 2, 8)),
+            DiskLatency = Millis(random.OneOf(0.1, 1, 4)),
+            LateTurnPercent = random.OneOf(0, 5, 30),
+            StalledWritePercent = random.OneOf(0, 0, 5, 50),
+            HasColdRows = random.Percent(30),
+            ReadsByLease = random.Percent(30),
+            Hibernates = random.Percent(85),
+            DeletesOnClear = random.Percent(50),
+            HasTinyLogs = random.Percent(60),
+            HasTinyQueues = random.Percent(50),
+            HasTinyWindows = random.Percent(25),
+            SplitPageBytes = random.OneOf(64, 64, 512, 4 << 20),
+            RequestTimeout = Seconds(random.OneOf(1, 3, 10)),
+            DeadAfter = Seconds(random.OneOf(3, 8, 20)),
+            SettleTime = Seconds(random.OneOf(0, 2, 8)),
+            AuditInterval = faults.HasFlag(Fault.WrongRow) || random.Percent(30) ? Seconds(20) : TimeSpan.FromDays(1),
+        };
+    }
+
+    public bool Has(Fault fault) => Faults.HasFlag(fault);
+
+    public bool Has(Work work) => Work.HasFlag(work);
+
+    /// <summary>The application's configuration of a silo.</summary>
+    public void Configure(ISiloBuilder silo, SimMachine machine)
+    {
+        silo.AddRaft(raft => Configure(raft, machine));
+        silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions storage) =>
+        {
+            (storage.Groups, storage.ReplicationFactor, storage.DeleteStateOnClear) = (Groups, Factor, DeletesOnClear);
+            storage.MaxOutboxBytes = HasTinyQueues ? 4 << 10 : storage.MaxOutboxBytes;
+        });
+        silo.ConfigureRaftBackups(backups =>
+        {
+            (backups.MaxHold, backups.RetryTimeout, backups.Keep) = (Millis(50) + (8 * NetworkLatency), Seconds(10), 1);
+            (backups.Interval, backups.WaitForRestore) = (
+                Has(Work.ScheduledBackups) ? Seconds(12) : null,
+                WaitsForRestore
+            );
+        });
+        if (Has(Work.Reminders))
+        {
+            silo.UseRaftReminderService(reminders =>
+                (reminders.Groups, reminders.ReplicationFactor) = ((Groups + 1) / 2, Factor)
+            );
+        }
+
+        if (Has(Work.Journals))
+        {
+            silo.AddRaftJournalStorage(journals =>
+                (journals.Groups, journals.ReplicationFactor) = ((Groups + 1) / 2, Factor)
+            );
+        }
+
+        if (Has(Work.Bank))
+        {
+            // Subscriptions are a part of Orleans' delivery, so their storage is never used.
+            silo.Services.AddKeyedSingleton<Orleans.Storage.IGrainStorage>("PubSubStore", static (_, _) =>
+                throw new NotSupportedException()
+            );
+            silo.AddRaftStreams(SiloServices.Streams, streams =>
+            {
+                (streams.Groups, streams.ReplicationFactor) = (Queues, Factor);
+                streams.MaxQueueBytes = HasTinyQueues ? 16 << 10 : streams.MaxQueueBytes;
+            });
+        }
+    }
+
+    private void Configure(RaftOptions raft, SimMachine machine)
+    {
+        raft.InitialSilos = [.. machine.Cluster.Machines.Take(Founders).Select(static founder => founder.Name)];
+        (raft.DataDirectory, raft.Zone) = ($"/simulated/{machine.Name}", machine.Zone);
+        (raft.ReadMode, raft.Hibernation) = (ReadsByLease ? RaftReadMode.Lease : RaftReadMode.Safe, Hibernates);
+        (raft.RequestTimeout, raft.AuditInterval) = (RequestTimeout, AuditInterval);
+        (raft.DeadAfter, raft.SettleTime, raft.ReplacementDelay) = (DeadAfter, SettleTime, SettleTime);
+        raft.MaxGroupBytes = Has(Work.LargeValues) && Has(Fault.Split) ? 400 << 10 : raft.MaxGroupBytes;
+        if (HasTinyLogs)
+        {
+            (raft.CompactionEntries, raft.CompactionTailEntries, raft.MaxConcurrentSnapshots) = (10, 2, 1);
+        }
+
+        if (HasTinyWindows)
+        {
+            (raft.MaxEntryBytes, raft.MaxInflightAppends, raft.MaxWaitingRequests) = (1 << 10, 2, 8);
+        }
+    }
+}

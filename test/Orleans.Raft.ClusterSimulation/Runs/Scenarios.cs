@@ -1,0 +1,46 @@
+using System.Reflection;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Marks a static method that takes a <see cref="World"/> as a scenario. The seed still chooses its timing.</summary>
+[AttributeUsage(AttributeTargets.Method)]
+internal sealed class ScenarioAttribute : Attribute
+{
+    /// <summary>How many seeds the tests run. Zero for a scenario that is run only by hand.</summary>
+    public int Seeds { get; init; } = 3;
+}
+
+/// <summary>The scenarios of this program, by the names of their methods.</summary>
+internal static class Scenarios
+{
+    public static SortedDictionary<string, (Func<World, Task> Run, int Seeds)> All { get; } =
+        new(
+            (
+                from type in typeof(Scenarios).Assembly.GetTypes()
+                from method in type.GetMethods(BindingFlags.Public | BindingFlags.Static)
+                let mark = method.GetCustomAttribute<ScenarioAttribute>()
+                where mark is not null
+                select (method.Name, (method.CreateDelegate<Func<World, Task>>(), mark.Seeds))
+            ).ToDictionary(),
+            StringComparer.Ordinal
+        );
+
+    /// <summary>The seed chooses everything.</summary>
+    [Scenario(Seeds = 0)]
+    public static Task Mixed(World world) => new Story(world, Mix.Choose(world.Random)).RunAsync();
+
+    /// <summary>Three silos with about two calls per second for ten minutes, and a crash about every minute.</summary>
+    [Scenario(Seeds = 0)]
+    public static Task Light(World world) =>
+        new Story(
+            world,
+            new Mix
+            {
+                Groups = 4,
+                Duration = Seconds(600),
+                CallPause = Seconds(4),
+                Faults = Fault.Crash,
+                FaultPause = Seconds(120),
+            }
+        ).RunAsync();
+}

@@ -1,0 +1,107 @@
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>
+/// The course of a run. A cluster starts, and callers use it during the faults. Then it must heal without an operator.
+/// Its data and the callers' histories are checked, and some of its backups are restored and checked too.
+/// </summary>
+internal sealed class Story
+{
+    private readonly World _world;
+    private readonly SimCluster _cluster;
+    private readonly RowWatch _rows;
+    private Load? _load;
+
+    public Story(World world, Mix mix)
+    {
+        world.Tell(mix.ToString());
+        (_world, _cluster) = (world, new SimCluster(world, mix, new SimSink(world)));
+        _rows = new RowWatch(_cluster);
+        _rows.SplitStep += () => _load?.OnStep();
+        _cluster.Asked += request => (request.Barrier is null ? null : _load)?.OnStep();
+    }
+
+    public SimCluster Cluster => _cluster;
+
+    /// <summary>Runs with the faults of the mix, at random times.</summary>
+    public Task RunAsync() => RunAsync(load => new FaultSchedule(_cluster, load).RunAsync());
+
+    /// <summary>Runs with other faults, which are over when their task completes.</summary>
+    public async Task RunAsync(Func<Load, Task> faults)
+    {
+        await _world.UntilAsync("the cluster does not start", Seconds(60), () =>
+            _cluster.Active.Count() == _cluster.Mix.Silos
+            && _cluster.Catalog?.FamilyOf(SiloServices.Storage) is not null
+                ? null
+                : "it has no groups"
+        );
+        if (_cluster.Mix is { Founders: >= 5, FirstLevel: FeatureLevels.Known } && _cluster.Mix.Has(Fault.LostMajority))
+        {
+            await LoseMajorityAsync();
+        }
+
+        var (restores, workloads) = (new Restores(_cluster), StartCallers(round: "", isStrict: true));
+        await faults(_load!);
+        while (_cluster.Present.Any(static machine => machine.FeatureLevel < FeatureLevels.Known))
+        {
+            await new PassingFaults(_cluster).UpgradeAsync();
+        }
+
+        _world.Tell("the faults have ended");
+        await Health.AwaitAsync(_cluster);
+        _world.Tell("the cluster is healthy");
+        await _load!.StopAsync();
+        foreach (var workload in workloads)
+        {
+            await workload.CheckAsync();
+        }
+
+        await _rows.CheckOwnersAsync();
+        await Health.CompareReplicasAsync(_cluster);
+        _cluster.Destroy();
+        await restores.CheckAsync(workloads);
+    }
+
+    // A recovery may lose acknowledged writes, so the callers of this part have keys of their own, and their histories
+    // are not judged. The rest of the run shows that the recovered groups keep all promises again.
+    private async Task LoseMajorityAsync()
+    {
+        await Health.AwaitAsync(_cluster);
+        if (_cluster.Catalog!.PlacementOf(CatalogGroups.MetaId)!.Replicas.Length < 5 || _cluster.Mix.Zones > 0)
+        {
+            // The catalog might lose its majority too, which only the offline recovery repairs.
+            return;
+        }
+
+        var (workloads, person) = (StartCallers(round: "early-", isStrict: false), new Operator(_cluster));
+        await _world.WaitAsync(Seconds(5));
+        await person.Begin(Fault.Split);
+        await Task.WhenAny(_load!.NextStep, _world.WaitAsync(Seconds(5)));
+        await _world.WaitAsync(_world.Random.Between(Millis(1), Millis(500)));
+
+        // A survivor may lag, and so lack what was acknowledged.
+        var lagging = new PassingFaults(_cluster).Begin(Fault.Crash)!;
+        await _world.WaitAsync(_world.Random.Between(Millis(1), Seconds(2)));
+        _rows.ComparesOwners = false;
+        await person.LoseMajorityAsync();
+        await lagging;
+        await _load.StopAsync();
+        await Task.WhenAll(workloads.OfType<Bank>().Select(static bank => bank.SettleAsync()));
+        await Health.AwaitAsync(_cluster);
+        _rows.ComparesOwners = true;
+    }
+
+    private IWorkload[] StartCallers(string round, bool isStrict)
+    {
+        var (mix, load) = (_cluster.Mix, _load = new Load(_cluster));
+        IWorkload?[] chosen =
+        [
+            new StateWorkload(_cluster, load, round),
+            mix.Has(Work.Reminders) ? new ReminderWorkload(_cluster, load, round) : null,
+            mix.Has(Work.Journals) ? new JournalWorkload(_cluster, load, round) : null,
+            mix.Has(Work.Bank) ? new Bank(_cluster, load, round, new Ledger(_world, isStrict)) : null,
+        ];
+        IWorkload[] workloads = [.. chosen.OfType<IWorkload>()];
+        Array.ForEach(workloads, static workload => workload.Start());
+        return workloads;
+    }
+}

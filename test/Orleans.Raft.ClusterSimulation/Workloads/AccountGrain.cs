@@ -1,0 +1,118 @@
+using Orleans.Streams;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>How a grain uses its outbox.</summary>
+internal enum OutboxStyle
+{
+    Commit,
+    ReentrantCommit,
+    Add,
+}
+
+/// <summary>
+/// The code of an account, as a user would write it. After an error it does any of the things that the manual allows:
+/// it tries again, reads the state, undoes its change, or lets the call fail.
+/// </summary>
+internal sealed class AccountGrain(SimActivation activation, string name, OutboxStyle style, Ledger ledger, Load load)
+{
+    private readonly IPersistentState<Account> _account = activation.Persistent;
+    private readonly IRaftOutbox _outbox = activation.Outbox;
+    private readonly Random _random = activation.Silo.Process.Random;
+
+    public SimActivation Activation => activation;
+
+    public Task ReadAsync() => _account.ReadStateAsync(load.NextToken());
+
+    public Task MintAsync(int coin)
+    {
+        _account.State.Coins.Add(coin);
+        return StoreAsync(null, isClear: false, undo: () => _account.State.Coins.Remove(coin));
+    }
+
+    public Task PayAsync(string to)
+    {
+        int[] coins = [.. _account.State.Coins.Take(1)];
+        _account.State.Coins.RemoveRange(0, coins.Length);
+        return StoreAsync((to, ledger.NewPayment(name, coins, _random.OneOf(0, 0, 2))), isClear: false, undo: () =>
+            _account.State.Coins.AddRange(coins)
+        );
+    }
+
+    public Task PayOutAsync(string to) =>
+        StoreAsync(
+            (to, ledger.NewPayment(name, [.. _account.State.Coins], hops: 0)),
+            isClear: true,
+            undo: static () => { }
+        );
+
+    /// <summary>Handles a delivery. It also writes for a repeated one, since the first write may have failed.</summary>
+    public Task ReceiveAsync(Payment payment, long token, string next)
+    {
+        var isNew = token > _account.State.LastToken;
+        _account.State.LastToken = Math.Max(token, _account.State.LastToken);
+        _account.State.Coins.AddRange(isNew && payment.Hops == 0 ? payment.Coins : []);
+        return StoreAsync(
+            isNew && payment.Hops > 0 ? (next, ledger.NewPayment(name, payment.Coins, payment.Hops - 1)) : null,
+            isClear: false,
+            undo: null
+        );
+    }
+
+    private static IAsyncStream<Payment> StreamTo(string account) =>
+        SimActivation.StreamOf<Payment>(StreamId.Create("payments", account));
+
+    private async Task StoreAsync((string To, Payment Payment)? sent, bool isClear, Action? undo)
+    {
+        var storing = style is OutboxStyle.Add ? AddAndStoreAsync(sent, isClear, undo) : CommitAsync(sent, isClear);
+        var outcome = await Outcomes.OfAsync(storing);
+
+        // An added event stays after a failure, and goes with a later write.
+        ledger.OnEnded(
+            sent?.Payment,
+            style is OutboxStyle.Add && outcome is not Outcome.Done ? Outcome.Unknown : outcome,
+            storing.Exception?.InnerException
+        );
+        if (outcome is not Outcome.Done && style is not OutboxStyle.Add && _random.Percent(30))
+        {
+            undo?.Invoke();
+        }
+
+        if (outcome is not Outcome.Done && _random.Percent(30))
+        {
+            await ReadAsync();
+        }
+
+        await storing;
+    }
+
+    private Task CommitAsync((string To, Payment Payment)? sent, bool isClear)
+    {
+        RaftOutboxEvent[] events = sent is var (to, payment) ? [RaftOutboxEvent.Create(StreamTo(to), payment)] : [];
+        return isClear ? _outbox.ClearAsync(events, load.NextToken()) : _outbox.WriteAsync(events, load.NextToken());
+    }
+
+    private async Task AddAndStoreAsync((string To, Payment Payment)? sent, bool isClear, Action? undo)
+    {
+        // Discard would also drop the events of earlier calls, whose changes this call cannot undo.
+        var mayUndo = _outbox.Count == 0 && sent is not null;
+        if (sent is var (to, payment))
+        {
+            _outbox.Add(StreamTo(to), payment);
+        }
+
+        Task storing;
+        do
+        {
+            storing = isClear ? _account.ClearStateAsync(load.NextToken()) : _account.WriteStateAsync(load.NextToken());
+        } while (await Outcomes.OfAsync(storing) is Outcome.Failed or Outcome.Unknown && _random.Percent(40));
+
+        if (!storing.IsCompletedSuccessfully && mayUndo && undo is not null && _random.Percent(40))
+        {
+            undo();
+            _outbox.Discard();
+        }
+
+        await storing;
+    }
+}

@@ -1,0 +1,139 @@
+using Orleans.Raft.Storage.Provider;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>
+/// Accounts that mint numbered coins and pay them to each other through the outbox. Purses receive nothing, and pay all
+/// their coins out as they clear their state. The <see cref="Ledger"/> checks that no coin is lost or doubled.
+/// </summary>
+internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger ledger) : IWorkload
+{
+    private const int Accounts = 6;
+    private const int Purses = 3;
+
+    private readonly World _world = cluster.World;
+    private readonly Dictionary<string, AccountGrain> _directory = [];
+
+    private QueueAgents Agents => field ??= new QueueAgents(cluster, DeliverAsync);
+
+    public void Start()
+    {
+        Agents.Start();
+        for (var count = 0; count < 4; count++)
+        {
+            load.Add(CallSomeAsync);
+        }
+    }
+
+    public async Task CheckAsync() => ledger.Check(await SettleAsync(), TimeSpan.MaxValue);
+
+    public async Task CheckRestoredAsync(SimCluster restored, Moment moment)
+    {
+        var own = ledger.ForRestore();
+        var bank = new Bank(restored, load, round, own);
+        bank.Agents.Start();
+        own.Check(await bank.SettleAsync(), moment.Earliest);
+    }
+
+    /// <summary>Lets all payments arrive, and returns the stored accounts.</summary>
+    public async Task<List<(string Name, Account State)>> SettleAsync()
+    {
+        Agents.MayRest = false;
+        var quiet = 0;
+        await _world.UntilAsync("payments do not arrive", Seconds(600), () =>
+        {
+            var obstacle = FindPending() ?? Agents.FindUndelivered();
+            quiet = obstacle is null ? quiet + 1 : 0;
+            return quiet >= 5 ? null : obstacle ?? "more keep coming";
+        });
+        Agents.Stop();
+        return await cluster.InsistAsync("the accounts cannot be listed", async silo =>
+            await silo
+                .Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage)
+                .ReadAllAsync(RaftReadOptions.Linearizable, default)
+                .Where(one => one.StateName == SimActivation.StateName && IsOwn($"{one.GrainId.Key}"))
+                .Select(static one => ($"{one.GrainId.Key}", one.GetState<Account>()!))
+                .ToListAsync()
+        );
+    }
+
+    private bool IsOwn(string account) =>
+        account.StartsWith($"{round}account", StringComparison.Ordinal)
+        || account.StartsWith($"{round}purse", StringComparison.Ordinal);
+
+    private string AnyAccount() => $"{round}account-{_world.Random.Next(Accounts)}";
+
+    private string? FindPending() =>
+        (
+            from silo in cluster.Active
+            from replica in silo.Replicas
+            where
+                replica.Group.Name == SiloServices.Storage
+                && replica.Rows?.Scan(OutboxKeys.Events.From, OutboxKeys.Events.To).Any() is true
+            select $"the outbox of {replica.Group} on {silo.Name} has events"
+        ).FirstOrDefault();
+
+    private async Task CallSomeAsync()
+    {
+        var (isPurse, choice, to) = (_world.Random.Percent(40), _world.Random.Next(10), AnyAccount());
+        var name = isPurse ? $"{round}purse-{_world.Random.Next(Purses)}" : AnyAccount();
+        if (choice >= 3)
+        {
+            await (
+                choice == 3 ? CallAsync(name, "reads", static grain => grain.ReadAsync())
+                : choice < 7 && isPurse ? CallAsync(name, $"pays out to {to}", grain => grain.PayOutAsync(to))
+                : CallAsync(name, $"pays {to}", grain => grain.PayAsync(to))
+            );
+        }
+        else if (
+            ledger.NewCoin() is var coin
+            && await CallAsync(name, $"mints coin {coin}", grain => grain.MintAsync(coin))
+        )
+        {
+            ledger.OnMinted(coin);
+        }
+    }
+
+    private async Task<bool> DeliverAsync(string to, long token, Payment payment)
+    {
+        if (!IsOwn(to))
+        {
+            return true;
+        }
+
+        ledger.OnQueued(to, token, payment);
+        return await CallAsync(to, $"receives payment {payment.Serial}", grain =>
+        {
+            DeliveryMark.Set();
+            return grain.ReceiveAsync(payment, token, AnyAccount());
+        });
+    }
+
+    private async Task<bool> CallAsync(string name, string what, Func<AccountGrain, Task> method)
+    {
+        // The former activation may still be in a call, as it can when Orleans' directory changes.
+        if (
+            _directory.GetValueOrDefault(name)
+                is not { Activation: { Silo.IsActive: true, IsDeactivated: false } } grain
+            || _world.Random.Percent(2)
+        )
+        {
+            var style = (OutboxStyle)((name[^1] - '0') % 3);
+            var activation = new SimActivation(
+                await cluster.AnyAsync(),
+                GrainId.Create("account", name),
+                style is OutboxStyle.ReentrantCommit
+            );
+            grain = _directory[name] = new AccountGrain(activation, name, style, ledger, load);
+            _world.Tell($"{name} is activated on {activation.Silo.Name}", isDetail: true);
+        }
+
+        var silo = grain.Activation.Silo;
+        var outcome = await Outcomes.OfAsync(
+            silo.Process.CallAsync(() => grain.Activation.CallAsync(() => method(grain)))
+        );
+        _world.Tell($"{name} on {silo.Name} {what}: {outcome}", isDetail: true);
+        _world.Count($"calls: {outcome}");
+        return outcome is Outcome.Done;
+    }
+}

@@ -1,0 +1,134 @@
+using Orleans.Storage;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+[GenerateSerializer]
+internal sealed class Note
+{
+    [Id(0)]
+    public string Text { get; set; } = "";
+}
+
+/// <summary>Reads, writes and clears grain states. Several callers have the same state, like duplicate activations.</summary>
+internal sealed class StateWorkload(SimCluster cluster, Load load, string round)
+    : RegisterWorkload(cluster, load, $"{round}note", keys: 24, callers: 4)
+{
+    private const string Name = "note";
+
+    private readonly Dictionary<(string Key, string Version), string> _versions = [];
+
+    protected override Func<string, Task> NewCaller(SimSilo silo)
+    {
+        var copies = new Dictionary<string, Copy>();
+        return async key =>
+        {
+            // Some write without having read, and all go on after an error with the ETag that it has left.
+            var copy = copies[key] = copies.GetValueOrDefault(key) ?? new Copy(silo, key);
+            if (Random.Percent(70))
+            {
+                await ReadAsync(copy);
+            }
+
+            for (var (attempts, isClear) = (Random.Next(4), Random.Percent(20)); attempts > 0; attempts--)
+            {
+                attempts = await ChangeAsync(copy, isClear ? null : NewValue()) is Outcome.Done or Outcome.Conflict
+                    ? 0
+                    : attempts;
+            }
+        };
+    }
+
+    protected override async Task<List<(string Key, string Value)>> ReadAllAsync(SimSilo silo)
+    {
+        var catalog = silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage);
+        var records = Random.Percent(50)
+            ? catalog.ReadAllAsync(RaftReadOptions.Linearizable, Load.NextToken())
+            : catalog.ExportAsync(null, Load.NextToken());
+        return await records
+            .Where(static one => one.StateName == Name)
+            .Select(static one => ($"{one.GrainId.Key}", one.GetState<Note>()!.Text.TrimEnd()))
+            .ToListAsync();
+    }
+
+    private async Task ReadAsync(Copy copy)
+    {
+        var read = Begin(RegisterAction.Read, copy.Silo);
+        var outcome = await Outcomes.OfAsync(
+            copy.Silo.Process.CallAsync(() => copy.Storage.ReadStateAsync(Name, copy.Id, copy.State, Load.NextToken()))
+        );
+        if (outcome is Outcome.Done)
+        {
+            Learn(copy, copy.State.RecordExists ? copy.State.State!.Text.TrimEnd() : null);
+        }
+
+        End(copy.Key, read with { Value = copy.Seen }, outcome);
+    }
+
+    private async Task<Outcome> ChangeAsync(Copy copy, string? value)
+    {
+        var change = Begin(
+            value is null ? RegisterAction.CompareAndDelete : RegisterAction.CompareAndSet,
+            copy.Silo,
+            value
+        ) with
+        {
+            Expected = copy.Seen,
+        };
+        copy.State.State = new Note { Text = value + NextPadding(200_000) };
+        var outcome = await Outcomes.OfAsync(
+            copy.Silo.Process.CallAsync(() =>
+                value is null
+                    ? copy.Storage.ClearStateAsync(Name, copy.Id, copy.State, Load.NextToken())
+                    : copy.Storage.WriteStateAsync(Name, copy.Id, copy.State, Load.NextToken())
+            )
+        );
+
+        // A change may also follow the caller's own lost ones. A conflict proves only that the value it saw is gone.
+        End(
+            copy.Key,
+            outcome is Outcome.Conflict ? change : change with { OrElse = copy.Lost.Append(copy.Seen).ToHashSet() },
+            outcome
+        );
+        if (outcome is Outcome.Done)
+        {
+            Learn(copy, value);
+        }
+        else if (outcome is Outcome.Unknown)
+        {
+            copy.Lost.Add(value);
+        }
+
+        return outcome;
+    }
+
+    private void Learn(Copy copy, string? value)
+    {
+        var parts = (copy.State.ETag ?? "").Split('?', '!', '+');
+        copy.Seen = value;
+        copy.Lost.RemoveAll(_ => parts.Length == 1);
+        if (
+            value is not null
+            && !_versions.TryAdd((copy.Key, parts[0]), value)
+            && _versions[(copy.Key, parts[0])] is var former
+            && former != value
+        )
+        {
+            World.Fail($"{copy.Key} has had the ETag {parts[0]} for {former} and for {value}");
+        }
+    }
+
+    /// <summary>A caller's copy of a state.</summary>
+    private sealed record Copy(SimSilo Silo, string Key)
+    {
+        public GrainId Id => GrainId.Create(Name, Key);
+
+        public IGrainStorage Storage => Silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage);
+
+        public GrainState<Note> State { get; } = new(new Note());
+
+        public string? Seen { get; set; }
+
+        /// <summary>What its changes of unknown outcome would leave.</summary>
+        public List<string?> Lost { get; } = [];
+    }
+}
