@@ -1,5 +1,5 @@
 using System.Globalization;
-using Orleans.Raft.Cluster.Tests.FirstLight;
+using Orleans.Raft.Cluster.Tests.KeyValueSample;
 using Xunit;
 using Xunit.Abstractions;
 

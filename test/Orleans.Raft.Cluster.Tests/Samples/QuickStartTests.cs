@@ -1,4 +1,4 @@
-using Orleans.Raft.Cluster.Tests.FirstLight;
+using Orleans.Raft.Cluster.Tests.KeyValueSample;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Samples;

@@ -3,26 +3,26 @@ using Orleans.Raft.Cluster.Tests.Clustering;
 using Xunit;
 using Xunit.Abstractions;
 
-namespace Orleans.Raft.Cluster.Tests.Rude;
+namespace Orleans.Raft.Cluster.Tests.FaultyLinks;
 
 /// <summary>
 /// The links of one of three silos under full write load swallow everything, hang, and trickle, and no connection says
 /// so. Nobody is declared dead, so all go on sending. What they keep for each other is bounded
-/// (docs/safety.md#channels). <c>ORLEANS_RAFT_RUDE_SECONDS</c> says how long each of it lasts.
+/// (docs/safety.md#channels). <c>ORLEANS_RAFT_LINK_FAULT_SECONDS</c> says how long each of it lasts.
 /// </summary>
 [Trait("Pace", "Alone")]
-public sealed class RudePeerTests(ITestOutputHelper output)
+public sealed class FaultyLinkTests(ITestOutputHelper output)
 {
     private const int DefaultSeconds = 3;
     private const long MaxGrowth = 64 << 20;
-    private const int Rude = 2;
+    private const int Affected = 2;
 
     private const int WritesToWarmUp = 500;
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Length = TimeSpan.FromSeconds(
         int.TryParse(
-            Environment.GetEnvironmentVariable("ORLEANS_RAFT_RUDE_SECONDS"),
+            Environment.GetEnvironmentVariable("ORLEANS_RAFT_LINK_FAULT_SECONDS"),
             NumberStyles.None,
             CultureInfo.InvariantCulture,
             out var seconds
@@ -36,7 +36,7 @@ public sealed class RudePeerTests(ITestOutputHelper output)
     {
         await using var silos = new LoadedSilos();
         await silos.StartedAsync();
-        await WrittenAsync(silos, WritesToWarmUp, [0, 1, Rude]);
+        await WrittenAsync(silos, WritesToWarmUp, [0, 1, Affected]);
 
         // What fills caches under load with whole links is nobody's fault.
         for (var begin = TimeProvider.System.GetTimestamp(); TimeProvider.System.GetElapsedTime(begin) < Length; )
@@ -47,7 +47,7 @@ public sealed class RudePeerTests(ITestOutputHelper output)
         foreach (var state in new[] { CableState.Swallows, CableState.Hangs, CableState.Trickles })
         {
             var before = Enumerable.Range(0, LoadedSilos.Count).Select(silo => silos[silo].WorkingSet).ToArray();
-            silos.Treat(Rude, state);
+            silos.Treat(Affected, state);
             var start = TimeProvider.System.GetTimestamp();
             while (TimeProvider.System.GetElapsedTime(start) is var elapsed && elapsed < Length)
             {
@@ -62,7 +62,7 @@ public sealed class RudePeerTests(ITestOutputHelper output)
                     Assert.True(
                         growth < MaxGrowth,
                         $"s{silo + 1} has grown from {before[silo] >> 20} by {growth >> 20} MiB while the links of "
-                            + $"s{Rude + 1} are as {state}\n{silos[silo].Output}"
+                            + $"s{Affected + 1} are as {state}\n{silos[silo].Output}"
                     );
                 }
             }
@@ -70,8 +70,8 @@ public sealed class RudePeerTests(ITestOutputHelper output)
             await WrittenAsync(silos, 1, [0, 1]);
         }
 
-        silos.Treat(Rude, CableState.Whole);
-        await WrittenAsync(silos, 1, [0, 1, Rude]);
+        silos.Treat(Affected, CableState.Whole);
+        await WrittenAsync(silos, 1, [0, 1, Affected]);
     }
 
     /// <summary>Waits until each of these silos has written more.</summary>
@@ -84,7 +84,7 @@ public sealed class RudePeerTests(ITestOutputHelper output)
         {
             Assert.True(
                 TimeProvider.System.GetElapsedTime(watch) < Patience,
-                $"not every silo writes {more} states in a minute: {string.Join(", ", loads)}\n{silos[Rude].Output}"
+                $"not every silo writes {more} states in a minute: {string.Join(", ", loads)}\n{silos[Affected].Output}"
             );
         }
 

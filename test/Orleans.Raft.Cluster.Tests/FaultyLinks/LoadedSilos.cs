@@ -2,7 +2,7 @@ using System.Globalization;
 using ClusteringSilo;
 using Orleans.Raft.Cluster.Tests.Clustering;
 
-namespace Orleans.Raft.Cluster.Tests.Rude;
+namespace Orleans.Raft.Cluster.Tests.FaultyLinks;
 
 /// <summary>
 /// Three silos as processes under full write load, with a cable between each two for everything that they say to each

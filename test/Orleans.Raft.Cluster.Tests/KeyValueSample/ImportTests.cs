@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using System.Text;
 using Xunit;
 
-namespace Orleans.Raft.Cluster.Tests.FirstLight;
+namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
 /// <summary>Files of the sample's import as editors, spreadsheets and other systems save them.</summary>
 public sealed class ImportTests : IDisposable

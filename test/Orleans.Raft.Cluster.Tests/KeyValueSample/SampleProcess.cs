@@ -4,7 +4,7 @@ using System.Text;
 using System.Threading.Channels;
 using ClusteringSilo;
 
-namespace Orleans.Raft.Cluster.Tests.FirstLight;
+namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
 /// <summary>The built sample, running as a process of its own on ports and a folder of its own.</summary>
 internal sealed class SampleProcess : IAsyncDisposable

@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Cluster.Tests.FirstLight;
+namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
 /// <summary>The sample as one process per node, on this machine.</summary>
 internal sealed class NodeSet : IAsyncDisposable

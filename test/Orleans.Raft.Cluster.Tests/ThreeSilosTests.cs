@@ -5,7 +5,7 @@ namespace Orleans.Raft.Cluster.Tests;
 
 [Trait("Pace", "Light")]
 [Trait("Suite", "Quick")]
-public sealed class FirstLightTests
+public sealed class ThreeSilosTests
 {
     [Fact]
     public async Task What_one_silo_writes_every_silo_reads_and_writes_go_on_when_one_stops()

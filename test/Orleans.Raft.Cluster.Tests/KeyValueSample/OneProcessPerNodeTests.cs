@@ -5,7 +5,7 @@ using System.Text.Json.Nodes;
 using Xunit;
 using Xunit.Abstractions;
 
-namespace Orleans.Raft.Cluster.Tests.FirstLight;
+namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
 public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposable
 {

@@ -3,7 +3,7 @@ using System.Net.Http.Json;
 using System.Text.Json.Nodes;
 using Xunit;
 
-namespace Orleans.Raft.Cluster.Tests.FirstLight;
+namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
 /// <summary>
 /// Groups and silos over HTTP, where nothing moves; what moves is in <see cref="OneProcessPerNodeTests"/>.

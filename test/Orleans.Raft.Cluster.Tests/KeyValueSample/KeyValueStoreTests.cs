@@ -4,7 +4,7 @@ using System.Text;
 using Orleans.Raft.Storage.Engine;
 using Xunit;
 
-namespace Orleans.Raft.Cluster.Tests.FirstLight;
+namespace Orleans.Raft.Cluster.Tests.KeyValueSample;
 
 public sealed class KeyValueStoreTests : IDisposable
 {
