@@ -73,22 +73,10 @@ public sealed class Inboxes(Action<string, Inbox>? onNew = null)
 public static class Wait
 {
     public static Task UntilAsync(Func<bool> condition, Func<string> otherwise) =>
-        UntilAsync(() => Task.FromResult(condition()), otherwise);
+        Until.TrueAsync(condition, otherwise);
 
-    public static async Task UntilAsync(Func<Task<bool>> condition, Func<string> otherwise)
-    {
-        var watch = Stopwatch.StartNew();
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
-        while (!await condition())
-        {
-            if (watch.Elapsed > TimeSpan.FromSeconds(100))
-            {
-                Xunit.Assert.Fail(otherwise());
-            }
-
-            await pace.WaitForNextTickAsync();
-        }
-    }
+    public static Task UntilAsync(Func<Task<bool>> condition, Func<string> otherwise) =>
+        Until.TrueAsync(condition, otherwise);
 }
 
 /// <summary>An explicit subscriber. Its key is "provider/stream/name", and is also the name of its inbox.</summary>

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Storage.Streams;
 using Xunit;
 
@@ -19,25 +20,16 @@ public sealed class ReadPaceTests
         int milliseconds
     )
     {
-        var clock = new Clock();
+        var clock = new FakeTimeProvider();
         var (pace, pause) = (new ReadPace(clock), TimeSpan.Zero);
         foreach (var entries in reads)
         {
             pace.OnRead(entries);
             pace.BeginWalk();
-            clock.Microseconds += walkMicroseconds;
+            clock.Advance(TimeSpan.FromMicroseconds(walkMicroseconds));
             pause = pace.EndWalk();
         }
 
         Assert.Equal(milliseconds, pause.TotalMilliseconds);
-    }
-
-    private sealed class Clock : TimeProvider
-    {
-        public long Microseconds { get; set; }
-
-        public override long TimestampFrequency => 1_000_000;
-
-        public override long GetTimestamp() => Microseconds;
     }
 }

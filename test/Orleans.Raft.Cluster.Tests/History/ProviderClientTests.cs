@@ -1,4 +1,5 @@
 using ClusteringSilo;
+using Microsoft.Extensions.Time.Testing;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -63,7 +64,7 @@ public sealed class ProviderClientTests(ITestOutputHelper output)
     {
         using var right = new LocalTarget(seed);
         var target = new PlantedBug(right, bug, seed);
-        var log = new HistoryLog(new CountingClock());
+        var log = new HistoryLog(new FakeTimeProvider { AutoAdvanceAmount = TimeSpan.FromMicroseconds(1) });
         new SeededScheduler(seed).Run(async () =>
         {
             var clients = Enumerable
@@ -88,15 +89,5 @@ public sealed class ProviderClientTests(ITestOutputHelper output)
         {
             await client.StepAsync();
         }
-    }
-
-    /// <summary>A microsecond passes whenever somebody looks.</summary>
-    private sealed class CountingClock : TimeProvider
-    {
-        private long _now;
-
-        public override long TimestampFrequency => 1_000_000;
-
-        public override long GetTimestamp() => ++_now;
     }
 }

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using Orleans.Configuration;
 using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Engine;
@@ -150,7 +151,7 @@ public sealed class DiskFailureTests(ITestOutputHelper output)
     [Fact]
     public async Task HangingDisk_ShowsInTheAgeOfTheOldestWrite_AndInTheBoundOfTheQueue()
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var disk = new SimulatedDisk(8);
         await using var store = WalLogStore.Open(
             disk,
@@ -296,16 +297,5 @@ public sealed class DiskFailureTests(ITestOutputHelper output)
         }
 
         return disk.Operations;
-    }
-
-    private sealed class ManualTime : TimeProvider
-    {
-        private long _now = 1;
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => Volatile.Read(ref _now);
-
-        public void Advance(TimeSpan by) => Interlocked.Add(ref _now, by.Ticks);
     }
 }

@@ -37,8 +37,7 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
 
     /// <summary>Starts the given silos, or all.</summary>
     public Task StartAsync(params int[] silos) =>
-        Task.WhenAll(Chosen(silos).Select(silo => (_hosts[silo] = Build(silo)).StartAsync()))
-            .WaitAsync(Clustering.Until.Limit);
+        Task.WhenAll(Chosen(silos).Select(silo => (_hosts[silo] = Build(silo)).StartAsync())).WaitAsync(Until.Limit);
 
     /// <summary>Stops the given silos, or all.</summary>
     public Task StopAsync(params int[] silos) => Task.WhenAll(Chosen(silos).Select(StopOneAsync));

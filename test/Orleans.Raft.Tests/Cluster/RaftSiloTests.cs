@@ -33,7 +33,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         }
 
         await Task.WhenAll(_nodes.Values.Select(node => node.StartAsync()));
-        await UntilAsync(() => _nodes.Values.All(node => node.Silo.Progress.IsSettled));
+        await Until.TrueAsync(() => _nodes.Values.All(node => node.Silo.Progress.IsSettled));
     }
 
     public Task DisposeAsync() => Task.WhenAll(_nodes.Values.Select(node => node.Silo.CloseAsync()));
@@ -53,7 +53,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     public async Task A_change_of_the_catalog_that_another_has_overtaken_is_planned_again_if_there_is_time(bool hasTime)
     {
         var control = _nodes["s2"].Silo.Control;
-        await UntilAsync(() => _nodes["s2"].Silo.Catalog.Current?.FeatureLevel >= FeatureLevels.Backups);
+        await Until.TrueAsync(() => _nodes["s2"].Silo.Catalog.Current?.FeatureLevel >= FeatureLevels.Backups);
         var deadline = Deadline.After(TimeSpan.FromMinutes(hasTime ? 1 : 0), TimeProvider.System);
         var failure = await Record.ExceptionAsync(async () =>
             Assert.Equal("first", await control.ChangeAsync(AppendAsync, deadline, "It is busy.", default))
@@ -77,7 +77,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     {
         var twin = new Node(this, "S3");
         await twin.StartAsync();
-        await UntilAsync(() => twin.Silo.Progress.WaitsFor.Contains("has a silo s3", StringComparison.Ordinal));
+        await Until.TrueAsync(() => twin.Silo.Progress.WaitsFor.Contains("has a silo s3", StringComparison.Ordinal));
         Assert.False(twin.Silo.Progress.IsSettled);
         Assert.Null((await _nodes["s2"].Silo.Control.ReadAsync(CancellationToken.None)).BindingOf("S3"));
         await twin.Silo.CloseAsync();
@@ -98,7 +98,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     public async Task A_silo_that_stops_hands_over_to_the_next_when_its_successor_cannot_be_reached()
     {
         var leader = await LeaderAsync();
-        await UntilAsync(() => Names.Count(leader.Silo.Successors.CanLead) == 2);
+        await Until.TrueAsync(() => Names.Count(leader.Silo.Successors.CanLead) == 2);
         Node? lost = null;
         _isUnreachable = (node, batch) =>
         {
@@ -112,13 +112,13 @@ public sealed class RaftSiloTests : IAsyncLifetime
 
         await leader.Silo.Exit.HandOverAsync(CancellationToken.None);
         Assert.NotNull(lost);
-        await UntilAsync(() => _nodes.Values.Single(node => node != leader && node != lost).Replica.IsLeader);
+        await Until.TrueAsync(() => _nodes.Values.Single(node => node != leader && node != lost).Replica.IsLeader);
     }
 
     [Fact]
     public async Task A_hand_over_that_has_timed_out_does_not_begin_anew_before_the_last_writes()
     {
-        await UntilAsync(() => _nodes.Values.All(node => node.Replica.IsAsleep));
+        await Until.TrueAsync(() => _nodes.Values.All(node => node.Replica.IsAsleep));
         var leader = await LeaderAsync();
 
         // Its silo answers, and the replica has everything, but does not campaign.
@@ -152,7 +152,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         }
 
         _nodes["Learner1"].Silo.Channels.Phase = SiloPhase.Stopping;
-        await UntilAsync(() => leader.Silo.Channels.To("Learner1")!.PeerPhase == SiloPhase.Stopping);
+        await Until.TrueAsync(() => leader.Silo.Channels.To("Learner1")!.PeerPhase == SiloPhase.Stopping);
         var refused = await TransferAsync(leader, 1);
         Assert.Equal(GroupOutcome.Types.Verdict.Refused, refused.Verdict);
         Assert.Contains("Learner1 is stopping", refused.Reason, StringComparison.Ordinal);
@@ -171,7 +171,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         }
 
         leader.Disk.Shortage = shortage;
-        await UntilAsync(() => _nodes.Values.Any(node => node != leader && node.Replica.IsLeader));
+        await Until.TrueAsync(() => _nodes.Values.Any(node => node != leader && node.Replica.IsLeader));
         Assert.Equal(shortage is null, leader.Silo.Disk.IsStalled);
         leader.Disk.LetGo();
         leader.Disk.Shortage = null;
@@ -186,13 +186,13 @@ public sealed class RaftSiloTests : IAsyncLifetime
         others.ForEach(node => node.Disk.Hang(TimeSpan.FromSeconds(2)));
         leader.Disk.Hang();
         var write = leader.Silo.Control.ProposeAsync(new MetaCommand.Move(), CancellationToken.None);
-        await UntilAsync(() => others.All(node => leader.Silo.Channels.Find(node.Name)?.PeerLoad?.DiskWait > 0));
+        await Until.TrueAsync(() => others.All(node => leader.Silo.Channels.Find(node.Name)?.PeerLoad?.DiskWait > 0));
         leader.Disk.Hang(TimeSpan.FromSeconds(2));
         await TicksAsync(leader);
         Assert.Equal(0, leader.Replica.GivenAwayTerm);
 
         others.ForEach(node => node.Disk.LetGo());
-        await UntilAsync(() => others.Any(node => node.Replica.IsLeader));
+        await Until.TrueAsync(() => others.Any(node => node.Replica.IsLeader));
         leader.Disk.LetGo();
         await write;
     }
@@ -203,14 +203,14 @@ public sealed class RaftSiloTests : IAsyncLifetime
         var leader = await LeaderAsync();
         var others = _nodes.Values.Where(node => node != leader).ToList();
         others.ForEach(node => node.States.Debt = 1);
-        await UntilAsync(() => others.All(node => leader.Silo.Load.DebtOf(node.Name) == SiloLoad.MostDebt));
+        await Until.TrueAsync(() => others.All(node => leader.Silo.Load.DebtOf(node.Name) == SiloLoad.MostDebt));
         leader.States.Debt = 1;
-        await UntilAsync(() => leader.Silo.Load.Own.Debt == SiloLoad.MostDebt);
+        await Until.TrueAsync(() => leader.Silo.Load.Own.Debt == SiloLoad.MostDebt);
         await TicksAsync(leader);
         Assert.Equal(0, leader.Replica.GivenAwayTerm);
 
         others[1].States.Debt = 0;
-        await UntilAsync(() => others[1].Replica.IsLeader);
+        await Until.TrueAsync(() => others[1].Replica.IsLeader);
         Assert.True(leader.Silo.Load.IsBehind);
     }
 
@@ -219,7 +219,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     {
         var ticks = 0;
         node.Silo.Ticked += () => Interlocked.Increment(ref ticks);
-        await UntilAsync(() => Volatile.Read(ref ticks) >= 15);
+        await Until.TrueAsync(() => Volatile.Read(ref ticks) >= 15);
     }
 
     [Fact]
@@ -229,14 +229,14 @@ public sealed class RaftSiloTests : IAsyncLifetime
         for (var attempt = 0; _nodes.Values.Any(node => !node.Time.WasResumed); attempt++)
         {
             Assert.InRange(attempt, 0, 5);
-            await UntilAsync(() => _nodes.Values.All(node => node.Time.IsIdle));
+            await Until.TrueAsync(() => _nodes.Values.All(node => node.Time.IsIdle));
             await _nodes["s2"].Silo.Control.ProposeAsync(new MetaCommand.Move(), CancellationToken.None);
         }
 
-        await UntilAsync(() => _nodes.Values.All(node => node.Time.IsIdle));
+        await Until.TrueAsync(() => _nodes.Values.All(node => node.Time.IsIdle));
         var leader = await LeaderAsync();
         await leader.Silo.CloseAsync();
-        await UntilAsync(() => _nodes.Values.Any(node => node != leader && node.Replica.IsLeader));
+        await Until.TrueAsync(() => _nodes.Values.Any(node => node != leader && node.Replica.IsLeader));
     }
 
     [Fact]
@@ -259,9 +259,9 @@ public sealed class RaftSiloTests : IAsyncLifetime
 
         await gone.Silo.Exit.HandOverAsync(CancellationToken.None);
         await gone.Silo.CloseAsync();
-        await UntilAsync(() => Shows("Learner1 1", "s3 0"));
+        await Until.TrueAsync(() => Shows("Learner1 1", "s3 0"));
         await here.Silo.Requests.RetireAsync(gone.Name, CancellationToken.None);
-        await UntilAsync(() => Shows("Learner1 1"));
+        await Until.TrueAsync(() => Shows("Learner1 1"));
 
         bool Shows(params string[] expected)
         {
@@ -286,7 +286,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         await control.Client.ProposeAsync(commands, CancellationToken.None);
 
         GroupRuntime? group = null;
-        await UntilAsync(() => silo.Groups.TryFind(id, out group));
+        await Until.TrueAsync(() => silo.Groups.TryFind(id, out group));
         Assert.Equal(7, SumMachine.Number(await group!.Client.ProposeAsync(SumMachine.Bytes(7), default)));
     }
 
@@ -301,13 +301,15 @@ public sealed class RaftSiloTests : IAsyncLifetime
         }
 
         _families["sums"] = new FamilySettings("sums", 1, 1, TimeSpan.FromSeconds(10), static _ => new SumMachine());
-        await UntilAsync(() => silo.Progress.WaitsFor.Contains(Remedies.NoHolder().Clause, StringComparison.Ordinal));
+        await Until.TrueAsync(() =>
+            silo.Progress.WaitsFor.Contains(Remedies.NoHolder().Clause, StringComparison.Ordinal)
+        );
 
         // The request of "silo add". These silos have no console.
         await silo.Requests.AdmitAsync("s2", CancellationToken.None);
 
         GroupRuntime? group = null;
-        await UntilAsync(() => silo.Groups.TryFind(new RaftGroupId("sums", 0), out group));
+        await Until.TrueAsync(() => silo.Groups.TryFind(new RaftGroupId("sums", 0), out group));
         Assert.Equal(7, SumMachine.Number(await group!.Client.ProposeAsync(SumMachine.Bytes(7), default)));
     }
 
@@ -315,7 +317,9 @@ public sealed class RaftSiloTests : IAsyncLifetime
     public async Task Of_removals_at_the_same_time_one_is_refused_and_the_last_silo_stays_in_service()
     {
         var silo = _nodes["s2"].Silo;
-        await UntilAsync(() => silo.Catalog.Current!.Silos.All(static binding => binding.Claim == HolderClaim.None));
+        await Until.TrueAsync(() =>
+            silo.Catalog.Current!.Silos.All(static binding => binding.Claim == HolderClaim.None)
+        );
 
         // No replica leaves meanwhile, so each silo can make its request. All plan before the first is decided.
         _nodes.Values.ToList().ForEach(node => node.Silo.Progress.IsSettled = false);
@@ -360,18 +364,18 @@ public sealed class RaftSiloTests : IAsyncLifetime
             FeatureLevel = FeatureLevels.Known + 1,
         };
         await silo.Control.ProposeAsync(new MetaCommand.Announce(later), default);
-        await UntilAsync(() => silo.Catalog.Current!.Silos[..3].All(static binding => binding.Claim != default));
+        await Until.TrueAsync(() => silo.Catalog.Current!.Silos[..3].All(static binding => binding.Claim != default));
         await silo.Control.ProposeAsync(
             new CatalogChange(null, [.. Names.Select(name => new CatalogStep.Retire(name))]),
             default
         );
 
-        await UntilAsync(() =>
+        await Until.TrueAsync(() =>
             _nodes.Values.All(node => node.Silo.Progress.Waiting?.Contains("Upgrade this silo") is true)
         );
         using var giveUp = new CancellationTokenSource();
         var admission = silo.Control.ProposeAsync(new MetaCommand.Move { Admit = "s2" }, giveUp.Token);
-        await UntilAsync(() =>
+        await Until.TrueAsync(() =>
             _nodes.Values.Any(node => node.Replica.WhyNotReady(1000)?.Contains("must be upgraded") is true)
         );
         await giveUp.CancelAsync();
@@ -386,12 +390,12 @@ public sealed class RaftSiloTests : IAsyncLifetime
         _nodes[worker.Name] = worker;
         await worker.StartAsync();
         var silo = _nodes["s2"].Silo;
-        await UntilAsync(() =>
+        await Until.TrueAsync(() =>
             worker.Silo.Progress.IsSettled && silo.Catalog.Current!.BindingOf("worker")?.Claim == HolderClaim.None
         );
         await silo.Control.ProposeAsync(new CatalogChange(null, [new CatalogStep.Forget("worker")]), default);
         var forgottenAt = (await silo.Control.ReadAsync(default)).Version;
-        await UntilAsync(() =>
+        await Until.TrueAsync(() =>
             silo.Catalog.Current is { } known
             && known.Version >= forgottenAt
             && known.BindingOf("worker")?.Claim == HolderClaim.None
@@ -407,13 +411,13 @@ public sealed class RaftSiloTests : IAsyncLifetime
         // Each handshake that gets no answer raises the session, and s3 still receives them.
         _isUnreachable = static (node, batch) => node.Name == "s2" && ChannelCodec.Read(batch).Header.FromSilo == "s3";
         var dropped = here.Channels.To("s3")!;
-        await UntilAsync(() => dropped.Session > 2 && dropped.SilentSince is not null);
+        await Until.TrueAsync(() => dropped.Session > 2 && dropped.SilentSince is not null);
         here.Channels.Drop("s3");
-        await UntilAsync(() => here.Channels.To("s3") != dropped);
+        await Until.TrueAsync(() => here.Channels.To("s3") != dropped);
         Assert.True(here.Channels.To("s3")!.Session > dropped.Session);
 
         _isUnreachable = static (_, _) => false;
-        await UntilAsync(() => here.Channels.IsAlive("s3") && there.Channels.IsAlive("s2"));
+        await Until.TrueAsync(() => here.Channels.IsAlive("s3") && there.Channels.IsAlive("s2"));
     }
 
     [Fact]
@@ -425,7 +429,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         );
         var control = _nodes["s2"].Silo.Control;
         await control.ProposeAsync(new MetaCommand.Create(new CatalogFamily("sums", 1, 3, 0, [])), default);
-        await UntilAsync(() => _nodes.Values.All(node => node.Silo.Progress.Failure is not null));
+        await Until.TrueAsync(() => _nodes.Values.All(node => node.Silo.Progress.Failure is not null));
         _nodes.Values.ToList().ForEach(node => node.Silo.Progress.IsSettled = false);
 
         var leader = await LeaderAsync();
@@ -433,11 +437,13 @@ public sealed class RaftSiloTests : IAsyncLifetime
         var leave = new MetaCommand.Move { Changes = [new PlacementChange(CatalogGroups.MetaId, [], [other])] };
         await control.ProposeAsync(leave, default);
         var ticks = leader.Time.Ticks;
-        await UntilAsync(() => leader.Time.Ticks > ticks + 16);
+        await Until.TrueAsync(() => leader.Time.Ticks > ticks + 16);
         Assert.Equal(3, await leader.Replica.AskAsync(static node => node.Status().ConfState.Voters.Length));
 
         _nodes.Values.ToList().ForEach(node => node.Silo.Progress.IsSettled = true);
-        await UntilAsync(() => leader.Silo.Catalog.Current!.PlacementOf(CatalogGroups.MetaId)!.Removed.Length == 1);
+        await Until.TrueAsync(() =>
+            leader.Silo.Catalog.Current!.PlacementOf(CatalogGroups.MetaId)!.Removed.Length == 1
+        );
     }
 
     [Fact]
@@ -449,7 +455,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         );
         await silo.Control.ProposeAsync(new MetaCommand.Create(new CatalogFamily("sums", 1, 3, 0, [])), default);
 
-        await UntilAsync(() => silo.Progress.Waiting is not null);
+        await Until.TrueAsync(() => silo.Progress.Waiting is not null);
         var report = Assert.Single(await silo.Peers.ReportAsync(["s2"]));
         Assert.Contains("a service is missing", report.Waits, StringComparison.Ordinal);
     }
@@ -474,18 +480,8 @@ public sealed class RaftSiloTests : IAsyncLifetime
     private async Task<Node> LeaderAsync()
     {
         Node? leader = null;
-        await UntilAsync(() => (leader = _nodes.Values.FirstOrDefault(node => node.Replica.IsLeader)) is not null);
+        await Until.TrueAsync(() => (leader = _nodes.Values.FirstOrDefault(node => node.Replica.IsLeader)) is not null);
         return leader!;
-    }
-
-    private static async Task UntilAsync(Func<bool> isSo)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!isSo())
-        {
-            await timer.WaitForNextTickAsync(limit.Token);
-        }
     }
 
     /// <summary>The system's time; shows whether the ticker's timer is slower than a tick.</summary>

@@ -25,14 +25,14 @@ public sealed class LeavingSilosTests
 
         _directories[1].DiesWithoutMeta = true;
         await groups.GetGroup("$meta", 0).RemoveReplicaAsync("s2", null, CancellationToken.None);
-        await UntilAsync(() => _directories[1].IsDead);
+        await Until.TrueAsync(() => _directories[1].IsDead);
         await silos[1].StopAsync();
         silos[1].Dispose();
 
         silos[1] = Build(1);
         await silos[1].StartAsync();
         var raft = silos[1].Services.GetRequiredService<RaftHost>();
-        await UntilAsync(() => raft.GetHealth() is { IsReady: true } or { Faulted.Count: > 0 });
+        await Until.TrueAsync(() => raft.GetHealth() is { IsReady: true } or { Faulted.Count: > 0 });
         Assert.Empty(raft.GetHealth().Faulted);
         Assert.Equal(
             3,
@@ -68,9 +68,9 @@ public sealed class LeavingSilosTests
             new(new ReplicaId(2), "s2", default, false),
         ];
         await runtime.Replica!.ApproachAsync(new GroupPlacement(group.Id, 3, [.. former], []), []);
-        await UntilAsync(() => Learners() == 1);
+        await Until.TrueAsync(() => Learners() == 1);
         await group.TransferLeadershipAsync("s2", CancellationToken.None);
-        await UntilAsync(() => Learners() == 0);
+        await Until.TrueAsync(() => Learners() == 0);
         await silos[1].StopAsync();
         await silos[0].StopAsync();
 
@@ -85,16 +85,6 @@ public sealed class LeavingSilosTests
             silo.AddRaft(options => options.InitialSilos = ["s1", "s2"]);
             silo.AddRaftGroup<SumMachine>("sum");
         });
-
-    private static async Task UntilAsync(Func<bool> isSo)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (!isSo())
-        {
-            await timer.WaitForNextTickAsync(limit.Token);
-        }
-    }
 
     // The silo's former replica may not have left yet.
     private static async Task EventuallyAsync(Func<Task> action)

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Tests.Hosting;
@@ -6,7 +7,7 @@ public sealed class FlushQueueTests : IReplicaScheduler
 {
     private readonly Queue<IThreadPoolWorkItem> _pool = new();
     private readonly List<object?> _flushed = [];
-    private readonly StoppedTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly FlushQueue _queue;
     private long _pending = 10;
 
@@ -39,7 +40,7 @@ public sealed class FlushQueueTests : IReplicaScheduler
     public void A_pool_that_stays_busy_holds_no_flush_up_for_long(bool isSlow, int turns)
     {
         _queue.Post(this, _flushed.Add, "a");
-        _time.Now += isSlow ? FlushQueue.Limit : TimeSpan.Zero;
+        _time.Advance(isSlow ? FlushQueue.Limit : TimeSpan.Zero);
         Assert.Equal(turns, RunPool());
         Assert.Equal(["a"], _flushed);
     }
@@ -63,14 +64,5 @@ public sealed class FlushQueueTests : IReplicaScheduler
         }
 
         return count;
-    }
-
-    private sealed class StoppedTime : TimeProvider
-    {
-        public TimeSpan Now { get; set; }
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => Now.Ticks;
     }
 }

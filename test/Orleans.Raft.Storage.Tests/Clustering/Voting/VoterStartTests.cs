@@ -31,7 +31,7 @@ public sealed class VoterStartTests(ITestOutputHelper output)
     [Fact]
     public async Task Voters_that_are_waited_for_while_they_start_are_no_warnings_and_later_they_are()
     {
-        var time = new JumpingTime();
+        var time = new LeapingTime();
         await using var cluster = new VoterCluster(3) { Time = time };
         await cluster.StartAsync("s1");
         await cluster.StartAsync("s2");
@@ -50,7 +50,7 @@ public sealed class VoterStartTests(ITestOutputHelper output)
             "it is missed"
         );
         Assert.Empty(cluster.Log.Warnings);
-        time.Jump(TimeSpan.FromMinutes(1));
+        time.Leap(TimeSpan.FromMinutes(1));
         await Until.TrueAsync(
             () =>
                 cluster.Log.Warnings.Any(static line =>
@@ -63,7 +63,7 @@ public sealed class VoterStartTests(ITestOutputHelper output)
     [Fact]
     public async Task The_first_reader_waits_for_the_starts_of_voters_also_when_it_had_to_wait_for_a_leader()
     {
-        var time = new JumpingTime();
+        var time = new LeapingTime();
         await using var cluster = new VoterCluster(1) { Time = time };
         var node = await cluster.StartAsync("s1");
         await node.Client.ReadAsync(true, CancellationToken.None);
@@ -74,19 +74,9 @@ public sealed class VoterStartTests(ITestOutputHelper output)
         cluster.Tick = TimeSpan.FromSeconds(1);
         node = await cluster.StartAsync("s1");
         var initializing = cluster.Table("s1").InitializeMembershipTableAsync(true, CancellationToken.None);
-        time.Jump(TimeSpan.FromSeconds(9));
+        time.Leap(TimeSpan.FromSeconds(9));
         await initializing;
         Assert.Equal(2, node.Voter!.Self.OpenCounter);
         Assert.Equal(2, node.Voter!.Table!.Voters[1].OpenCounter);
-    }
-
-    /// <summary>As if it had taken long; timers run as ever.</summary>
-    private sealed class JumpingTime : TimeProvider
-    {
-        private long _ahead;
-
-        public void Jump(TimeSpan time) => Interlocked.Add(ref _ahead, (long)(time.TotalSeconds * TimestampFrequency));
-
-        public override long GetTimestamp() => base.GetTimestamp() + Volatile.Read(ref _ahead);
     }
 }

@@ -76,7 +76,7 @@ public sealed class BackedInstallTests
     [Fact]
     public async Task A_read_that_misses_a_payload_after_a_snapshot_came_does_not_take_it_for_lost()
     {
-        await Until(() => _behind.IsWhole);
+        await Until.SpinAsync(() => _behind.IsWhole);
         await WriteOnBothAsync("first");
         await _behind.WriteAsync(2, Expectation.Absent, "other");
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -112,13 +112,13 @@ public sealed class BackedInstallTests
     public async Task A_replica_whose_payloads_are_still_on_their_way_says_so()
     {
         await _ahead.WriteAsync(1, Expectation.Absent, "first");
-        await Until(() => !_behind.IsFetching);
+        await Until.SpinAsync(() => !_behind.IsFetching);
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _backing.ReadGate = _ => gate.Task;
         await _behind.InstallAsync(_ahead, generation: 2);
         Assert.True(_behind.IsFetching);
         gate.SetResult();
-        await Until(() => !_behind.IsFetching);
+        await Until.SpinAsync(() => !_behind.IsFetching);
     }
 
     // Its log is as long as the others', and who recovers from its directory sees nothing else.
@@ -128,12 +128,12 @@ public sealed class BackedInstallTests
         var written = await _ahead.WriteAsync(1, Expectation.Absent, "first");
         var others = new SlowOthers(written.Record!.Value with { Payload = "first"u8.ToArray() });
         var behind = new BackedReplica(_backing, _store, others: others);
-        await Until(() => behind.IsWhole);
+        await Until.SpinAsync(() => behind.IsWhole);
         await behind.InstallAsync(_ahead, generation: 2);
         await others.WasAsked.Task.WaitAsync(TimeSpan.FromSeconds(60));
         Assert.Equal(WholeNote.Partial, _store.Get(2, StateKeys.OfLocal(WholeNote.Key)));
         others.Answers.SetResult();
-        await Until(() => behind.IsWhole);
+        await Until.SpinAsync(() => behind.IsWhole);
     }
 
     // It is looked for again after minutes.
@@ -141,13 +141,13 @@ public sealed class BackedInstallTests
     public async Task A_payload_that_nobody_has_does_not_hold_up_those_that_a_snapshot_names()
     {
         await _behind.WriteAsync(1, Expectation.Absent, "lost");
-        await Until(() => _behind.IsWhole);
+        await Until.SpinAsync(() => _behind.IsWhole);
         _backing.Rows.Clear();
         var behind = new BackedReplica(_backing, _store, time: new FakeTimeProvider());
-        await Until(() => !behind.IsFetching);
+        await Until.SpinAsync(() => !behind.IsFetching);
 
         await behind.InstallAsync(_ahead, generation: 2);
-        await Until(() => !behind.IsFetching);
+        await Until.SpinAsync(() => !behind.IsFetching);
     }
 
     [Fact]
@@ -156,7 +156,7 @@ public sealed class BackedInstallTests
         var time = new FakeTimeProvider();
         var behind = new BackedReplica(_backing, _store, time: time);
         await _ahead.WriteAsync(1, Expectation.Absent, "first");
-        await Until(() => !behind.IsFetching);
+        await Until.SpinAsync(() => !behind.IsFetching);
         var reads = 0;
         _backing.ReadGate = _ =>
         {
@@ -166,10 +166,10 @@ public sealed class BackedInstallTests
         await behind.InstallAsync(_ahead, generation: 2);
 
         // A second search begins when the first one is over.
-        await Until(() => Volatile.Read(ref reads) > 1 || IsLater());
+        await Until.SpinAsync(() => Volatile.Read(ref reads) > 1 || IsLater());
         Assert.True(behind.IsFetching);
         _backing.ReadGate = _ => Task.CompletedTask;
-        await Until(() => !behind.IsFetching || IsLater());
+        await Until.SpinAsync(() => !behind.IsFetching || IsLater());
 
         bool IsLater()
         {
@@ -184,7 +184,7 @@ public sealed class BackedInstallTests
     public async Task A_replica_whose_storage_was_emptied_while_it_was_away_is_no_full_copy_until_the_payloads_are_back()
     {
         var written = await _behind.WriteAsync(1, Expectation.Absent, "first");
-        await Until(() => _behind.IsWhole);
+        await Until.SpinAsync(() => _behind.IsWhole);
         _backing.Rows.Clear();
 
         var others = new SlowOthers(written.Record!.Value with { Payload = "first"u8.ToArray() });
@@ -193,7 +193,7 @@ public sealed class BackedInstallTests
         await others.WasAsked.Task.WaitAsync(TimeSpan.FromSeconds(60));
         Assert.True(again.IsFetching);
         others.Answers.SetResult();
-        await Until(() => !again.IsFetching);
+        await Until.SpinAsync(() => !again.IsFetching);
         Assert.Single(_backing.Rows);
     }
 
@@ -204,13 +204,13 @@ public sealed class BackedInstallTests
         var replica = new BackedReplica(_backing, _store, others: others);
         await replica.WriteAsync(1, Expectation.Absent, "first");
         await replica.WriteAsync(2, Expectation.Absent, "other");
-        await Until(() => !replica.IsFetching);
+        await Until.SpinAsync(() => !replica.IsFetching);
         _backing.Rows.Clear();
         await Assert.ThrowsAsync<StateElsewhereException>(() => replica.ReadAsync(1));
         await others.WasAsked.Task.WaitAsync(TimeSpan.FromSeconds(60));
         Assert.True(replica.IsFetching);
         others.Answers.SetResult();
-        await Until(() => !replica.IsFetching);
+        await Until.SpinAsync(() => !replica.IsFetching);
     }
 
     [Fact]
@@ -219,24 +219,14 @@ public sealed class BackedInstallTests
         var written = await _ahead.WriteAsync(1, Expectation.Absent, "first");
         var others = new SlowOthers(written.Record!.Value with { Payload = "first"u8.ToArray() });
         var behind = new BackedReplica(_backing, _store, others: others);
-        await Until(() => !behind.IsFetching);
+        await Until.SpinAsync(() => !behind.IsFetching);
         await behind.InstallAsync(_ahead, generation: 2);
         await others.WasAsked.Task;
         await behind.InstallAsync(_ahead, generation: 3);
         await behind.ForgetAsync(2);
         others.Answers.SetResult();
-        await Until(() => !behind.IsFetching);
+        await Until.SpinAsync(() => !behind.IsFetching);
         Assert.Contains("-3-", Assert.Single(_backing.Rows).Key.ToString(), StringComparison.Ordinal);
-    }
-
-    private static async Task Until(Func<bool> isTrue)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (!isTrue())
-        {
-            limit.Token.ThrowIfCancellationRequested();
-            await Task.Yield();
-        }
     }
 
     private async Task ReplaceAsync()

@@ -62,12 +62,12 @@ public sealed class BackedStateMachineTests
     {
         var time = new FakeTimeProvider();
         var replica = new BackedReplica(_backing, new MemoryStateStore(), home: 2, callTime: time);
-        await UntilAsync(() => !replica.IsFetching);
+        await Until.SpinAsync(() => !replica.IsFetching);
         _backing.Gate = new TaskCompletionSource().Task;
         var write = replica.WriteAsync(1, Expectation.Absent, "apples");
-        await UntilAsync(() => _backing.Asked == 1);
+        await Until.SpinAsync(() => _backing.Asked == 1);
         _backing.Gate = Task.CompletedTask;
-        await UntilAsync(() =>
+        await Until.SpinAsync(() =>
         {
             time.Advance(TimeSpan.FromSeconds(10));
             return write.IsCompleted;
@@ -104,7 +104,7 @@ public sealed class BackedStateMachineTests
         await fetching.Task;
         await _replica.SendAsync(GrainCommandKind.Delete, 1, Expectation.Exactly(first.Record!.Value.Version));
         gate.SetResult();
-        await UntilAsync(() => !_replica.IsFetching);
+        await Until.SpinAsync(() => !_replica.IsFetching);
         Assert.Empty(_backing.Rows);
     }
 
@@ -163,7 +163,7 @@ public sealed class BackedStateMachineTests
     public async Task A_state_that_never_goes_to_the_storage_is_not_looked_for_there_where_the_engine_keeps_all_payloads()
     {
         var replica = new BackedReplica(_backing, new MemoryStateStore(), keepsPayloads: true, home: 2, largest: 5);
-        await UntilAsync(() => !replica.IsFetching);
+        await Until.SpinAsync(() => !replica.IsFetching);
         await replica.WriteAsync(1, Expectation.Absent, "too large");
         await replica.WriteAsync(2, Expectation.Absent, "other");
         var reads = 0;
@@ -188,7 +188,7 @@ public sealed class BackedStateMachineTests
     {
         _backing.IsBehind = true;
         var write = _replica.WriteAsync(1, Expectation.Absent, "apples");
-        await UntilAsync(() => _replica.Refusal is not null);
+        await Until.SpinAsync(() => _replica.Refusal is not null);
         _backing.IsBehind = false;
         await write;
         Assert.Null(_replica.Refusal);
@@ -271,7 +271,7 @@ public sealed class BackedStateMachineTests
         }
 
         await Assert.ThrowsAsync<StateElsewhereException>(() => _replica.ReadAsync(1));
-        await UntilAsync(() =>
+        await Until.SpinAsync(() =>
             (BackedPayload?)_backing.Rows.GetValueOrDefault(key).State is { } row && Text(row.Payload!) == "new"
         );
         Assert.Equal("new", await _replica.ReadAsync(1));
@@ -283,7 +283,7 @@ public sealed class BackedStateMachineTests
         var old = await _replica.WriteAsync(1, Expectation.Absent, "old");
         var key = _backing.Rows.Single().Key;
         var other = await _replica.WriteAsync(2, Expectation.Absent, "other");
-        await UntilAsync(IsWhole);
+        await Until.SpinAsync(IsWhole);
         _backing.Rows.TryRemove(key, out _);
 
         // Each look at the row takes as long as the test says.
@@ -302,7 +302,7 @@ public sealed class BackedStateMachineTests
         async Task<TaskCompletionSource> LookAsync()
         {
             TaskCompletionSource? look = null;
-            await UntilAsync(() => looks.TryDequeue(out look));
+            await Until.SpinAsync(() => looks.TryDequeue(out look));
             return look!;
         }
 
@@ -313,7 +313,7 @@ public sealed class BackedStateMachineTests
         var delete = _replica.SendAsync(GrainCommandKind.Delete, 1, Expectation.Exactly(old.Record!.Value.Version));
         var deleting = await LookAsync();
         rebuild.SetResult();
-        await UntilAsync(() => !looks.IsEmpty || IsWhole());
+        await Until.SpinAsync(() => !looks.IsEmpty || IsWhole());
         looks.TryDequeue(out var late);
         deleting.SetResult();
         await delete;
@@ -322,7 +322,7 @@ public sealed class BackedStateMachineTests
         (await LookAsync()).SetResult();
         await write;
         late?.SetResult();
-        await UntilAsync(IsWhole);
+        await Until.SpinAsync(IsWhole);
         await _replica.WriteAsync(2, Expectation.Exactly(other.Record!.Value.Version), "other");
         _backing.ReadGate = _ => Task.CompletedTask;
         Assert.Equal("new", await _replica.ReadAsync(1));
@@ -336,7 +336,7 @@ public sealed class BackedStateMachineTests
         var replica = new BackedReplica(_backing, _store, time: time);
         await replica.WriteAsync(1, Expectation.Absent, "lost");
         await replica.WriteAsync(2, Expectation.Absent, "other");
-        await UntilAsync(() => !replica.IsFetching);
+        await Until.SpinAsync(() => !replica.IsFetching);
         _backing.Rows.Clear();
         _backing.ReadGate = _ =>
         {
@@ -345,7 +345,7 @@ public sealed class BackedStateMachineTests
         };
         await Assert.ThrowsAsync<StateElsewhereException>(() => replica.ReadAsync(1));
         var pause = TimeSpan.Zero;
-        await UntilAsync(() => time.Pauses.TryDequeue(out pause));
+        await Until.SpinAsync(() => time.Pauses.TryDequeue(out pause));
         Assert.True(pause > TimeSpan.FromMinutes(1), $"{pause}");
     }
 
@@ -355,17 +355,17 @@ public sealed class BackedStateMachineTests
         await _replica.WriteAsync(1, Expectation.Absent, "lost");
         var kept = await _replica.WriteAsync(2, Expectation.Absent, "kept");
         await _replica.WriteAsync(3, Expectation.Absent, "last");
-        await UntilAsync(IsWhole);
+        await Until.SpinAsync(IsWhole);
         _backing.Rows.TryRemove(_backing.Rows.Single(row => TextOf(row.Value) == "lost").Key, out _);
         var time = new TimeWithPauses();
         var replica = new BackedReplica(_backing, _store, others: _others, time: time);
-        await UntilAsync(() => time.Pauses.TryDequeue(out _));
+        await Until.SpinAsync(() => time.Pauses.TryDequeue(out _));
 
         _others.Add(2, kept, "kept");
         _backing.Rows.Clear();
         await Assert.ThrowsAsync<StateElsewhereException>(() => replica.ReadAsync(2));
-        await UntilAsync(() => _backing.Rows.Values.Any(row => TextOf(row) == "kept"));
-        await UntilAsync(() => time.Pauses.TryDequeue(out _));
+        await Until.SpinAsync(() => _backing.Rows.Values.Any(row => TextOf(row) == "kept"));
+        await Until.SpinAsync(() => time.Pauses.TryDequeue(out _));
 
         // What nobody has begins no search, however often it is read.
         await Assert.ThrowsAsync<StateElsewhereException>(() => replica.ReadAsync(1));
@@ -380,18 +380,18 @@ public sealed class BackedStateMachineTests
     public async Task A_replica_that_lacks_payloads_is_no_full_copy_while_the_others_may_only_be_late(bool doTheyCome)
     {
         _others.Add(1, await _replica.WriteAsync(1, Expectation.Absent, "apples"), "apples");
-        await UntilAsync(IsWhole);
+        await Until.SpinAsync(IsWhole);
         _backing.Rows.Clear();
         _others.AreAway = true;
         var time = new TimeWithPauses();
         var replica = new BackedReplica(_backing, _store, others: _others, time: time);
         var pause = TimeSpan.Zero;
-        await UntilAsync(() => time.Pauses.TryDequeue(out pause));
+        await Until.SpinAsync(() => time.Pauses.TryDequeue(out pause));
         Assert.True(replica.IsFetching);
 
         _others.AreAway = !doTheyCome;
         time.Advance(pause);
-        await UntilAsync(() =>
+        await Until.SpinAsync(() =>
         {
             time.Advance(time.Pauses.TryDequeue(out pause) ? pause : TimeSpan.Zero);
             return !replica.IsFetching;
@@ -409,7 +409,7 @@ public sealed class BackedStateMachineTests
             await _replica.WriteAsync(key, Expectation.Absent, $"state {key}");
         }
 
-        await UntilAsync(() => !_replica.IsFetching);
+        await Until.SpinAsync(() => !_replica.IsFetching);
         var both = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var reads = 0;
         _backing.ReadGate = _ =>
@@ -439,7 +439,7 @@ public sealed class BackedStateMachineTests
             await _replica.WriteAsync(key, Expectation.Absent, new string('x', 1000));
         }
 
-        await UntilAsync(() => !_replica.IsFetching);
+        await Until.SpinAsync(() => !_replica.IsFetching);
         var reads = 0;
         _backing.ReadGate = _ =>
         {
@@ -499,11 +499,11 @@ public sealed class BackedStateMachineTests
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _backing.Gate = gate.Task;
         var underWay = _replica.WriteAsync(1, Expectation.Absent, "x");
-        await UntilAsync(() => _backing.Asked > 0);
+        await Until.SpinAsync(() => _backing.Asked > 0);
         _replica.Stop();
         gate.SetResult();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => underWay);
-        await UntilAsync(() => !_backing.Rows.IsEmpty);
+        await Until.SpinAsync(() => !_backing.Rows.IsEmpty);
         await _replica.ForgetAsync(1);
         Assert.Empty(_backing.Rows);
     }
@@ -548,7 +548,7 @@ public sealed class BackedStateMachineTests
         _backing.Gate = gate.Task;
         _backing.OnCancelled = isOver.Wait;
         var underWay = _replica.WriteAsync(1, Expectation.Absent, "x");
-        await UntilAsync(() => _backing.Asked > 0);
+        await Until.SpinAsync(() => _backing.Asked > 0);
         try
         {
             await Task.Run(_replica.Stop).WaitAsync(TimeSpan.FromSeconds(30));
@@ -566,33 +566,23 @@ public sealed class BackedStateMachineTests
     public async Task What_was_being_fetched_when_its_replica_stopped_does_not_stay_in_the_storage()
     {
         _others.Add(1, await _replica.WriteAsync(1, Expectation.Absent, "apples"), "apples");
-        await UntilAsync(IsWhole);
+        await Until.SpinAsync(IsWhole);
         _backing.Rows.Clear();
         var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _backing.Gate = gate.Task;
         var (asked, changes) = (_backing.Asked, _backing.Changes.Count);
         var replica = Start();
-        await UntilAsync(() => _backing.Asked > asked);
+        await Until.SpinAsync(() => _backing.Asked > asked);
         replica.Stop();
         var forgotten = replica.ForgetAsync(1);
         Assert.False(forgotten.IsCompleted);
         gate.SetResult();
         await forgotten;
-        await UntilAsync(() => _backing.Changes.Count > changes);
+        await Until.SpinAsync(() => _backing.Changes.Count > changes);
         Assert.Empty(_backing.Rows);
     }
 
     private bool IsWhole() => _replica.IsWhole;
-
-    internal static async Task UntilAsync(Func<bool> condition)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
-        while (!condition())
-        {
-            limit.Token.ThrowIfCancellationRequested();
-            await Task.Yield();
-        }
-    }
 
     private static string TextOf((object State, string ETag) row) => Text(((BackedPayload)row.State).Payload!);
 

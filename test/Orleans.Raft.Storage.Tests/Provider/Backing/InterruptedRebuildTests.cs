@@ -23,7 +23,7 @@ public sealed class InterruptedRebuildTests
             others.Add(key, await replica.WriteAsync(key, Expectation.Absent, $"text {key}"), $"text {key}");
         }
 
-        await UntilAsync(() => replica.IsWhole);
+        await Until.SpinAsync(() => replica.IsWhole);
         replica.Stop();
         await store.FlushAsync(CancellationToken.None);
 
@@ -32,13 +32,13 @@ public sealed class InterruptedRebuildTests
         var last = others.Records.Keys.Max(StringComparer.Ordinal)!;
         others.Records.Remove(last, out var withheld);
         replica = new BackedReplica(backing, store, others: others);
-        await UntilAsync(() => backing.Rows.Count == Restored && !replica.IsFetching);
+        await Until.SpinAsync(() => backing.Rows.Count == Restored && !replica.IsFetching);
         replica.Stop();
         store.Crash();
 
         others.Records.Add(last, withheld);
         replica = new BackedReplica(backing, store, others: others);
-        await UntilAsync(() => !replica.IsFetching);
+        await Until.SpinAsync(() => !replica.IsFetching);
         Assert.Equal(Restored + 1, backing.Rows.Count);
         replica.Stop();
     }

@@ -22,7 +22,7 @@ public sealed class UnreadableRowTests
         AssertNamed(key, (await Assert.ThrowsAsync<StateElsewhereException>(() => replica.ReadAsync(1))).Message);
 
         var write = replica.WriteAsync(1, Expectation.Exactly(version), "pears");
-        await UntilAsync(() => replica.Refusal is not null);
+        await Until.SpinAsync(() => replica.Refusal is not null);
         AssertNamed(key, replica.Refusal);
         _backing.Rows.TryRemove(key, out _);
         await write;
@@ -45,12 +45,12 @@ public sealed class UnreadableRowTests
 
         var time = new FakeTimeProvider();
         var replica = new BackedReplica(_backing, _store, others: _others, time: time);
-        await UntilAsync(() => replica.Refusal is not null);
+        await Until.SpinAsync(() => replica.Refusal is not null);
         AssertNamed(key, replica.Refusal);
         Assert.True(replica.IsFetching);
 
         _backing.Rows.TryRemove(key, out _);
-        await UntilAsync(() =>
+        await Until.SpinAsync(() =>
         {
             time.Advance(TimeSpan.FromSeconds(5));
             return !replica.IsFetching;
@@ -65,7 +65,7 @@ public sealed class UnreadableRowTests
         var (replica, key, version) = await GarbleAsync();
         _backing.Rows[key] = _backing.Rows[key] with { State = null! };
         var write = replica.WriteAsync(1, Expectation.Exactly(version), "pears");
-        await UntilAsync(() => write.IsCompleted || replica.Refusal is not null);
+        await Until.SpinAsync(() => write.IsCompleted || replica.Refusal is not null);
         Assert.Null(replica.Refusal);
         Assert.Equal("pears"u8.ToArray(), ((BackedPayload)_backing.Rows[key].State).Payload);
     }
@@ -79,7 +79,7 @@ public sealed class UnreadableRowTests
     private async Task<(BackedReplica Replica, GrainId Key, RecordVersion Version)> GarbleAsync()
     {
         var replica = new BackedReplica(_backing, _store, others: _others);
-        await UntilAsync(() => replica.IsWhole);
+        await Until.SpinAsync(() => replica.IsWhole);
         var written = await replica.WriteAsync(1, Expectation.Absent, "apples");
         _others.Add(1, written, "apples");
         var (key, row) = _backing.Rows.Single();
