@@ -1,8 +1,6 @@
 using System.Buffers;
-using System.Net;
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Journaling;
@@ -15,13 +13,13 @@ namespace Orleans.Raft.Journaling.Tests;
 /// <summary>One silo in this process, whose journals are in memory.</summary>
 public sealed class JournalSilo : IAsyncLifetime
 {
-    private IHost? _host;
+    private readonly LocalSilos _silos = new(1) { HasGateways = true };
 
     public int Groups { get; init; } = 4;
 
     public Action<ISiloBuilder>? More { get; init; }
 
-    public IServiceProvider Services => _host!.Services;
+    public IServiceProvider Services => _silos[0];
 
     internal RowFamily Rows => Services.GetRequiredKeyedService<RowFamily>(FamilySettings.Journals);
 
@@ -53,27 +51,13 @@ public sealed class JournalSilo : IAsyncLifetime
             .GetRequiredKeyedService<LeaderWork>(FamilySettings.Journals)
             .RunAsync(TimeProvider.System.GetUtcNow() + after, CancellationToken.None);
 
-    public async Task InitializeAsync()
-    {
-        var ports = LoopbackPorts.Take(2);
-        var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.UseOrleans(silo =>
+    public Task InitializeAsync() => _silos.StartAsync([0], (silo, _) =>
         {
-            silo.UseLocalhostClustering(ports[0], ports[1], new IPEndPoint(IPAddress.Loopback, ports[0]))
-                .Configure<SiloOptions>(options => options.SiloName = "s1")
-                .AddRaft(raft => raft.InMemory = true)
-                .AddRaftJournalStorage(journals => journals.Groups = Groups);
+            silo.AddRaft(raft => raft.InMemory = true).AddRaftJournalStorage(journals => journals.Groups = Groups);
             More?.Invoke(silo);
         });
-        _host = builder.Build();
-        await _host.StartAsync();
-    }
 
-    public async Task DisposeAsync()
-    {
-        await _host!.StopAsync();
-        _host.Dispose();
-    }
+    public Task DisposeAsync() => _silos.StopAsync(0);
 }
 
 /// <summary>A reader that takes nothing until it is told that the journal is complete.</summary>

@@ -1,5 +1,4 @@
 using System.Diagnostics.Metrics;
-using System.Net;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
@@ -17,8 +16,7 @@ public sealed class StreamSilo : IAsyncLifetime
 {
     public const string Events = "events";
 
-    private readonly int[] _ports = LoopbackPorts.Take(2);
-    private IHost? _host;
+    private readonly LocalSilos _silos = new(1) { HasGateways = true };
 
     public Inboxes Inboxes { get; init; } = new();
 
@@ -27,7 +25,7 @@ public sealed class StreamSilo : IAsyncLifetime
     /// <summary>Adds the providers. By default each has one queue, so that all its streams share an agent.</summary>
     public Action<ISiloBuilder> Providers { get; init; } = AddAll;
 
-    public IServiceProvider Services => _host!.Services;
+    public IServiceProvider Services => _silos[0];
 
     public SiloAddress Address => Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
 
@@ -62,7 +60,7 @@ public sealed class StreamSilo : IAsyncLifetime
     public async Task<IHost> ConnectAsync(Action<IClientBuilder> configure)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.UseOrleansClient(client => configure(client.UseLocalhostClustering(_ports[1])));
+        builder.UseOrleansClient(client => configure(client.UseLocalhostClustering(_silos.GatewayPortOf(0))));
         var host = builder.Build();
         await host.StartAsync();
         return host;
@@ -97,26 +95,13 @@ public sealed class StreamSilo : IAsyncLifetime
         return values.Sum();
     }
 
-    public async Task InitializeAsync()
-    {
-        var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Services.AddSingleton(Inboxes);
-        builder.UseOrleans(silo =>
-            Providers(
-                silo.UseLocalhostClustering(_ports[0], _ports[1], new IPEndPoint(IPAddress.Loopback, _ports[0]))
-                    .Configure<SiloOptions>(options => options.SiloName = "s1")
-                    .AddRaft(raft => (raft.InMemory, raft.DataDirectory) = (Data is null, Data))
-            )
-        );
-        _host = builder.Build();
-        await _host.StartAsync();
-    }
+    public Task InitializeAsync() => _silos.StartAsync([0], (silo, _) =>
+        {
+            silo.Services.AddSingleton(Inboxes);
+            Providers(silo.AddRaft(raft => (raft.InMemory, raft.DataDirectory) = (Data is null, Data)));
+        });
 
-    public async Task DisposeAsync()
-    {
-        using var host = Interlocked.Exchange(ref _host, null);
-        await (host?.StopAsync() ?? Task.CompletedTask);
-    }
+    public Task DisposeAsync() => _silos.StopAsync(0);
 
     internal StreamQueues Queues(string provider) => Services.GetRequiredKeyedService<StreamQueues>(provider);
 

@@ -8,7 +8,6 @@ using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Reminders;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Runtime;
 using Orleans.Storage;
 using Xunit;

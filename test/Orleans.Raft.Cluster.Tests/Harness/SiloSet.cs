@@ -1,8 +1,5 @@
-using System.Net;
 using System.Text;
-using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -19,13 +16,9 @@ public sealed class SiloSet : IAsyncDisposable
 {
     public const string Family = "pairs";
 
-    private readonly int[] _siloPorts;
-    private readonly int[] _gatewayPorts;
-    private readonly IHost?[] _hosts;
-    private readonly bool[] _hasStarted;
+    private readonly LocalSilos _silos;
     private readonly Action<ISiloBuilder, int> _configure;
     private readonly SharedMembership? _membership;
-    private readonly string _service = $"test-{Guid.NewGuid():N}";
 
     /// <summary>Prepares silos.</summary>
     /// <param name="count">How many.</param>
@@ -35,15 +28,12 @@ public sealed class SiloSet : IAsyncDisposable
     public SiloSet(int count, Action<ISiloBuilder, int> configure, bool canRestartFirst = false)
     {
         _membership = canRestartFirst ? new SharedMembership() : null;
-        _siloPorts = FreePorts(count);
-        _gatewayPorts = FreePorts(count);
-        _hosts = new IHost?[count];
-        _hasStarted = new bool[count];
+        _silos = new LocalSilos(count) { Service = $"test-{Guid.NewGuid():N}", HasGateways = true };
         _configure = configure;
     }
 
     /// <summary>Service id, under which the directories are kept.</summary>
-    public string Service => _service;
+    public string Service => _silos.Service;
 
     /// <summary>Options of silos that are born together and keep nothing on disk.</summary>
     public static Action<RaftOptions> InMemory(int silos) =>
@@ -51,8 +41,7 @@ public sealed class SiloSet : IAsyncDisposable
 
     public static IList<string> Names(int count) => [.. Enumerable.Range(1, count).Select(number => $"s{number}")];
 
-    public IServiceProvider this[int silo] =>
-        _hosts[silo]?.Services ?? throw new InvalidOperationException($"silo {silo} does not run");
+    public IServiceProvider this[int silo] => _silos[silo];
 
     public IRaftGroup Group(int silo, int index = 0) =>
         this[silo].GetRequiredService<IRaftGroupFactory>().GetGroup(Family, index);
@@ -63,22 +52,7 @@ public sealed class SiloSet : IAsyncDisposable
     public Task<RaftGroupStatus> MetaStatusAsync(int silo) => Management(silo).GetGroupAsync("$meta", 0);
 
     /// <summary>Starts silos together: the first start of each needs the others.</summary>
-    public async Task StartAsync(params int[] silos)
-    {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(90));
-        foreach (var silo in silos)
-        {
-            _hosts[silo] = Build(silo);
-        }
-
-        await Task.WhenAll(
-            silos.Select(async silo =>
-            {
-                await _hosts[silo]!.StartAsync(timeout.Token);
-                _hasStarted[silo] = true;
-            })
-        );
-    }
+    public Task StartAsync(params int[] silos) => _silos.StartAsync(silos, Configure);
 
     /// <summary>Waits until each running silo knows the groups of a family, and finds all groups whole.</summary>
     public Task BecomeWholeAsync(string family = Family) =>
@@ -96,23 +70,18 @@ public sealed class SiloSet : IAsyncDisposable
     /// </summary>
     public void ShowGhost(int silo, SiloStatus status) =>
         _membership!.WriteGhost(
-            SiloAddress.New(new IPEndPoint(IPAddress.Loopback, _siloPorts[silo]), int.MaxValue),
-            $"s{silo + 1}",
+            SiloAddress.New(_silos.EndpointOf(silo), int.MaxValue),
+            LocalSilos.NameOf(silo),
             status
         );
 
     /// <summary>Silos that run and are not being stopped.</summary>
-    public IEnumerable<int> Running =>
-        Enumerable.Range(0, _hosts.Length).Where(silo => _hosts[silo] is not null && _hasStarted[silo]);
+    public IEnumerable<int> Running => _silos.Running;
 
     /// <summary>
     /// Gives all silos other addresses from their next start on. Needs a membership of the test's own.
     /// </summary>
-    public void MoveAll()
-    {
-        FreePorts(_siloPorts.Length).CopyTo(_siloPorts, 0);
-        FreePorts(_gatewayPorts.Length).CopyTo(_gatewayPorts, 0);
-    }
+    public void MoveAll() => _silos.MoveAll();
 
     /// <summary>Stops silos at the same time, as when a whole cluster is shut down.</summary>
     public Task StopTogetherAsync(params int[] silos) => Task.WhenAll(silos.Select(silo => StopAsync(silo)));
@@ -121,32 +90,11 @@ public sealed class SiloSet : IAsyncDisposable
     {
         foreach (var silo in silos)
         {
-            var (host, hasStarted) = (_hosts[silo]!, _hasStarted[silo]);
-            _hasStarted[silo] = false;
-            _hosts[silo] = null;
-            if (hasStarted)
-            {
-                await host.StopAsync();
-            }
-            else
-            {
-                await FailedStart.StopDirectoryAsync(host);
-            }
-
-            await ((IAsyncDisposable)host).DisposeAsync();
+            await _silos.StopAsync(silo);
         }
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        for (var silo = _hosts.Length - 1; silo >= 0; silo--)
-        {
-            if (_hosts[silo] is not null)
-            {
-                await StopAsync(silo);
-            }
-        }
-    }
+    public ValueTask DisposeAsync() => _silos.DisposeAsync();
 
     public static async Task<string> SetAsync(IRaftGroup group, string key, string value)
     {
@@ -164,33 +112,17 @@ public sealed class SiloSet : IAsyncDisposable
         return Encoding.UTF8.GetString(value.Span);
     }
 
-    private IHost Build(int silo)
+    private void Configure(ISiloBuilder orleans, int silo)
     {
-        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
-        builder.Logging.AddProvider(new FileLoggerProvider($"s{silo + 1}"));
-        builder.Logging.SetMinimumLevel(LogLevel.Information);
-        builder.Logging.AddFilter("Orleans.Raft", LogLevel.Debug);
-        builder.UseOrleans(orleans =>
+        orleans.ConfigureLogging(static logging => logging.AddFilter("Orleans.Raft", LogLevel.Debug));
+        if (_membership is not null)
         {
-            orleans.UseLocalhostClustering(
-                _siloPorts[silo],
-                _gatewayPorts[silo],
-                new IPEndPoint(IPAddress.Loopback, _siloPorts[0]),
-                _service,
-                _service
-            );
-            if (_membership is not null)
-            {
-                orleans.Services.AddSingleton<IMembershipTable>(_membership);
-            }
+            orleans.Services.AddSingleton<IMembershipTable>(_membership);
+        }
 
-            orleans.Configure<SiloOptions>(options => options.SiloName = $"s{silo + 1}");
-
-            // Tests place leaders by hand; those of balancing turn it on.
-            orleans.Services.Configure<RaftOptions>(options => options.LeaderBalancing = false);
-            _configure(orleans, silo);
-        });
-        return builder.Build();
+        // Tests place leaders by hand; those of balancing turn it on.
+        orleans.Services.Configure<RaftOptions>(options => options.LeaderBalancing = false);
+        _configure(orleans, silo);
     }
 
     /// <inheritdoc cref="LoopbackPorts.Take"/>

@@ -1,6 +1,5 @@
 using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Serialization;
 using Orleans.Storage;
 

@@ -4,7 +4,6 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
-using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Raft.Storage.Tests.Provider.Contract;
 using Orleans.Runtime;
 using Orleans.Storage;

@@ -5,7 +5,7 @@ using Orleans.Raft.Storage.Tests.Provider;
 using Orleans.Runtime;
 using Orleans.Storage;
 using Xunit;
-using Fate = Orleans.Raft.Storage.Tests.Provider.FakeRaftGroups.Fate;
+using Fate = Orleans.Raft.Testing.FakeRaftGroups.Fate;
 
 namespace Orleans.Raft.Storage.Tests.Outbox;
 

@@ -1,6 +1,4 @@
-using System.Net;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Hosting;
@@ -18,17 +16,17 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
 {
     public const int StateBytes = 100_000;
 
-    private readonly int[] _ports = LoopbackPorts.Take(2 * directories.Length);
-    private readonly IHost?[] _hosts = new IHost?[directories.Length];
+    private readonly int[] _voterPorts = LoopbackPorts.Take(directories.Length);
+    private readonly LocalSilos _silos = new(directories.Length) { HasOwnClustering = true };
     private readonly Dictionary<int, GrainState<List<byte[]>>> _states = [];
     private int _seed;
 
     /// <summary>Changes the silos from their next start on.</summary>
     public Action<ISiloBuilder> Configure { get; set; } = static _ => { };
 
-    private IGrainStorage Storage => _hosts[0]!.Services.GetRequiredKeyedService<IGrainStorage>("raft");
+    private IGrainStorage Storage => _silos[0].GetRequiredKeyedService<IGrainStorage>("raft");
 
-    public RaftHost this[int silo] => _hosts[silo]!.Services.GetRequiredService<RaftHost>();
+    public RaftHost this[int silo] => _silos[silo].GetRequiredService<RaftHost>();
 
     public static long SizeOf(string directory) =>
         new DirectoryInfo(directory)
@@ -36,11 +34,10 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
             .Sum(static file => file.Exists ? file.Length : 0);
 
     /// <summary>Starts the given silos, or all.</summary>
-    public Task StartAsync(params int[] silos) =>
-        Task.WhenAll(Chosen(silos).Select(silo => (_hosts[silo] = Build(silo)).StartAsync())).WaitAsync(Until.Limit);
+    public Task StartAsync(params int[] silos) => _silos.StartAsync([.. Chosen(silos)], AddStorage);
 
     /// <summary>Stops the given silos, or all.</summary>
-    public Task StopAsync(params int[] silos) => Task.WhenAll(Chosen(silos).Select(StopOneAsync));
+    public Task StopAsync(params int[] silos) => Task.WhenAll(Chosen(silos).Select(_silos.StopAsync));
 
     /// <summary>Gives the first states new contents, through the first silo.</summary>
     public Task WriteAsync(int count, int bytes = StateBytes) => ForEachAsync(count, (key, state) =>
@@ -66,7 +63,7 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
 
     private static GrainId IdOf(int key) => GrainId.Create("blob", $"{key}");
 
-    private IEnumerable<int> Chosen(int[] silos) => silos.Length > 0 ? silos : Enumerable.Range(0, _hosts.Length);
+    private IEnumerable<int> Chosen(int[] silos) => silos.Length > 0 ? silos : Enumerable.Range(0, directories.Length);
 
     private Task ForEachAsync(int count, Func<int, GrainState<List<byte[]>>, Task> call)
     {
@@ -79,31 +76,17 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
         return Parallel.ForAsync(0, count, options, async (key, _) => await call(key, _states[key]));
     }
 
-    private async Task StopOneAsync(int silo)
+    private void AddStorage(ISiloBuilder silo, int number)
     {
-        using var host = _hosts[silo];
-        _hosts[silo] = null;
-        await (host?.StopAsync() ?? Task.CompletedTask);
-    }
-
-    private IHost Build(int number)
-    {
-        var builder = Host.CreateEmptyApplicationBuilder(null);
-        builder.UseOrleans(silo =>
-        {
-            silo.Configure<SiloOptions>(options => options.SiloName = $"s{number + 1}")
-                .ConfigureEndpoints(IPAddress.Loopback, _ports[2 * number], gatewayPort: 0)
-                .AddRaft(options => options.DataDirectory = directories[number])
-                .UseRaftClustering(options =>
+        silo.AddRaft(options => options.DataDirectory = directories[number])
+            .UseRaftClustering(options =>
+            {
+                for (var voter = 0; voter < directories.Length; voter++)
                 {
-                    for (var voter = 0; voter < _hosts.Length; voter++)
-                    {
-                        options.Voters[$"s{voter + 1}"] = $"127.0.0.1:{_ports[(2 * voter) + 1]}";
-                    }
-                })
-                .AddRaftGrainStorage("raft", options => options.DeleteStateOnClear = true);
-            Configure(silo);
-        });
-        return builder.Build();
+                    options.Voters[$"s{voter + 1}"] = $"127.0.0.1:{_voterPorts[voter]}";
+                }
+            })
+            .AddRaftGrainStorage("raft", options => options.DeleteStateOnClear = true);
+        Configure(silo);
     }
 }

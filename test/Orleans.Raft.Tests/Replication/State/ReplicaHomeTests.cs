@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Net;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
@@ -20,16 +19,13 @@ public sealed class ReplicaHomeTests
     [Fact]
     public async Task A_replica_that_starts_anew_without_a_command_has_its_rows_where_they_were()
     {
-        var builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
-        builder.UseOrleans(silo =>
+        using var host = new LocalSilos(1).Build(0, silo =>
         {
-            silo.UseLocalhostClustering(FreePort(), 0);
             silo.AddRaft(options => (options.InMemory, options.RequestTimeout) = (true, TimeSpan.FromSeconds(2)));
             silo.Services.AddSingleton(
                 new RaftGroupFamily("sum", new RaftGroupOptions(), (_, _) => new ElsewhereMachine(_places))
             );
         });
-        using var host = builder.Build();
         await host.StartAsync();
         var raft = host.Services.GetRequiredService<RaftHost>();
         var group = raft.Groups.GetGroup("sum", 0);
@@ -48,13 +44,6 @@ public sealed class ReplicaHomeTests
         Assert.Equal(2, _places.Count);
         Assert.Equal(runtime.Local.Value, Assert.Single(_places.Select(known => known.Home).Distinct()).Replica);
         await host.StopAsync();
-    }
-
-    private static int FreePort()
-    {
-        using var listener = new System.Net.Sockets.TcpListener(IPAddress.Loopback, 0);
-        listener.Start();
-        return ((IPEndPoint)listener.LocalEndpoint).Port;
     }
 
     private sealed class ElsewhereMachine(ConcurrentQueue<ReplicaPlace> places) : IProjectedStateMachine

@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Tests.Provider;
+namespace Orleans.Raft.Testing;
 
 /// <summary>
 /// Somebody else's grain storage in memory, with ETags; fails, hangs and is changed behind the back on request.

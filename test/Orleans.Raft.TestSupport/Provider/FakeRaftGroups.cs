@@ -9,7 +9,7 @@ using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 using Orleans.Serialization;
 
-namespace Orleans.Raft.Storage.Tests.Provider;
+namespace Orleans.Raft.Testing;
 
 /// <summary>
 /// Groups without Raft: each applies at once, in this process, every command as an entry of its own. Loses answers on

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Orleans.Raft.Cluster.Tests;
+namespace Orleans.Raft.Testing;
 
 /// <summary>
 /// Appends what silos log to the file that ORLEANS_RAFT_TEST_LOG names, if it does; for looking into a failed test.
@@ -9,6 +9,8 @@ public sealed class FileLoggerProvider(string silo) : ILoggerProvider
 {
     private static readonly string? Path = Environment.GetEnvironmentVariable("ORLEANS_RAFT_TEST_LOG");
     private static readonly Lock Gate = new();
+
+    public static bool IsOn => Path is not null;
 
     public ILogger CreateLogger(string categoryName) => new FileLogger(silo, categoryName);
 
@@ -19,7 +21,7 @@ public sealed class FileLoggerProvider(string silo) : ILoggerProvider
         public IDisposable? BeginScope<TState>(TState state)
             where TState : notnull => null;
 
-        public bool IsEnabled(LogLevel logLevel) => Path is not null;
+        public bool IsEnabled(LogLevel logLevel) => IsOn;
 
         public void Log<TState>(
             LogLevel logLevel,

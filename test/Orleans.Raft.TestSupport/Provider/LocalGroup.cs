@@ -3,7 +3,7 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
 
-namespace Orleans.Raft.Storage.Tests.Provider;
+namespace Orleans.Raft.Testing;
 
 /// <summary>
 /// A group's state without Raft, over a state store in memory, through the same code that a replica uses.

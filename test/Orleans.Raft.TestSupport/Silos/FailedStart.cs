@@ -2,7 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Runtime;
 
-namespace Orleans.Raft.Cluster.Tests;
+namespace Orleans.Raft.Testing;
 
 /// <summary>
 /// Orleans does not stop the stages of a silo whose start failed. Once its host is disposed of, a loop of the grain
