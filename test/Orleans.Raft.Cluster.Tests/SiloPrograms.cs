@@ -1,22 +1,17 @@
-using System.Reflection;
-
 namespace Orleans.Raft.Cluster.Tests;
 
-/// <summary>
-/// The programs that tests start as silos, in their own output folders. The copies beside the tests don't run: the tests
-/// use ASP.NET Core, so their folder lacks the libraries that come with it.
-/// </summary>
+/// <summary>The programs that tests start as silos.</summary>
 internal static class SiloPrograms
 {
-    public static string Clustering { get; } = PathOf("ClusteringSilo");
+    public static string Clustering { get; } = Programs.Silo("ClusteringSilo");
 
-    public static string Backed { get; } = PathOf("BackedSilo");
+    public static string Backed { get; } = Programs.Silo("BackedSilo");
 
-    public static string Application { get; } = PathOf("ReleaseSilo");
+    public static string Application { get; } = Programs.Silo("ReleaseSilo");
 
-    private static string PathOf(string program) =>
-        typeof(SiloPrograms)
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(attribute => attribute.Key == program)
-            .Value!;
+    public static string Web { get; } = Programs.Sample("WebSilo");
+
+    /// <summary>Starts the sample in its own folder, where its settings file is.</summary>
+    public static Child StartWeb(IEnumerable<KeyValuePair<string, string>> variables) =>
+        new(Programs.Command(Web, "", variables, Path.GetDirectoryName(Web)!)) { Limit = TimeSpan.FromSeconds(60) };
 }

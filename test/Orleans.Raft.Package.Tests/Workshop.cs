@@ -35,49 +35,13 @@ internal sealed class Workshop : IDisposable
     /// <summary>Runs lines of a shell, which must end well, and returns what they printed.</summary>
     public async Task<string> RunAsync(string lines, string folder)
     {
-        var start = new ProcessStartInfo("bash")
-        {
-            ArgumentList = { "-e", "-c", lines },
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            WorkingDirectory = folder,
-        };
-        // The test host's own build settings must not reach the builds that the lines start.
-        foreach (
-            var inherited in start
-                .Environment.Keys.Where(key => key.StartsWith("MSBUILD", StringComparison.OrdinalIgnoreCase))
-                .ToList()
-        )
-        {
-            start.Environment.Remove(inherited);
-        }
-
+        var start = Programs.ForBuild(new ProcessStartInfo("bash", ["-e", "-c", lines]) { WorkingDirectory = folder });
         start.Environment["HOME"] = Home;
         start.Environment["DOTNET_CLI_HOME"] = Home;
         start.Environment["NUGET_PACKAGES"] = Path.Combine(Home, "packages");
         start.Environment["NUGET_FALLBACK_PACKAGES"] = Packages;
-        // Build nodes that outlive a command would hold its output open.
-        start.Environment["MSBUILDDISABLENODEREUSE"] = "1";
-        using var process = Process.Start(start)!;
-        using var limit = new CancellationTokenSource(Limit);
-        try
-        {
-            var printed = process.StandardOutput.ReadToEndAsync(limit.Token);
-            var complaints = process.StandardError.ReadToEndAsync(limit.Token);
-            await process.WaitForExitAsync(limit.Token);
-            var output = await printed + await complaints;
-            return process.ExitCode == 0
-                ? output
-                : throw new InvalidOperationException($"Ended with {process.ExitCode}: {lines}\n{output}");
-        }
-        catch (OperationCanceledException)
-        {
-            throw new TimeoutException($"Did not end within {Limit}: {lines}");
-        }
-        finally
-        {
-            process.Kill(entireProcessTree: true);
-        }
+        await using var shell = new Child(start) { Limit = Limit };
+        return await shell.WaitForSuccessAsync();
     }
 
     /// <summary>Writes a file of a project.</summary>

@@ -11,13 +11,7 @@ namespace Orleans.Raft.Storage.Tests;
 public sealed class ConfigurationPageTests
 {
     private static readonly string[] Page = File.ReadAllLines(
-        Path.Combine(
-            typeof(ConfigurationPageTests)
-                .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-                .Single(attribute => attribute.Key == "RepositoryRoot")
-                .Value!,
-            "docs/configuration.md"
-        )
+        Path.Combine(Programs.Repository, "docs/configuration.md")
     );
 
     public static TheoryData<object> Options() =>

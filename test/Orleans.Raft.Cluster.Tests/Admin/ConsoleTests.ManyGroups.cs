@@ -16,10 +16,11 @@ public sealed partial class ConsoleTests
         await using var browser = await Browser.StartAsync();
         await using var scene = new AdminScene(silos: 3, founders: 3, groups: 1000);
         await scene.StartAsync(0, 1, 2);
-        await using var watch = new ChildProcess(
-            "Tool",
-            ["status", "--watch", "--json", "--url", scene.Url(0), "--token", AdminScene.ViewToken],
-            []
+        await using var watch = new Child(
+            Programs.Command(
+                Programs.Tool,
+                $"status --watch --json --url {scene.Url(0)} --token {AdminScene.ViewToken}"
+            )
         );
         var healthy = JsonNode.Parse(await watch.NextLineAsync("\"verdict\":\"healthy\""))!;
         Assert.Equal(All, healthy["groups"].Number("healthy"));

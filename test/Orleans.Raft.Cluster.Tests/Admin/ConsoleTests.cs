@@ -12,13 +12,7 @@ public sealed partial class ConsoleTests
     private const string Enter = "\uE007";
     private const string Markup = "<img src=x onerror=\"document.title='run'\">";
 
-    private static readonly string Artifacts = Path.Combine(
-        typeof(ConsoleTests)
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(one => one.Key == "RepositoryRoot")
-            .Value!,
-        "artifacts"
-    );
+    private static readonly string Artifacts = Path.Combine(Programs.Repository, "artifacts");
 
     [SkippableFact]
     public async Task An_operator_signs_in_finds_and_clears_a_state_moves_a_leader_and_sees_a_silo_go()

@@ -171,11 +171,7 @@ public sealed partial class RemedyTests
 
     private static IEnumerable<(string Path, string Text)> Sources(string folder, string pattern = "*.cs") =>
         Directory
-            .EnumerateFiles(
-                Path.Combine(ChildProcess.Metadata("RepositoryRoot"), folder),
-                pattern,
-                SearchOption.AllDirectories
-            )
+            .EnumerateFiles(Path.Combine(Programs.Repository, folder), pattern, SearchOption.AllDirectories)
             .Select(path => (path.Replace('\\', '/'), File.ReadAllText(path)));
 
     [GeneratedRegex("^orleans-raft ([a-z]+(?: [a-z][a-z-]*)?)")]

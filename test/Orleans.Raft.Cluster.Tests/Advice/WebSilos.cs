@@ -9,7 +9,7 @@ internal sealed class WebSilos(ITestOutputHelper output) : IAsyncDisposable
 {
     private readonly TemporaryDirectory _directory = new();
     private readonly int[] _ports = SiloSet.FreePorts(4 * 7);
-    private readonly Dictionary<char, ChildProcess> _running = [];
+    private readonly Dictionary<char, Child> _running = [];
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
     /// <summary>Further settings of all silos that start from now on.</summary>
@@ -45,7 +45,7 @@ internal sealed class WebSilos(ITestOutputHelper output) : IAsyncDisposable
                 ),
                 ["Orleans__Raft__DataDirectory"] = PathOf($"s{silo}"),
             };
-            _running.Add(silo, new ChildProcess("WebSilo", [], variables));
+            _running.Add(silo, SiloPrograms.StartWeb(variables));
         }
     }
 

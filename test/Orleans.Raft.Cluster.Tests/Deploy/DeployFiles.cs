@@ -8,8 +8,7 @@ internal static class DeployFiles
 {
     private const string Merge = "<<";
 
-    public static string Read(string path) =>
-        File.ReadAllText(Path.Combine(ChildProcess.Metadata("RepositoryRoot"), "deploy", path));
+    public static string Read(string path) => File.ReadAllText(Path.Combine(Programs.Repository, "deploy", path));
 
     /// <summary>The documents of a YAML file, with all scalars as strings, and with merge keys resolved.</summary>
     public static JsonNode[] ReadYaml(string path)

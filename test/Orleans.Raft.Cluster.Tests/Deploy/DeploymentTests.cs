@@ -38,7 +38,7 @@ public sealed class DeploymentTests(ITestOutputHelper output) : IDisposable
     [Trait("Suite", "Quick")]
     public void The_image_runs_the_tested_program_and_every_alert_has_a_remedy()
     {
-        var program = Path.GetFileName(ChildProcess.Metadata("WebSilo"));
+        var program = Path.GetFileName(SiloPrograms.Web);
         Assert.Contains($"\"dotnet\", \"{program}\"]", DeployFiles.Read("Dockerfile"), StringComparison.Ordinal);
         Assert.All(Queries.Rules.Where(rule => rule["alert"] is not null), alert =>
         {

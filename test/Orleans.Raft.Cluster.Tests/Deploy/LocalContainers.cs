@@ -20,10 +20,10 @@ internal sealed partial class LocalContainers : IAsyncDisposable
     {
         _containers = containers;
         var settings = Array.ConvertAll(containers, VariablesOf);
-        Processes = Array.ConvertAll(settings, variables => new ChildProcess("WebSilo", [], variables));
+        Processes = Array.ConvertAll(settings, SiloPrograms.StartWeb);
     }
 
-    public ChildProcess[] Processes { get; }
+    public Child[] Processes { get; }
 
     /// <summary>Maps the addresses in a text, as seen from within a container.</summary>
     public string Map(string text, Container within) =>

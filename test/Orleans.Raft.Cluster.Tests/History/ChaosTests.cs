@@ -74,7 +74,7 @@ public sealed class ChaosTests(ITestOutputHelper output) : IDisposable
             {
                 await Task.WhenAll(victims.Select(victim => nodes[victim].PauseAsync()));
                 await WaitAsync(TimeSpan.FromSeconds(0.5 + (7 * random.NextDouble())));
-                await Task.WhenAll(victims.Select(victim => nodes[victim].ContinueAsync()));
+                await Task.WhenAll(victims.Select(victim => nodes[victim].ResumeAsync()));
                 continue;
             }
 

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
+using System.Globalization;
 using ClusteringSilo;
 
 namespace Orleans.Raft.Cluster.Tests.History;
@@ -10,15 +10,14 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(120);
 
     private readonly string _command;
-    private readonly ConcurrentQueue<string> _output = new();
+    private readonly ConcurrentQueue<Child> _started = new();
     private readonly SemaphoreSlim _writing = new(1);
-    private Process? _process;
+    private Child? _process;
     private TaskCompletionSource _active = new();
 
     // What the present process was asked and has not answered.
     private ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>> _open = new();
     private long _last;
-    private int _linesBefore;
 
     public ProviderSilo(SiloArguments arguments)
         : this(arguments.Name, $"provider {arguments}") { }
@@ -38,48 +37,26 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
 
     public string Name { get; }
 
-    public string Output => $"--- {Name}\n{string.Join('\n', _output)}";
+    public string Output => $"--- {Name}\n{string.Concat(_started.Select(static process => process.Output))}";
 
     /// <summary>What the present process has logged.</summary>
-    public string Log => string.Join('\n', _output.Skip(_linesBefore));
+    public string Log => _started.LastOrDefault()?.Output ?? "";
 
     /// <summary>The process has ended by itself.</summary>
     public bool HasEnded => _process is { HasExited: true };
 
     public async Task StartAsync(string options = "")
     {
-        _linesBefore = _output.Count;
         var active = _active = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var open = _open = new ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>>();
-        var process = new Process
-        {
-            StartInfo = new ProcessStartInfo("dotnet", $"\"{Assembly}\" {_command} {Options} {options}")
-            {
-                RedirectStandardInput = true,
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            },
-        };
-        foreach (var (name, value) in Variables)
-        {
-            process.StartInfo.Environment[name] = value;
-        }
-
-        process.OutputDataReceived += (_, line) => OnLine(open, line.Data);
-        process.ErrorDataReceived += (_, line) => OnLine(open, line.Data);
-        process.EnableRaisingEvents = true;
-        process.Exited += (_, _) =>
-        {
-            active.TrySetException(new InvalidOperationException($"{Name} has ended before it was active."));
-            Lose(open);
-        };
-        process.Start();
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
+        var process = new Child(Programs.Command(Assembly, $"{_command} {Options} {options}", Variables), line =>
+            OnAnswer(active, open, line)
+        );
+        _started.Enqueue(process);
+        _ = OnEndAsync(process, active, open);
 
         // Clients look at the former process meanwhile.
         await _writing.WaitAsync();
-        _process?.Dispose();
         _process = process;
         _writing.Release();
         await _active.Task.WaitAsync(StartLimit);
@@ -99,12 +76,10 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
                 return new ProviderAnswer("failed", etag, null);
             }
 
-            await process.StandardInput.WriteLineAsync($"{id} {verb} {key} {etag ?? "-"} {text ?? "-"}");
-            await process.StandardInput.FlushAsync();
-        }
-        catch (IOException)
-        {
-            answer.TrySetResult(new ProviderAnswer("lost", null, null));
+            if (!await process.TrySendAsync($"{id} {verb} {key} {etag ?? "-"} {text ?? "-"}"))
+            {
+                answer.TrySetResult(new ProviderAnswer("lost", null, null));
+            }
         }
         finally
         {
@@ -115,47 +90,20 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
     }
 
     /// <summary>SIGKILL; whatever was asked and not answered is lost.</summary>
-    public async Task KillAsync()
-    {
-        await _writing.WaitAsync();
-        _process!.Kill();
-        await _process.WaitForExitAsync();
-        Lose(_open);
-        _process.Dispose();
-        _process = null;
-        _writing.Release();
-    }
+    public Task KillAsync() => EndAsync(static process => process.KillAsync());
 
     /// <summary>Ends it in order.</summary>
-    public async Task StopAsync()
-    {
-        await _writing.WaitAsync();
-        _process!.StandardInput.Close();
-        await _process.WaitForExitAsync().WaitAsync(StartLimit);
-        var code = _process.ExitCode;
-        Lose(_open);
-        _process.Dispose();
-        _process = null;
-        _writing.Release();
-        if (code != 0)
-        {
-            throw new InvalidOperationException($"{Name} ended with {code}.\n{Output}");
-        }
-    }
+    public Task StopAsync() => EndAsync(static process => process.StopAsync());
 
     /// <summary>The output of a process that has ended; its last lines come after its end.</summary>
     public async Task<string> ReadToEndAsync()
     {
-        await _process!.WaitForExitAsync().WaitAsync(StartLimit);
+        await _process!.WaitForExitAsync();
         return Output;
     }
 
     /// <summary>SIGSTOP or SIGCONT.</summary>
-    public async Task SignalAsync(string signal)
-    {
-        using var kill = Process.Start("kill", $"-{signal} {_process!.Id}");
-        await kill.WaitForExitAsync();
-    }
+    public Task SignalAsync(string signal) => _process!.SignalAsync(signal);
 
     public async ValueTask DisposeAsync()
     {
@@ -164,42 +112,58 @@ internal sealed class ProviderSilo : IStorageTarget, IAsyncDisposable
             await KillAsync();
         }
 
+        foreach (var process in _started)
+        {
+            await process.DisposeAsync();
+        }
+
         _writing.Dispose();
     }
 
-    private static void Lose(ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>> open)
+    private static void OnAnswer(
+        TaskCompletionSource active,
+        ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>> open,
+        string line
+    )
     {
+        var words = line.Split(' ');
+        if (words[0] == "active")
+        {
+            active.TrySetResult();
+        }
+        else if (open.TryRemove(long.Parse(words[0], CultureInfo.InvariantCulture), out var answer))
+        {
+            answer.TrySetResult(
+                new ProviderAnswer(words[1], words[2] == "-" ? null : words[2], words[3] == "-" ? null : words[3])
+            );
+        }
+    }
+
+    private async Task OnEndAsync(
+        Child process,
+        TaskCompletionSource active,
+        ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>> open
+    )
+    {
+        await process.Ended;
+        active.TrySetException(new InvalidOperationException($"{Name} has ended before it was active."));
         foreach (var answer in open.Values)
         {
             answer.TrySetResult(new ProviderAnswer("lost", null, null));
         }
     }
 
-    private void OnLine(ConcurrentDictionary<long, TaskCompletionSource<ProviderAnswer>> open, string? line)
+    private async Task EndAsync(Func<Child, Task> end)
     {
-        if (line is null)
+        await _writing.WaitAsync();
+        try
         {
-            return;
+            await end(_process!);
         }
-
-        if (!line.StartsWith("> ", StringComparison.Ordinal))
+        finally
         {
-            _output.Enqueue(line);
-            return;
-        }
-
-        var words = line.Split(' ');
-        if (words[1] == "active")
-        {
-            _active.TrySetResult();
-        }
-        else if (
-            open.TryRemove(long.Parse(words[1], System.Globalization.CultureInfo.InvariantCulture), out var answer)
-        )
-        {
-            answer.TrySetResult(
-                new ProviderAnswer(words[2], words[3] == "-" ? null : words[3], words[4] == "-" ? null : words[4])
-            );
+            _process = null;
+            _writing.Release();
         }
     }
 }

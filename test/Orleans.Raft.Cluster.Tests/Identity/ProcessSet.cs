@@ -89,9 +89,7 @@ internal sealed class ProcessSet : IAsyncDisposable
     public async Task CopyAsync(string from, string to)
     {
         Directory.CreateDirectory(DirectoryOf(to));
-        using var copy = Process.Start("cp", ["-a", $"{DirectoryOf(from)}/.", DirectoryOf(to)]);
-        await copy.WaitForExitAsync();
-        Assert.Equal(0, copy.ExitCode);
+        await Child.RunAsync(new ProcessStartInfo("cp", ["-a", $"{DirectoryOf(from)}/.", DirectoryOf(to)]));
     }
 
     /// <summary>Waits until a silo's log says something.</summary>

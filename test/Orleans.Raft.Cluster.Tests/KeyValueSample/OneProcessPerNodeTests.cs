@@ -52,7 +52,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
             $"after SIGSTOP all keys are served after "
                 + $"{await TimeUntilServedAsync(nodes, [0, 2], "second", PausedLimit)}"
         );
-        await nodes[1].ContinueAsync();
+        await nodes[1].ResumeAsync();
         await enough.CancelAsync();
         output.WriteLine(
             $"the slowest of the requests meanwhile was answered after {(await Task.WhenAll(asking)).Max()}"
@@ -73,7 +73,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
             var clock = Stopwatch.StartNew();
             await nodes[node].BeginStopAsync();
             refused += await AssertRefusesFromNowOnAsync(nodes[node]);
-            var exitCode = await nodes[node].WaitForExitCodeAsync();
+            var exitCode = await nodes[node].WaitForExitAsync();
             Assert.True(exitCode == 0, $"n{node + 1} ended with {exitCode}: {nodes[node].Output}");
             output.WriteLine($"n{node + 1} ended {clock.Elapsed} after SIGTERM");
             Assert.InRange(clock.Elapsed, TimeSpan.Zero, TimeSpan.FromSeconds(10));
@@ -220,11 +220,11 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
         nodes.Start(0);
         nodes.Start(1);
         var oneAndThree = string.Join(',', nodes.Founders.Split(',').Where((_, node) => node != 1));
-        Assert.Equal(2, await nodes.StartWith(2, $"--node n3 --cluster {oneAndThree}").WaitForExitCodeAsync());
+        Assert.Equal(2, await nodes.StartWith(2, $"--node n3 --cluster {oneAndThree}").WaitForExitAsync());
         Assert.StartsWith("--cluster names two founders, n1,n3: ", LinesOf(nodes[2]).Last(), StringComparison.Ordinal);
         Assert.Equal(
             2,
-            await nodes.StartWith(2, $"--node n3 --cluster {nodes.Founders},{nodes.Fourth}").WaitForExitCodeAsync()
+            await nodes.StartWith(2, $"--node n3 --cluster {nodes.Founders},{nodes.Fourth}").WaitForExitAsync()
         );
         Assert.Equal(
             "--cluster names n1,n2,n3,n4; most of the others were started with n1,n2,n3. Give each node the same "
@@ -233,10 +233,7 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
         );
         await nodes.Start(2).WaitUntilRunningAsync();
 
-        Assert.Equal(
-            2,
-            await nodes.StartWith(3, $"--join --node {nodes.Fourth} --cluster {two}").WaitForExitCodeAsync()
-        );
+        Assert.Equal(2, await nodes.StartWith(3, $"--join --node {nodes.Fourth} --cluster {two}").WaitForExitAsync());
         Assert.Equal(
             "--cluster names n1,n2; this cluster was founded by n1,n2,n3. Give each node the same list, for ever.",
             LinesOf(nodes[3]).Last()

@@ -18,7 +18,7 @@ public sealed class QuotaTests(ITestOutputHelper output)
     {
         using var tools = new TemporaryDirectory();
         var library = Path.Combine(tools.Path, "quota.so");
-        var source = Path.Combine(SiloBuild.Repository, "test/Orleans.Raft.Cluster.Tests/Provider/quota.c");
+        var source = Path.Combine(Programs.Repository, "test/Orleans.Raft.Cluster.Tests/Provider/quota.c");
         var (code, errors) = await SiloBuild.RunAsync(
             tools.Path,
             Requires.Command("cc", "gcc"),

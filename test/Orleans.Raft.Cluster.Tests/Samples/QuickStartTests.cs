@@ -1,4 +1,3 @@
-using Orleans.Raft.Cluster.Tests.KeyValueSample;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Samples;
@@ -9,7 +8,7 @@ public sealed class QuickStartTests
     [Fact]
     public async Task The_READMEs_quick_start_is_the_sample_that_counts_on_after_a_restart()
     {
-        var root = Path.Combine(Path.GetDirectoryName(SampleProcess.DataFile)!, "..", "..");
+        var root = Programs.Repository;
         var source = await File.ReadAllTextAsync(Path.Combine(root, "samples", "QuickStart", "Program.cs"));
         Assert.Contains(
             $"```csharp\n{source.TrimEnd()}\n```",

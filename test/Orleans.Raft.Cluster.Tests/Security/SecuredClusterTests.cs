@@ -65,10 +65,7 @@ public sealed class SecuredClusterTests : IAsyncLifetime
     [Fact]
     public void The_page_shows_the_code_that_is_run_here()
     {
-        var root = typeof(SecuredClusterTests)
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(metadata => metadata.Key == "RepositoryRoot")
-            .Value!;
+        var root = Programs.Repository;
         var code = File.ReadAllText(Path.Combine(root, "test/Orleans.Raft.Cluster.Tests/Security/ClusterSecurity.cs"));
         Assert.Contains(
             code.Replace($"namespace {typeof(ClusterSecurity).Namespace};\n\n", "", StringComparison.Ordinal),

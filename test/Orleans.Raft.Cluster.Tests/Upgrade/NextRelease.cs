@@ -63,11 +63,11 @@ internal sealed class NextRelease : IDisposable
     /// <summary>Builds it.</summary>
     public async Task BuildAsync()
     {
-        foreach (var taken in Taken.Select(static taken => Path.Combine(SiloBuild.Repository, taken)))
+        foreach (var taken in Taken.Select(static taken => Path.Combine(Programs.Repository, taken)))
         {
             foreach (var file in File.Exists(taken) ? [taken] : Directory.EnumerateFiles(taken, "*", AllFolders))
             {
-                var relative = Path.GetRelativePath(SiloBuild.Repository, file);
+                var relative = Path.GetRelativePath(Programs.Repository, file);
                 if (!relative.Split('/', '\\').Any(static part => part is "bin" or "obj"))
                 {
                     var copy = Path.Combine(_folder, relative);

@@ -25,9 +25,9 @@ internal sealed record Release(string Commit, int FeatureLevel)
     public Task<string> BuildApplicationAsync()
     {
         var sources = Directory
-            .GetFiles(Path.Combine(SiloBuild.Repository, "test/ReleaseSilo"), "*.cs*")
+            .GetFiles(Path.Combine(Programs.Repository, "test/ReleaseSilo"), "*.cs*")
             .Order()
-            .Append(Path.Combine(SiloBuild.Repository, "test/Orleans.Raft.TestSupport/LoopbackPorts.cs"))
+            .Append(Path.Combine(Programs.Repository, "test/Orleans.Raft.TestSupport/LoopbackPorts.cs"))
             .ToArray();
         var hash = SHA256.HashData([.. sources.SelectMany(File.ReadAllBytes)]);
         return BuildAsync("ReleaseSilo", sources, $"{Commit}-{Convert.ToHexStringLower(hash)[..12]}");
@@ -43,7 +43,7 @@ internal sealed record Release(string Commit, int FeatureLevel)
         }
 
         var git = Requires.Command("git", "git");
-        var (unknown, _) = await SiloBuild.RunAsync(SiloBuild.Repository, git, $"cat-file -e {Commit}");
+        var (unknown, _) = await SiloBuild.RunAsync(Programs.Repository, git, $"cat-file -e {Commit}");
         Requires.That(unknown == 0, $"a clone whose history has the commit {Commit} (git fetch --unshallow)");
 
         // The folder gets its name when the build is complete, so an interrupted build is never taken for one.
@@ -52,7 +52,7 @@ internal sealed record Release(string Commit, int FeatureLevel)
         {
             var archive = Path.Combine(building, "source.tar");
             var (code, output) = await SiloBuild.RunAsync(
-                SiloBuild.Repository,
+                Programs.Repository,
                 git,
                 $"archive -o \"{archive}\" {Commit}"
             );
@@ -60,7 +60,7 @@ internal sealed record Release(string Commit, int FeatureLevel)
             await TarFile.ExtractToDirectoryAsync(archive, building, overwriteFiles: false);
             foreach (var file in sources)
             {
-                var copy = Path.Combine(building, Path.GetRelativePath(SiloBuild.Repository, file));
+                var copy = Path.Combine(building, Path.GetRelativePath(Programs.Repository, file));
                 Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
                 File.Copy(file, copy, overwrite: true);
             }

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Reflection;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
@@ -14,13 +13,6 @@ internal static class SiloBuild
         "-c Release --nologo -v q -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false "
         + "-p:TreatWarningsAsErrors=false -p:GenerateDocumentationFile=false";
 
-    /// <summary>The root of the clone from which the tests were built.</summary>
-    public static string Repository { get; } =
-        typeof(SiloBuild)
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(static attribute => attribute.Key == "RepositoryRoot")
-            .Value!;
-
     /// <summary>Path of the silo's assembly in a copy of the source.</summary>
     public static string AssemblyIn(string folder, string program = Clustering) =>
         Path.Combine(folder, $"test/{program}/bin/Release/net10.0/{program}.dll");
@@ -34,29 +26,8 @@ internal static class SiloBuild
     /// <summary>Runs a program to its end.</summary>
     public static async Task<(int ExitCode, string Output)> RunAsync(string folder, string program, string arguments)
     {
-        var start = new ProcessStartInfo(program, arguments)
-        {
-            WorkingDirectory = folder,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-
-        // The test host's own build settings are not for this build.
-        foreach (var inherited in start.Environment.Keys.Where(IsOfBuild).ToList())
-        {
-            start.Environment.Remove(inherited);
-        }
-
-        start.Environment["MSBUILDDISABLENODEREUSE"] = "1";
-        using var process = Process.Start(start)!;
-        var output = await Task.WhenAll(
-            process.StandardOutput.ReadToEndAsync(),
-            process.StandardError.ReadToEndAsync()
-        );
-        await process.WaitForExitAsync();
-        return (process.ExitCode, string.Concat(output));
+        var start = new ProcessStartInfo(program, arguments) { WorkingDirectory = folder };
+        await using var child = new Child(Programs.ForBuild(start)) { Limit = TimeSpan.FromMinutes(15) };
+        return (await child.WaitForExitAsync(), child.Output);
     }
-
-    private static bool IsOfBuild(string variable) =>
-        variable.StartsWith("MSBUILD", StringComparison.OrdinalIgnoreCase);
 }

@@ -12,13 +12,7 @@ namespace Orleans.Raft.Storage.Tests.Golden;
 /// </summary>
 public sealed class GoldenTests
 {
-    private static readonly string Folder = Path.Combine(
-        typeof(GoldenTests)
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(static attribute => attribute.Key == "RepositoryRoot")
-            .Value!,
-        "test/Orleans.Raft.Storage.Tests/Golden"
-    );
+    private static readonly string Folder = Path.Combine(Programs.Repository, "test/Orleans.Raft.Storage.Tests/Golden");
 
     [Fact]
     public async Task A_directory_of_version_1_is_read()

@@ -133,10 +133,7 @@ public sealed class CommandLineTests : IDisposable
         params string[] arguments
     )
     {
-        var program = typeof(CommandLineTests)
-            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(attribute => attribute.Key == sample)
-            .Value!;
+        var program = Programs.Sample(sample);
         using var process = Process.Start(
             new ProcessStartInfo("dotnet", [program, .. arguments])
             {

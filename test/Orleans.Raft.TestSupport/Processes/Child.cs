@@ -1,81 +1,272 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Threading.Channels;
 
 namespace Orleans.Raft.Testing;
 
-/// <summary>A .NET program as a process of its own. Lines of its output that begin with "> " are answers.</summary>
-internal sealed class Child : IDisposable
+/// <summary>
+/// A process that a test starts, and what it prints. The tests' own programs take commands as lines of input, and mark
+/// their answers with "> ". Waiting for a line reads on from where the previous wait ended. The process counts as ended
+/// only when all its output has been read. Disposing of it kills it and its descendants.
+/// </summary>
+internal class Child : IDisposable, IAsyncDisposable
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(2);
+    protected const string AnswerMark = "> ";
 
     private readonly Process _process;
-    private readonly ConcurrentQueue<string> _output = new();
-    private readonly Channel<string> _answers = Channel.CreateUnbounded<string>();
+    private readonly Action<string>? _onAnswer;
+    private readonly Lock _gate = new();
+    private readonly List<string> _lines = [];
+    private TaskCompletionSource? _printed;
+    private int _read;
 
+    /// <summary>Starts a .NET program.</summary>
     public Child(string program, params string[] arguments)
+        : this(new ProcessStartInfo("dotnet", [program, .. arguments])) { }
+
+    /// <param name="start">What to start.</param>
+    /// <param name="onAnswer">Takes the answers, which are then not kept among the lines.</param>
+    public Child(ProcessStartInfo start, Action<string>? onAnswer = null)
     {
-        _process = Process.Start(
-            new ProcessStartInfo("dotnet", [program, .. arguments])
-            {
-                RedirectStandardInput = true,
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            }
-        )!;
-        _process.OutputDataReceived += (_, line) => Take(line.Data, isOutput: true);
-        _process.ErrorDataReceived += (_, line) => Take(line.Data, isOutput: false);
+        start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
+        (_onAnswer, _process) = (onAnswer, Process.Start(start)!);
+        _process.OutputDataReceived += (_, line) => Take(line.Data);
+        _process.ErrorDataReceived += (_, line) => Take(line.Data);
         _process.BeginOutputReadLine();
         _process.BeginErrorReadLine();
+        Ended = WatchAsync();
     }
 
-    public string Output => string.Join('\n', _output);
+    /// <summary>How long each wait may take.</summary>
+    public TimeSpan Limit { get; init; } = TimeSpan.FromMinutes(2);
 
-    /// <summary>Runs a program, and returns its output.</summary>
-    public static async Task<string> RunAsync(string program, params string[] arguments)
+    /// <summary>Its exit code. To wait for it with a limit, use <see cref="WaitForExitAsync"/>.</summary>
+    public Task<int> Ended { get; }
+
+    public bool HasExited => Ended.IsCompleted;
+
+    public bool WasKilled { get; private set; }
+
+    /// <summary>The lines of both its streams so far.</summary>
+    public string[] Lines
     {
-        using var child = new Child(program, arguments);
-        await child._process.WaitForExitAsync().WaitAsync(Limit);
-        return child._process.ExitCode == 0 ? child.Output : throw new InvalidOperationException(child.Output);
+        get
+        {
+            lock (_gate)
+            {
+                return [.. _lines];
+            }
+        }
     }
 
-    /// <summary>Sends a line, and returns its answer; null if the process has ended.</summary>
-    public async Task<string?> AskAsync(string line)
+    public string Output => string.Concat(Lines.Select(static line => $"{line}\n"));
+
+    /// <summary>Bytes of memory that it holds.</summary>
+    public long WorkingSet
+    {
+        get
+        {
+            _process.Refresh();
+            return _process.WorkingSet64;
+        }
+    }
+
+    /// <summary>Runs a .NET program that must succeed, and returns its output.</summary>
+    public static Task<string> RunAsync(string program, params string[] arguments) =>
+        RunAsync(new ProcessStartInfo("dotnet", [program, .. arguments]));
+
+    /// <summary>Runs a command that must succeed, and returns its output.</summary>
+    public static async Task<string> RunAsync(ProcessStartInfo start)
+    {
+        await using var child = new Child(start);
+        return await child.WaitForSuccessAsync();
+    }
+
+    /// <summary>Sends a line; false if the process takes no more input.</summary>
+    public async Task<bool> TrySendAsync(string line)
     {
         try
         {
             await _process.StandardInput.WriteLineAsync(line);
-            return await _answers.Reader.ReadAsync().AsTask().WaitAsync(Limit);
+            return true;
         }
-        catch (Exception exception) when (exception is IOException or ChannelClosedException)
+        catch (IOException)
         {
-            return null;
+            return false;
         }
     }
 
-    /// <summary>SIGKILL.</summary>
-    public void Kill() => _process.Kill();
+    /// <summary>Sends a line, and returns the next answer; null if the process has ended.</summary>
+    public async Task<string?> AskAsync(string line) =>
+        await TrySendAsync(line)
+            ? (await ReadLineAsync(IsAnswer, $"an answer to '{line}'"))?[AnswerMark.Length..]
+            : null;
 
-    public void Dispose()
+    /// <summary>The next answer that meets a condition.</summary>
+    public async Task<string> WaitForAsync(Func<string, bool> isSo)
     {
+        var found = await ReadLineAsync(line => IsAnswer(line) && isSo(line[AnswerMark.Length..]), "an answer");
+        return found?[AnswerMark.Length..]
+            ?? throw new InvalidOperationException(Describe("ended without the expected answer"));
+    }
+
+    /// <summary>The next line that contains a text.</summary>
+    public async Task<string> WaitForLineAsync(string text) =>
+        await ReadLineAsync(line => line.Contains(text, StringComparison.Ordinal), $"'{text}'")
+        ?? throw new InvalidOperationException(Describe($"ended before it printed '{text}'"));
+
+    /// <summary>The same, among the lines that it prints from now on.</summary>
+    public Task<string> NextLineAsync(string text)
+    {
+        ForgetLines();
+        return WaitForLineAsync(text);
+    }
+
+    /// <summary>Makes the next wait skip what it has printed so far.</summary>
+    public void ForgetLines()
+    {
+        lock (_gate)
+        {
+            _read = _lines.Count;
+        }
+    }
+
+    public async Task<int> WaitForExitAsync()
+    {
+        await Task.WhenAny(Ended.WaitAsync(Limit)).ConfigureAwait(false);
+        return HasExited ? await Ended : throw new TimeoutException(Describe($"did not end within {Limit}"));
+    }
+
+    /// <summary>Waits until it ends with the code 0, and returns its output.</summary>
+    public async Task<string> WaitForSuccessAsync()
+    {
+        var code = await WaitForExitAsync();
+        return code == 0 ? Output : throw new InvalidOperationException(Describe($"ended with {code}"));
+    }
+
+    /// <summary>Closes its input, upon which the tests' silos stop, and returns how long the stop took.</summary>
+    public async Task<TimeSpan> StopAsync()
+    {
+        var watch = Stopwatch.StartNew();
+        _process.StandardInput.Close();
+        await WaitForSuccessAsync();
+        return watch.Elapsed;
+    }
+
+    /// <summary>Sends SIGKILL.</summary>
+    public void Kill()
+    {
+        WasKilled = true;
         _process.Kill();
-        _process.WaitForExit();
+    }
+
+    /// <summary>Sends SIGKILL, and waits for its end.</summary>
+    public Task KillAsync()
+    {
+        Kill();
+        return WaitForExitAsync();
+    }
+
+    /// <summary>Sends SIGTERM, and returns the exit code.</summary>
+    public async Task<int> TerminateAsync()
+    {
+        await SignalAsync("TERM");
+        return await WaitForExitAsync();
+    }
+
+    /// <summary>Sends SIGSTOP: it hangs as it is, with its connections open.</summary>
+    public Task PauseAsync() => SignalAsync("STOP");
+
+    public Task ResumeAsync() => SignalAsync("CONT");
+
+    public async Task SignalAsync(string signal)
+    {
+        // The id of a process that has ended may be another's by now.
+        if (!HasExited)
+        {
+            using var kill = Process.Start("kill", $"-{signal} {_process.Id}");
+            await kill.WaitForExitAsync().WaitAsync(Limit);
+        }
+    }
+
+    public override string ToString() => Output;
+
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    public virtual async ValueTask DisposeAsync()
+    {
+        if (!HasExited)
+        {
+            WasKilled = true;
+            _process.Kill(entireProcessTree: true);
+            await WaitForExitAsync().ConfigureAwait(false);
+        }
+
         _process.Dispose();
     }
 
-    private void Take(string? line, bool isOutput)
+    private static bool IsAnswer(string line) => line.StartsWith(AnswerMark, StringComparison.Ordinal);
+
+    private string Describe(string what)
     {
-        if (line is ['>', ' ', .. var answer])
+        var start = _process.StartInfo;
+        return $"`{start.FileName} {start.Arguments}{string.Join(' ', start.ArgumentList)}` {what}. Output:\n{Output}";
+    }
+
+    private async Task<int> WatchAsync()
+    {
+        await _process.WaitForExitAsync().ConfigureAwait(false);
+        return _process.ExitCode;
+    }
+
+    // Null if the process ends without such a line.
+    private async Task<string?> ReadLineAsync(Func<string, bool> isSo, string what)
+    {
+        using var limit = new CancellationTokenSource(Limit);
+        while (!limit.IsCancellationRequested)
         {
-            _answers.Writer.TryWrite(answer);
+            Task printed;
+            lock (_gate)
+            {
+                while (_read < _lines.Count)
+                {
+                    var line = _lines[_read++];
+                    if (isSo(line))
+                    {
+                        return line;
+                    }
+                }
+
+                if (HasExited)
+                {
+                    return null;
+                }
+
+                printed = (_printed ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+            }
+
+            await Task.WhenAny(printed.WaitAsync(limit.Token), Ended);
         }
-        else if (line is not null)
+
+        throw new TimeoutException(Describe($"did not print {what} within {Limit}"));
+    }
+
+    private void Take(string? line)
+    {
+        if (line is null)
         {
-            _output.Enqueue(line);
+            return;
         }
-        else if (isOutput)
+
+        if (_onAnswer is not null && IsAnswer(line))
         {
-            _answers.Writer.TryComplete();
+            _onAnswer(line[AnswerMark.Length..]);
+            return;
+        }
+
+        lock (_gate)
+        {
+            _lines.Add(line);
+            _printed?.SetResult();
+            _printed = null;
         }
     }
 }

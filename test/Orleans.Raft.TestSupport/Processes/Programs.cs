@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Reflection;
 
 namespace Orleans.Raft.Testing;
@@ -13,6 +14,41 @@ internal static class Programs
     public static string Tool => In("src", "Orleans.Raft.Tool");
 
     public static string Sample(string name) => In("samples", name);
+
+    public static string Silo(string name) => In("test", name);
+
+    /// <summary>How to start a .NET program, with variables added to its environment.</summary>
+    public static ProcessStartInfo Command(
+        string program,
+        string arguments,
+        IEnumerable<KeyValuePair<string, string>>? variables = null,
+        string folder = ""
+    )
+    {
+        var start = new ProcessStartInfo("dotnet", $"\"{program}\" {arguments}") { WorkingDirectory = folder };
+        foreach (var (name, value) in variables ?? [])
+        {
+            start.Environment[name] = value;
+        }
+
+        return start;
+    }
+
+    /// <summary>Prepares a command that runs a build, which the test host's own build settings must not reach.</summary>
+    public static ProcessStartInfo ForBuild(ProcessStartInfo start)
+    {
+        foreach (var name in start.Environment.Keys.ToList())
+        {
+            if (name.StartsWith("MSBUILD", StringComparison.OrdinalIgnoreCase))
+            {
+                start.Environment.Remove(name);
+            }
+        }
+
+        // Build nodes that outlive the command would hold its output open.
+        start.Environment["MSBUILDDISABLENODEREUSE"] = "1";
+        return start;
+    }
 
     private static string In(string folder, string name) =>
         Path.Combine(Repository, folder, name, Metadata("Output"), $"{name}.dll");

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 
 namespace Orleans.Raft.Cluster.Tests.Provider.Backing;
@@ -6,40 +5,17 @@ namespace Orleans.Raft.Cluster.Tests.Provider.Backing;
 /// <summary>The program BackedSilo, and what it may leave when it is killed.</summary>
 internal sealed class BackedSiloProcess : IAsyncDisposable
 {
-    private readonly Process _process;
+    private readonly Child _process;
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _written = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly int _changes;
-    private readonly List<string> _other = [];
     private int _done;
 
     public BackedSiloProcess(string directory, DatabaseServer server, int keys, int changes)
     {
         _changes = changes;
-        _process = new Process
-        {
-            StartInfo = new ProcessStartInfo(
-                "dotnet",
-                $"\"{SiloPrograms.Backed}\" {directory} {server.Kind} " + $"\"{server.Connection}\" 4 {keys}"
-            )
-            {
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            },
-            EnableRaisingEvents = true,
-        };
-        _process.OutputDataReceived += (_, line) => OnLine(line.Data);
-        _process.ErrorDataReceived += (_, line) => OnLine(line.Data);
-        _process.Exited += (_, _) =>
-        {
-            _process.WaitForExit();
-            var ended = new InvalidOperationException($"The silo has ended:\n{string.Join('\n', _other)}");
-            _ready.TrySetException(ended);
-            _written.TrySetException(ended);
-        };
-        _process.Start();
-        _process.BeginOutputReadLine();
-        _process.BeginErrorReadLine();
+        var arguments = $"{directory} {server.Kind} \"{server.Connection}\" 4 {keys}";
+        _process = new Child(Programs.Command(SiloPrograms.Backed, arguments), OnAnswer);
     }
 
     /// <summary>States as read at the start.</summary>
@@ -51,47 +27,34 @@ internal sealed class BackedSiloProcess : IAsyncDisposable
     /// <summary>Waits until it has read everything and written for a while, and kills it in the middle.</summary>
     public async Task RunAndKillAsync()
     {
-        await _ready.Task.WaitAsync(TimeSpan.FromSeconds(90));
-        await _written.Task.WaitAsync(TimeSpan.FromSeconds(90));
-        _process.Kill();
-        await _process.WaitForExitAsync();
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        if (!_process.HasExited)
+        foreach (var step in (Task[])[_ready.Task, _written.Task])
         {
-            _process.Kill();
-            await _process.WaitForExitAsync();
-        }
-
-        _process.Dispose();
-    }
-
-    private void OnLine(string? line)
-    {
-        if (line is null || !line.StartsWith("> ", StringComparison.Ordinal))
-        {
-            if (_other.Count < 200)
+            await Task.WhenAny(step, _process.Ended).WaitAsync(TimeSpan.FromSeconds(90));
+            if (!step.IsCompleted)
             {
-                _other.Add(line ?? "");
+                throw new InvalidOperationException($"The silo has ended:\n{_process}");
             }
-
-            return;
         }
 
+        await _process.KillAsync();
+    }
+
+    public ValueTask DisposeAsync() => _process.DisposeAsync();
+
+    private void OnAnswer(string line)
+    {
         var words = line.Split(' ');
-        if (words[1] == "ready")
+        if (words[0] == "ready")
         {
             _ready.TrySetResult();
             return;
         }
 
         var (key, number) = (
-            int.Parse(words[2], CultureInfo.InvariantCulture),
-            int.Parse(words[3], CultureInfo.InvariantCulture)
+            int.Parse(words[1], CultureInfo.InvariantCulture),
+            int.Parse(words[2], CultureInfo.InvariantCulture)
         );
-        switch (words[1])
+        switch (words[0])
         {
             case "state":
                 Read[key] = number;

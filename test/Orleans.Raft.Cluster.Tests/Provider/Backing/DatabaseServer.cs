@@ -7,9 +7,9 @@ namespace Orleans.Raft.Cluster.Tests.Provider.Backing;
 internal sealed class DatabaseServer : IAsyncDisposable
 {
     private readonly string _data;
-    private readonly Process? _process;
+    private readonly Child? _process;
 
-    private DatabaseServer(string data, Process? process, string kind, string connection)
+    private DatabaseServer(string data, Child? process, string kind, string connection)
     {
         (_data, _process, Kind, Connection) = (data, process, kind, connection);
     }
@@ -33,9 +33,7 @@ internal sealed class DatabaseServer : IAsyncDisposable
     {
         if (_process is not null)
         {
-            _process.Kill(entireProcessTree: true);
-            await _process.WaitForExitAsync();
-            _process.Dispose();
+            await _process.DisposeAsync();
         }
 
         Directory.Delete(_data, recursive: true);
@@ -89,29 +87,13 @@ internal sealed class DatabaseServer : IAsyncDisposable
         return server;
     }
 
-    private static Process Start(string command, string arguments)
-    {
-        var process = Process.Start(
-            new ProcessStartInfo(command, arguments)
-            {
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-                WorkingDirectory = "/tmp",
-            }
-        )!;
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
-        return process;
-    }
+    private static Child Start(string command, string arguments) =>
+        new(new ProcessStartInfo(command, arguments) { WorkingDirectory = "/tmp" });
 
     private static async Task RunAsync(string command, string arguments)
     {
-        using var process = Start(command, arguments);
-        await process.WaitForExitAsync();
-        if (process.ExitCode != 0)
-        {
-            throw new InvalidOperationException($"{command} {arguments} ended with {process.ExitCode}.");
-        }
+        await using var process = Start(command, arguments);
+        await process.WaitForSuccessAsync();
     }
 
     private static async Task ReachedAsync(Func<Task> connect)
