@@ -28,6 +28,7 @@ public sealed class ReplicaHomeTests
         });
         await host.StartAsync();
         var raft = host.Services.GetRequiredService<RaftHost>();
+        await Until.TrueAsync(() => raft.TryFind(new RaftGroupId("sum", 0), out _) && raft.GetHealth().IsReady);
         var group = raft.Groups.GetGroup("sum", 0);
         await group.ProposeAsync(SumMachine.Bytes(1), CancellationToken.None);
         await Assert.ThrowsAnyAsync<OrleansException>(() =>
