@@ -278,7 +278,8 @@ internal sealed class JournalMachine : IRowMachine
     private static ByteString VersionOf(in SlotRows rows)
     {
         Span<byte> bytes = stackalloc byte[RecordVersion.Size];
-        new ByteWriter(bytes).Version(rows.Version);
+        var writer = new ByteWriter(bytes);
+        writer.Version(rows.Version);
         return ByteString.CopyFrom(bytes);
     }
 }

@@ -3,8 +3,8 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Core.Internal;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
-using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;
 

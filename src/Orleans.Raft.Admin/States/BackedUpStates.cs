@@ -1,5 +1,4 @@
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Admin;
 

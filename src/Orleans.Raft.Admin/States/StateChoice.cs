@@ -1,5 +1,5 @@
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Admin;
 

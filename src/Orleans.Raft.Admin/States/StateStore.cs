@@ -5,8 +5,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
-using Orleans.Raft.Storage.Rows;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Admin;

@@ -1,7 +1,7 @@
 using System.Buffers.Text;
 using System.Text;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Admin;
 

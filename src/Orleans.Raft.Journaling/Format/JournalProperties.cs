@@ -53,8 +53,11 @@ internal static class JournalProperties
         );
 
     /// <summary>A version as an ETag; null for none.</summary>
-    public static string? TextOf(ByteString version) =>
-        version.IsEmpty ? null : new ByteReader(version.Memory).Version().ToString();
+    public static string? TextOf(ByteString version)
+    {
+        var reader = new ByteReader(version.Memory);
+        return version.IsEmpty ? null : reader.Version().ToString();
+    }
 
     /// <summary>An ETag as a version. A text that is no ETag gives bytes that match no journal.</summary>
     public static ByteString Parse(string etag)
@@ -62,7 +65,8 @@ internal static class JournalProperties
         var bytes = new byte[RecordVersion.Size];
         if (RecordVersion.TryParse(etag, out var version))
         {
-            new ByteWriter(bytes).Version(version);
+            var writer = new ByteWriter(bytes);
+            writer.Version(version);
         }
 
         return ByteString.CopyFrom(bytes);

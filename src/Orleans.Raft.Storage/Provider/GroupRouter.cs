@@ -1,4 +1,5 @@
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 

@@ -1,4 +1,4 @@
-using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Storage.Provider;
 

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Rows;
 using Orleans.Serialization.Serializers;
 
 namespace Orleans.Raft.Storage.Provider;

@@ -1,4 +1,5 @@
 using System.Text;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
 

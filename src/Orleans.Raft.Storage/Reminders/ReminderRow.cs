@@ -1,5 +1,3 @@
-using Orleans.Raft.Storage.Rows;
-
 namespace Orleans.Raft.Storage.Reminders;
 
 /// <summary>

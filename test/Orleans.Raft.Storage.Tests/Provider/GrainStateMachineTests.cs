@@ -1,4 +1,5 @@
 using CsCheck;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;

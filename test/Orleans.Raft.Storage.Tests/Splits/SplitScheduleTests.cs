@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Tests.Provider;

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Storage;
 

@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Storage.Provider;
 

@@ -1,5 +1,3 @@
-using Orleans.Raft.Storage.Rows;
-
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>The extent of a lane. Stored as its members in this order, little-endian.</summary>

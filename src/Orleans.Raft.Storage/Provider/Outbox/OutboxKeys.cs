@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;

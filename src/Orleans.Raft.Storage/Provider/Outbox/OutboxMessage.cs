@@ -1,5 +1,3 @@
-using Orleans.Raft.Storage.Rows;
-
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>What an <see cref="OutboxMessage"/> asks for.</summary>

@@ -1,4 +1,3 @@
-using Orleans.Raft.Storage.Rows;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;

@@ -14,7 +14,7 @@ namespace Orleans.Raft.Storage.Rows;
 /// <param name="Offset">Number of the command within the entry.</param>
 internal readonly record struct RecordVersion(ulong Incarnation, long Index, int Offset)
 {
-    /// <summary>Bytes of <see cref="ByteWriter.Version"/>.</summary>
+    /// <summary>Bytes of <see cref="RecordVersionBytes"/>.</summary>
     public const int Size = sizeof(ulong) + sizeof(long) + sizeof(int);
 
     private static readonly SearchValues<char> Characters = SearchValues.Create("0123456789abcdef.-");
@@ -55,5 +55,19 @@ internal readonly record struct RecordVersion(ulong Incarnation, long Index, int
         return (text[0] != '0' || dot == 1)
             && (text[dot + 1] != '0' || dash == dot + 2)
             && !text.ContainsAnyExcept(Characters);
+    }
+}
+
+/// <summary>The encoding of a <see cref="RecordVersion"/>.</summary>
+internal static class RecordVersionBytes
+{
+    public static RecordVersion Version(this ref ByteReader reader) =>
+        new(reader.UInt64(), unchecked((long)reader.UInt64()), reader.Int32());
+
+    public static void Version(this ref ByteWriter writer, RecordVersion value)
+    {
+        writer.UInt64(value.Incarnation);
+        writer.UInt64(unchecked((ulong)value.Index));
+        writer.Int32(value.Offset);
     }
 }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Xunit;

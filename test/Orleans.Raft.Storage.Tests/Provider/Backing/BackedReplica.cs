@@ -2,8 +2,8 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
-using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.Tests.Provider;

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using Orleans.Metadata;
-using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Runtime;
 using Xunit;
 

@@ -1,4 +1,5 @@
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;

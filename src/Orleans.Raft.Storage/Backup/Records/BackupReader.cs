@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using Orleans.Raft.Cluster;
 
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>Reads a backup front to back and accepts only what its checksums confirm.</summary>
 internal sealed class BackupReader(Stream source)

@@ -3,7 +3,7 @@ using System.Reflection;
 using System.Text;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// Identifies the serializer that wrote a payload. The 20-bit number is stored in the write's

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using System.Text;
 
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>Writes a backup, or the rest of one that was cut off.</summary>
 /// <param name="destination">Gets the backup.</param>

@@ -1,6 +1,6 @@
 using System.IO.Hashing;
 
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>The kind of a block in a backup.</summary>
 internal enum BackupBlockKind : byte

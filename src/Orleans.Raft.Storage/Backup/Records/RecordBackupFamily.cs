@@ -1,8 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
-using Orleans.Raft.Storage.Backup;
 
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>A page of a group's view: its records, the view's log index, and whether more follow.</summary>
 internal sealed record MarkedPage(IReadOnlyList<RaftStateRecord> Records, long Index, bool IsLast);

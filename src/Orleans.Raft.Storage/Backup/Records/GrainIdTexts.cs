@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// Repairs a grain id that was parsed from text although its type contains a slash. <see cref="GrainId.Parse(string)"/>

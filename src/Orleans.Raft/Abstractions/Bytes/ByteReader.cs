@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft;
 
 /// <summary>
 /// Parses a message. Reading past the end returns zeros and sets <see cref="IsBroken"/>, which the caller checks once
@@ -30,8 +30,6 @@ internal struct ByteReader(ReadOnlyMemory<byte> source)
         Bytes(sizeof(ulong)) is { IsEmpty: false } taken ? BinaryPrimitives.ReadUInt64LittleEndian(taken.Span) : 0;
 
     public Guid Guid() => Bytes(16) is { IsEmpty: false } taken ? new Guid(taken.Span) : default;
-
-    public RecordVersion Version() => new(UInt64(), unchecked((long)UInt64()), Int32());
 
     /// <summary>Everything that is left; a slice of the source.</summary>
     public ReadOnlyMemory<byte> Rest() => Bytes(_rest.Length);

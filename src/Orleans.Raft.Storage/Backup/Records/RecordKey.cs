@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// The bytes under which a grain state is kept: grain type, state name, both with a two-byte length before them, then

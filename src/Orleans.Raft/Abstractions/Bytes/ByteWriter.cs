@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft;
 
 /// <summary>
 /// Fills a span front to back; the formats' sizes are computed first, so that one exact array is allocated.
@@ -18,13 +18,6 @@ internal ref struct ByteWriter(Span<byte> destination)
     public void UInt64(ulong value) => BinaryPrimitives.WriteUInt64LittleEndian(Take(sizeof(ulong)), value);
 
     public void Guid(Guid value) => value.TryWriteBytes(Take(16));
-
-    public void Version(RecordVersion value)
-    {
-        UInt64(value.Incarnation);
-        UInt64(unchecked((ulong)value.Index));
-        Int32(value.Offset);
-    }
 
     /// <summary>Writes the bytes without their length; the last field of a message needs none.</summary>
     public void Rest(ReadOnlySpan<byte> value) => value.CopyTo(Take(value.Length));

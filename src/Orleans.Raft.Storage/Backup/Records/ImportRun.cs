@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Storage.Rows;
+namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>What an import has done with one item; see <see cref="RaftImportProgress"/>.</summary>
 internal enum ImportOutcome
