@@ -62,7 +62,7 @@ internal sealed partial class ClusteringNode
     // used only for the group of a listed silo.
     private async Task<Guid> FindGroupAsync()
     {
-        var dialedAt = Time.GetTimestamp();
+        var redial = Deadline.After(BetweenReads, Time);
         while (true)
         {
             var links = _settings.Voters.Keys.Select(Links.LinkTo).OfType<Link>().ToList();
@@ -73,9 +73,9 @@ internal sealed partial class ClusteringNode
             }
 
             // Only the handshake names the group, and a new silo may have joined one since.
-            if (Time.GetElapsedTime(dialedAt) >= BetweenReads)
+            if (redial.HasPassed)
             {
-                dialedAt = Time.GetTimestamp();
+                redial = Deadline.After(BetweenReads, Time);
                 links.FindAll(static link => link.Peer is not null).ForEach(static link => link.Reconnect());
             }
 

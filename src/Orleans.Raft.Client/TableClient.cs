@@ -14,8 +14,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     // and the client moves on from a busy voter to the next.
     private const int StrictAttempts = 8;
     private static readonly TimeSpan TryTime = TimeSpan.FromSeconds(2.5);
-    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan MaxPause = TimeSpan.FromMilliseconds(250);
+    private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromMilliseconds(250), 1.5);
 
     // Voters whose last request got no answer, and when. A machine without power keeps its connections for seconds.
     private readonly ConcurrentDictionary<string, long> _silent = new(StringComparer.Ordinal);
@@ -103,7 +102,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         Func<Answer, Task>? onRetry = null
     )
     {
-        var pause = FirstPause;
+        var pauses = 0;
         var redirected = "";
         var isRepeated = false;
         for (var attempt = 1; ; attempt++)
@@ -131,13 +130,12 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
             _preferred = answer.Status is AnswerStatus.Busy && attempt <= StrictAttempts ? _preferred : "";
             Trouble = $"{server?.Name}: {answer}";
             await (onRetry?.Invoke(answer) ?? Task.CompletedTask).ConfigureAwait(false);
-            await Task.Delay(pause, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(Pauses.After(pauses++), time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (cancellationToken.IsCancellationRequested)
             {
                 throw Late(kind);
             }
-
-            pause = pause * 1.5 < MaxPause ? pause * 1.5 : MaxPause;
         }
     }
 

@@ -125,21 +125,21 @@ internal sealed partial class Link(
 
     private async Task RunAsync()
     {
-        var backOff = TransportLimits.FirstBackOff;
+        var backoff = new Backoff(TransportLimits.FirstBackOff, TransportLimits.MaxBackOff);
+        var pauses = 0L;
         while (!_stopping.IsCancellationRequested)
         {
             _dialNow = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             if (await ConnectAnyAsync().ConfigureAwait(false))
             {
-                backOff = TransportLimits.FirstBackOff;
+                pauses = 0;
             }
 
             do
             {
                 // A random part keeps voters that restart together from dialing in step.
-                var pause = Task.Delay(backOff * (0.5 + Random.Shared.NextDouble()), time, _stopping.Token);
-                await Task.WhenAny(pause, _dialNow.Task).ConfigureAwait(false);
-                backOff = backOff * 2 < TransportLimits.MaxBackOff ? backOff * 2 : TransportLimits.MaxBackOff;
+                var pause = backoff.After(pauses++) * (0.5 + Random.Shared.NextDouble());
+                await _dialNow.Task.CompletesWithinAsync(pause, time, _stopping.Token).ConfigureAwait(false);
             } while (!_stopping.IsCancellationRequested && !_dialNow.Task.IsCompleted && !IsNeeded());
 
             if (_stopping.IsCancellationRequested)

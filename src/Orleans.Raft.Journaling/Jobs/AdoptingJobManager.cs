@@ -78,20 +78,20 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     /// <inheritdoc/>
     public async Task<bool> CancelAsync(DurableJob job, CancellationToken cancellationToken)
     {
-        var began = _time.GetTimestamp();
+        var deadline = Deadline.After(AdoptionLimit, _time);
 
         // The first refusal may come from an owner that has just claimed the shard. A job that is due has probably run.
-        var retryUntil = job?.DueTime > _time.GetUtcNow() ? 2 * Pause : TimeSpan.Zero;
+        var isAhead = job?.DueTime > _time.GetUtcNow();
+        var retries = Deadline.After(isAhead ? 2 * Pause : TimeSpan.Zero, _time);
 
         // However long a round takes, a refusal counts only if the owner was known before it was asked.
-        var mayGiveUp = retryUntil == TimeSpan.Zero;
+        var mayGiveUp = !isAhead;
         while (!await _inner.CancelAsync(job!, cancellationToken))
         {
             var metadata = _storage is null
                 ? null
                 : await _storage.CreateStorage(JobShards.IdOf(job!.ShardId)).GetMetadataAsync(cancellationToken);
-            var elapsed = _time.GetElapsedTime(began);
-            if (metadata is null || JobShards.IsPoisoned(metadata) || elapsed >= AdoptionLimit)
+            if (metadata is null || JobShards.IsPoisoned(metadata) || deadline.HasPassed)
             {
                 return false;
             }
@@ -101,10 +101,10 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
                 || _membership.CurrentSnapshot.GetSiloStatus(owner) != SiloStatus.Active
             )
             {
-                (retryUntil, mayGiveUp) = (elapsed + OpeningTime, false);
+                (retries, mayGiveUp) = (Deadline.After(OpeningTime, _time), false);
                 CheckShardsSoon();
             }
-            else if (mayGiveUp && elapsed >= retryUntil)
+            else if (mayGiveUp && retries.HasPassed)
             {
                 return false;
             }

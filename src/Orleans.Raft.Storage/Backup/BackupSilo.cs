@@ -86,21 +86,8 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
         && await WaitAsync(() => Opened.Catalog.Current?.FeatureLevel >= level, LevelLimit, cancellationToken);
 
     /// <summary>Waits for a condition; false if it does not hold in time.</summary>
-    public async Task<bool> WaitAsync(Func<bool> condition, TimeSpan limit, CancellationToken cancellationToken)
-    {
-        var began = Time.GetTimestamp();
-        while (!condition())
-        {
-            if (Time.GetElapsedTime(began) > limit)
-            {
-                return false;
-            }
-
-            await Task.Delay(PollInterval, Time, cancellationToken);
-        }
-
-        return true;
-    }
+    public Task<bool> WaitAsync(Func<bool> condition, TimeSpan limit, CancellationToken cancellationToken) =>
+        Deadline.After(limit, Time).UntilAsync(condition, PollInterval, cancellationToken);
 
     /// <summary>
     /// Repeats an attempt until it returns null, with growing pauses, for <see cref="RaftBackupOptions.RetryTimeout"/>.
@@ -112,12 +99,12 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
         CancellationToken cancellationToken
     )
     {
-        var began = Time.GetTimestamp();
+        var deadline = Deadline.After(Options.RetryTimeout, Time);
         for (var count = 1; ; count++)
         {
             cancellationToken.ThrowIfCancellationRequested();
             var failure = await attempt();
-            if (failure is null || Time.GetElapsedTime(began) > Options.RetryTimeout)
+            if (failure is null || deadline.HasPassed)
             {
                 return failure;
             }

@@ -28,7 +28,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
     private const int QuietFailures = 6;
 
     private static readonly TimeSpan SurveyInterval = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(25);
+    private static readonly Backoff Pauses = Backoff.Doubling(TimeSpan.FromMilliseconds(25), QuietFailures);
 
     private readonly IServiceProvider _services;
     private readonly LocalRaft _raft;
@@ -181,7 +181,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
 
             if (failures > 0)
             {
-                await Task.Delay(FirstPause * (1 << Math.Min(failures - 1, QuietFailures)), _raft.Time, _work.Stopping)
+                await Task.Delay(Pauses.After(failures - 1), _raft.Time, _work.Stopping)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }

@@ -39,8 +39,8 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily r
     /// <inheritdoc/>
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
-        var began = time.GetTimestamp();
-        var parts = await RetryAsync(began, token => rows.FollowAsync(ReadAsync, token), cancellationToken);
+        var deadline = Deadline.After(options.RefreshTimeout, time);
+        var parts = await RetryAsync(deadline, token => rows.FollowAsync(ReadAsync, token), cancellationToken);
 
         // No reminder fires during a restore. An error would make Orleans give up on this silo's reminders.
         return new ReminderTableData(rows.IsOpen ? parts.SelectMany(static part => part).Select(ToEntry) : []);
@@ -51,7 +51,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily r
                 ring.PartsOf(begin, end)
                     .Select(part =>
                         RetryAsync(
-                            began,
+                            deadline,
                             token => RangeReading.ReadAsync(SeriesReads.Of(part.Group), part.Ranges, token),
                             stopping
                         )
@@ -167,7 +167,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily r
     // After a failed read Orleans waits half a minute before it reads a silo's reminders again, and gives up after a
     // few failures. Retrying here loads the reminders as soon as the group has a leader.
     private async Task<T> RetryAsync<T>(
-        long began,
+        Deadline deadline,
         Func<CancellationToken, Task<T>> read,
         CancellationToken cancellationToken
     )
@@ -179,9 +179,7 @@ internal sealed class RaftReminderTable(RaftReminderOptions options, RowFamily r
                 return await read(cancellationToken);
             }
             catch (Exception exception)
-                when (exception is RaftUnavailableException or RaftBusyException
-                    && time.GetElapsedTime(began) + RetryPause < options.RefreshTimeout
-                )
+                when (exception is RaftUnavailableException or RaftBusyException && RetryPause < deadline.Left)
             {
                 await Task.Delay(RetryPause, time, cancellationToken);
             }

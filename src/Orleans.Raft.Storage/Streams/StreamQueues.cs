@@ -17,7 +17,7 @@ internal sealed class StreamQueues(
     // A full queue may only lack the checkpoint of what has been delivered. These pauses add up to 1.55 s.
     private const int MaxPauses = 5;
 
-    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(50);
+    private static readonly Backoff Pauses = Backoff.Doubling(TimeSpan.FromMilliseconds(50), MaxPauses - 1);
 
     private volatile StreamQueue[]? _queues;
 
@@ -98,7 +98,7 @@ internal sealed class StreamQueues(
                 );
             }
 
-            await Task.Delay(FirstPause * (1 << pauses), time, cancellationToken);
+            await Task.Delay(Pauses.After(pauses), time, cancellationToken);
         }
 
         // A subscriber that publishes may be the one that has to empty this queue.

@@ -599,8 +599,8 @@ internal sealed partial class RaftSilo
         }
     }
 
-    private Task WithinAsync(Task task, TimeSpan limit) =>
-        Task.WhenAny(task, Task.Delay(limit, _settings.Time, CancellationToken.None));
+    private Task<bool> WithinAsync(Task task, TimeSpan limit) =>
+        task.CompletesWithinAsync(limit, _settings.Time, CancellationToken.None);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.HostOpened,

@@ -28,8 +28,6 @@ internal sealed class BackgroundWork(TimeProvider time)
     private async Task StopAsync(CancellationToken cancellationToken)
     {
         await _stopping.CancelAsync();
-        await _running
-            .WaitAsync(StopLimit, time, cancellationToken)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await _running.CompletesWithinAsync(StopLimit, time, cancellationToken);
     }
 }

@@ -44,7 +44,7 @@ internal sealed partial class LocalRaft
             await CloseDamagedAsync(Opened);
             while (!_closing.Task.IsCompleted && !await TryReopenAsync(await damage))
             {
-                await Task.WhenAny(_closing.Task, Task.Delay(RetryPause, _settings.Time));
+                await _closing.Task.CompletesWithinAsync(RetryPause, _settings.Time, CancellationToken.None);
             }
         }
     }
@@ -57,11 +57,12 @@ internal sealed partial class LocalRaft
         // The new store must not be taken for the one that this process has introduced.
         _settings = _settings with { Process = Platform.Current.NewGuid() };
         ForgetGroups();
-        var end = _settings.Clock.Now + CallLimit;
-        while (_settings.Clock.Now < end && !damaged.Groups.All.All(static group => group.Client.IsIdle))
-        {
-            await Task.Delay(_settings.TickInterval, _settings.Time);
-        }
+        var deadline = Deadline.After(CallLimit, _settings.Time);
+        await deadline.UntilAsync(
+            () => damaged.Groups.All.All(static group => group.Client.IsIdle),
+            _settings.TickInterval,
+            CancellationToken.None
+        );
 
         await TryAsync(damaged.CloseAsync);
     }

@@ -6,6 +6,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 
@@ -57,19 +58,13 @@ internal sealed partial class PortGuard(
             );
         }
 
-        var begin = time.GetTimestamp();
-        while (IsTaken(silo))
+        if (!await Deadline.After(WaitLimit, time).UntilAsync(() => !IsTaken(silo), BetweenTries, cancellationToken))
         {
-            if (time.GetElapsedTime(begin) > WaitLimit)
-            {
-                throw new OrleansConfigurationException(
-                    $"Another process listens on {silo}, this silo's port, most likely a silo whose settings were "
-                        + "copied. If both listened there, the older one would end. Give this silo a port of its own "
-                        + "(EndpointOptions.SiloPort, Orleans:Endpoints:SiloPort), or stop the other one first."
-                );
-            }
-
-            await Task.Delay(BetweenTries, time, cancellationToken);
+            throw new OrleansConfigurationException(
+                $"Another process listens on {silo}, this silo's port, most likely a silo whose settings were "
+                    + "copied. If both listened there, the older one would end. Give this silo a port of its own "
+                    + "(EndpointOptions.SiloPort, Orleans:Endpoints:SiloPort), or stop the other one first."
+            );
         }
 
         if (gateway is not null && IsTaken(gateway))

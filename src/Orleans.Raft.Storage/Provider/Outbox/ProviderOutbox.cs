@@ -79,18 +79,19 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
     /// <exception cref="RaftException">Some can't.</exception>
     public async ValueTask RequireLevelAsync(CancellationToken cancellationToken)
     {
-        for (var waited = TimeSpan.Zero; FeatureLevel < FeatureLevels.Outbox; waited += LevelPause)
+        if (FeatureLevel >= FeatureLevels.Outbox)
         {
-            var (timeout, time) = _catalog.BudgetOf(name);
-            if (waited >= timeout || waited >= LevelLimit)
-            {
-                throw new RaftException(
-                    $"The outbox and the change feed of '{name}' need this release on all silos. Upgrade the others, or "
-                        + "remove those that are gone. Nothing was written."
-                );
-            }
+            return;
+        }
 
-            await Task.Delay(LevelPause, time, cancellationToken);
+        var (timeout, time) = _catalog.BudgetOf(name);
+        var deadline = Deadline.After(timeout < LevelLimit ? timeout : LevelLimit, time);
+        if (!await deadline.UntilAsync(() => FeatureLevel >= FeatureLevels.Outbox, LevelPause, cancellationToken))
+        {
+            throw new RaftException(
+                $"The outbox and the change feed of '{name}' need this release on all silos. Upgrade the others, or "
+                    + "remove those that are gone. Nothing was written."
+            );
         }
     }
 

@@ -152,22 +152,22 @@ internal sealed class SlotOwners(GroupFamily family)
 /// <summary>One operation's wait for slots that are between two owners.</summary>
 internal sealed class SlotWait((TimeSpan Timeout, TimeProvider Time) budget)
 {
-    private static readonly TimeSpan LongestPause = TimeSpan.FromMilliseconds(32);
+    private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(32));
 
-    private readonly long _began = budget.Time.GetTimestamp();
-    private TimeSpan _pause = TimeSpan.FromMilliseconds(1);
+    private readonly Deadline _deadline = Deadline.After(budget.Timeout, budget.Time);
+    private int _pauses;
 
     /// <summary>Waits a little longer than the last time.</summary>
     /// <exception cref="RaftUnavailableException">The time is up.</exception>
-    public Task PauseAsync(RaftGroupId refusing, int? slot, CancellationToken cancellationToken)
+    public async Task PauseAsync(RaftGroupId refusing, int? slot, CancellationToken cancellationToken)
     {
-        _pause = _pause < LongestPause ? _pause * 2 : _pause;
-        return budget.Time.GetElapsedTime(_began) < budget.Timeout
-            ? Task.Delay(_pause, budget.Time, cancellationToken)
-            : throw new RaftUnavailableException(
+        if (!await _deadline.TryPauseAsync(Pauses.After(_pauses++), cancellationToken))
+        {
+            throw new RaftUnavailableException(
                 $"Group {refusing} does not own {(slot is null ? "some of the slots" : $"slot {slot}")}, and no other "
                     + $"group has taken over within {budget.Timeout}. Nothing was done. A split may be held up: "
                     + "'orleans-raft autopilot plan' shows why."
             );
+        }
     }
 }

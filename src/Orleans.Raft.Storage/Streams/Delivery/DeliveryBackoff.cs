@@ -8,8 +8,8 @@ namespace Orleans.Raft.Storage.Streams;
 /// </summary>
 internal sealed class DeliveryBackoff : IMessageDeliveryBackoffProvider
 {
+    private static readonly Backoff Pauses = Backoff.Doubling(TimeSpan.FromMilliseconds(100), times: 6);
+
     /// <inheritdoc/>
-    public TimeSpan Next(int attempt) =>
-        TimeSpan.FromMilliseconds(100 << Math.Clamp(attempt, 0, 6))
-        * (0.75 + (Platform.Current.Random.NextDouble() / 2));
+    public TimeSpan Next(int attempt) => Pauses.After(attempt) * (0.75 + (Platform.Current.Random.NextDouble() / 2));
 }

@@ -57,7 +57,7 @@ internal sealed class DigestRound(RaftSiloSettings settings, PeerClient peers, P
 
     private async Task<ReplicaDigest?> PollAsync(PlacedReplica replica, Guid id, CancellationToken stopping)
     {
-        var end = settings.Clock.Now + settings.RequestTimeout;
+        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         for (var misses = 0; misses < MaxMisses; )
         {
             var answer = await AskAsync(replica, id, DigestRequest.Types.Step.Poll, []).WaitAsync(stopping);
@@ -66,10 +66,7 @@ internal sealed class DigestRound(RaftSiloSettings settings, PeerClient peers, P
                 return answer;
             }
 
-            if (
-                answer is { Digest.Failure.Length: > 0 }
-                || (answer is { Digest.Applied: 0 } && settings.Clock.Now > end)
-            )
+            if (answer is { Digest.Failure.Length: > 0 } || (answer is { Digest.Applied: 0 } && deadline.HasPassed))
             {
                 break;
             }

@@ -196,8 +196,7 @@ internal sealed class CatalogView(
             _asked.Add((name, address), call = peers.AskAtAsync(address, request, Timeout.InfiniteTimeSpan));
         }
 
-        await Task.WhenAny(call, Task.Delay(AnswerTimeout, settings.Time));
-        if (!call.IsCompleted)
+        if (!await call.CompletesWithinAsync(AnswerTimeout, settings.Time, CancellationToken.None))
         {
             progress.WaitsFor =
                 $"the catalog of the silo {name} could not be had: it has not come within {AnswerTimeout}";

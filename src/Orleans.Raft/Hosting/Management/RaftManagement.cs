@@ -122,10 +122,10 @@ internal sealed class RaftManagement(
         }
 
         var transfer = new LeaderTransfer { Group = group.Id.ToString(), Replica = target.Value };
-        var end = settings.Clock.Now + settings.RequestTimeout;
+        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         var last = "no leader is known";
         using var timer = new PeriodicTimer(settings.TickInterval, settings.Time);
-        for (var round = 0; settings.Clock.Now < end; round++)
+        for (var round = 0; !deadline.HasPassed; round++)
         {
             var status = await GetStatusAsync(runtime, cancellationToken);
             if (status.Leader == silo)
@@ -245,10 +245,10 @@ internal sealed class RaftManagement(
 
     private async Task MarkAsync(GroupRuntime runtime, GroupMark mark, CancellationToken cancellationToken)
     {
-        var end = settings.Clock.Now + settings.RequestTimeout;
+        var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         var last = "no leader is known";
         using var timer = new PeriodicTimer(settings.TickInterval * 2, settings.Time);
-        while (settings.Clock.Now < end)
+        while (!deadline.HasPassed)
         {
             if ((await GetStatusAsync(runtime, cancellationToken)).Leader is { } leader)
             {
