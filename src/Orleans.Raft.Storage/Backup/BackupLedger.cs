@@ -67,7 +67,7 @@ internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> o
 
     /// <summary>The notes as decided by now.</summary>
     public async Task<BackupNotes> ReadAsync(CancellationToken cancellationToken) =>
-        BackupNotes.Parse((await ReadCatalogAsync(cancellationToken)).BackupNotes);
+        Learn(await raft.Opened.Control.ReadAsync(cancellationToken));
 
     /// <summary>Changes the notes atomically, and returns them with the catalog's version.</summary>
     /// <param name="change">Computes the new notes. It is applied until it changes nothing, so it must recognize its own
@@ -80,18 +80,12 @@ internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> o
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
-            var catalog = await ReadCatalogAsync(cancellationToken);
-            var notes = BackupNotes.Parse(catalog.BackupNotes);
-            var next = change(notes);
-            if (next == notes)
-            {
-                return (notes, catalog.Version);
-            }
-
             try
             {
-                var step = new CatalogStep.SetBackupNotes(next.Encode());
-                await raft.Opened.Control.ProposeAsync(new CatalogChange(catalog.Version, [step]), cancellationToken);
+                if (await raft.Opened.Control.TryChangeAsync(PlanAsync, cancellationToken) is ({ } unchanged, _))
+                {
+                    return unchanged;
+                }
             }
             catch (OutcomeUnknownException)
             {
@@ -102,13 +96,23 @@ internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> o
         throw new OutcomeUnknownException(
             "The cluster's catalog kept changing while a backup or restore was recorded."
         );
+
+        ValueTask<CatalogPlan<(BackupNotes, long)?>> PlanAsync(Catalog catalog)
+        {
+            var notes = Learn(catalog);
+            var next = change(notes);
+            return new(
+                result: next == notes
+                    ? new((notes, catalog.Version))
+                    : new(null, [new CatalogStep.SetBackupNotes(next.Encode())])
+            );
+        }
     }
 
-    private async Task<Catalog> ReadCatalogAsync(CancellationToken cancellationToken)
+    private BackupNotes Learn(Catalog catalog)
     {
-        var catalog = await raft.Opened.Control.ReadAsync(cancellationToken);
         raft.Opened.Catalog.Take(catalog);
-        return catalog;
+        return BackupNotes.Parse(catalog.BackupNotes);
     }
 
     private sealed record Parsed(string Text, BackupNotes Notes);
