@@ -15,6 +15,22 @@ public sealed class RulesTests
     public void Sleeps_are_found(string code, int count) => Assert.Equal(count, Rules.Sleeps([File(code)]).Count());
 
     [Theory]
+    [InlineData("Wait(first * (1 << failures));", 1)]
+    [InlineData("pause = pause * 2 < most ? pause * 2 : most;", 1)]
+    [InlineData("var end = settings.Clock.Now + limit;", 1)]
+    [InlineData("while (time.GetElapsedTime(began) < limit) { await Task.Delay(pause); }", 1)]
+    [InlineData("await Task.WhenAny(work, Task.Delay(limit));", 1)]
+    [InlineData("await work.WaitAsync(limit, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);", 1)]
+    [InlineData("await control.ProposeAsync(new CatalogChange(catalog.Version, steps));", 1)]
+    [InlineData("await group.ReadOnAsync(query, replica);", 1)]
+    [InlineData("configuration.GetReloadToken();", 1)]
+    [InlineData("while (!TrySend()) { await Task.Delay(Pauses.After(count++)); }", 0)]
+    [InlineData("await Task.WhenAny(one, other).WaitAsync(limit, time);", 0)]
+    [InlineData("await control.ProposeAsync(new CatalogChange(null, steps));", 0)]
+    public void Copies_of_shared_mechanisms_are_found(string code, int count) =>
+        Assert.Equal(count, Mechanisms.WrittenAgain([File($"class C {{ async Task M() {{ {code} }} }}")]).Count());
+
+    [Theory]
     [InlineData("class C { // ", " one word more", 1)]
     [InlineData("class C { void ", "() { }", 1)]
     [InlineData("class C { void ", "()", 0)]

@@ -102,6 +102,14 @@ public sealed class TidyTests(ITestOutputHelper output)
         );
 
     [Fact]
+    public void A_shared_mechanism_is_not_written_again() =>
+        Allowed.Check(
+            "mechanism",
+            "Copies of a mechanism come to differ in their edge cases: see docs/architecture.md#shared-mechanisms.",
+            Mechanisms.WrittenAgain(Repository.Source.Except(Repository.Under("src/Orleans.Raft/Core/")))
+        );
+
+    [Fact]
     public void A_log_event_has_a_number_of_its_own() =>
         Allowed.Check(
             "event-number",
@@ -204,6 +212,7 @@ public sealed class TidyTests(ITestOutputHelper output)
             "suppression",
             "unfinished",
             "sleep",
+            "mechanism",
             "empty-catch",
             "protocol-switch",
             "name",
