@@ -239,6 +239,23 @@ internal sealed partial class RaftSilo
         }
     }
 
+    /// <summary>
+    /// Recognizes a copy of the directory from the time when this silo was alone, whose replicas would elect themselves
+    /// and serve its grains (docs/safety.md#lone-copies). Call it before <see cref="Start"/>.
+    /// </summary>
+    public async Task CheckLoneCopyAsync()
+    {
+        if (Groups.ReplicaOf(CatalogGroups.MetaId) is { } own && own.MayDecide(silo => silo == _settings.Silo))
+        {
+            await Catalog.CatchUpAsync(Record.Value.Genesis);
+            if (Catalog.Current is { } known)
+            {
+                Introduction.Check(known);
+                _restored.CompareLog(known, _states.GetApplied(own.Generation));
+            }
+        }
+    }
+
     /// <summary>Opens the channels, and begins to join the cluster and to follow its decisions.</summary>
     public void Start()
     {

@@ -196,6 +196,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
 
         await RefuseAsync(await Opened.Join.FindDuplicateAsync());
         await RefuseAsync(await Opened.Join.FindOtherProtocolAsync());
+        await Opened.CheckLoneCopyAsync();
         Opened.Start();
     }
 

@@ -61,11 +61,18 @@ internal static class Health
                 // An audit has yet to find an injected row.
                 return differ && !cluster.Injected.HasFlag(Fault.WrongRow)
                         ? throw new ViolationException($"the replicas of {group} differ: {string.Join(", ", sums)}")
-                    : sums.All(one => one.Sha256 is not null && one.Sha256 == sums[0].Sha256) ? null
+                    : IsDisputed(cluster, group)
+                    || sums.All(one => one.Sha256 is not null && one.Sha256 == sums[0].Sha256)
+                        ? null
                     : string.Join(", ", sums);
             });
         }
     }
+
+    // If an intact replica was replaced or a wrong one copied, no majority may be left to show which rows are right.
+    private static bool IsDisputed(SimCluster cluster, RaftGroupId group) =>
+        cluster.Injected.HasFlag(Fault.WrongRow)
+        && cluster.Catalog!.Audits.GetValueOrDefault(group)?.Outcome is AuditOutcome.Disputed;
 
     private static string? WhyNotWhole(SimCluster cluster, Catalog catalog, GroupPlacement placement)
     {
@@ -107,7 +114,13 @@ internal static class Health
             )
         );
         var level = cluster.Present.Min(static one => one.FeatureLevel);
-        return !health.Cluster.IsWell ? health.Describe()
+        return !(
+                health.Cluster with
+                {
+                    Disputed = health.Cluster.Disputed.RemoveAll(group => IsDisputed(cluster, group)),
+                }
+            ).IsWell
+                ? health.Describe()
             : plan.UnderWay.Length + plan.Advised.Length > 0 ? $"the autopilot is not done: {plan}"
             : cluster.Catalog!.FeatureLevel < level ? $"the feature level has not risen to {level}"
             : null;

@@ -57,10 +57,8 @@ internal sealed class Losses(SimCluster cluster)
         Observe();
         if (_isRedundant && !machine.IsGone && content.Id == machine.Disk.Content.Id)
         {
-            cluster.Note(Fault.RollBack, machine.Name);
-            machine.Kill();
-            (machine.Disk.Content, _isRedundant) = (content, false);
-            machine.Start();
+            _isRedundant = false;
+            machine.StartFrom(content);
             await _world.WaitAsync(Seconds(8) + cluster.Mix.SettleTime);
             if (machine.Silo!.Local.Opened.Progress.Refusal is not null)
             {

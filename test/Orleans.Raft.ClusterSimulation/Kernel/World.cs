@@ -139,6 +139,15 @@ internal sealed class World : IThreadPoolWorkItem
 
     public void Count(string path) => CollectionsMarshal.GetValueRefOrAddDefault(Reached, path, out _)++;
 
+    /// <summary>Keeps a scenario from passing without having got to its subject.</summary>
+    public void RequireReached(string path)
+    {
+        if (!Reached.ContainsKey(path))
+        {
+            Fail($"the scenario has not reached '{path}'");
+        }
+    }
+
     public void Mix(ReadOnlySpan<byte> bytes) => _hash.Append(bytes);
 
     /// <summary>Adds a line to the hash and to the timeline.</summary>

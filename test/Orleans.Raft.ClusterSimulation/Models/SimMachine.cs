@@ -63,6 +63,15 @@ internal sealed class SimMachine
         silo.Process.After(Millis(1), () => World.Spawn(() => silo.StartAsync(former)));
     }
 
+    /// <summary>Puts an earlier copy of the directory back, and starts on it.</summary>
+    public void StartFrom(DiskContent copy)
+    {
+        Cluster.Note(Fault.RollBack, Name);
+        Kill();
+        Disk.Content = copy;
+        Start();
+    }
+
     /// <summary>Ends the process at once. Membership notices that later.</summary>
     public void Kill()
     {

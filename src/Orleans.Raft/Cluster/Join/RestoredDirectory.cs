@@ -93,6 +93,35 @@ internal sealed partial class RestoredDirectory(
         }
     }
 
+    /// <summary>
+    /// Compares the log of the control group with another silo's catalog. If the log has never named a second replica,
+    /// nothing can have been decided beyond its end.
+    /// </summary>
+    public void CompareLog(Catalog known, AppliedState applied)
+    {
+        var own = new SurvivingGroup(CatalogGroups.MetaId, record.Log, record.Value.Replica, applied, null);
+        try
+        {
+            if (
+                progress.Refusal is null
+                && known.Version > own.Last.Index
+                && !own.HasGap
+                && own.ReadMembers().Named.SetEquals([own.Replica])
+            )
+            {
+                OnEntriesLost(
+                    own.Id,
+                    own.Replica,
+                    $"the catalog has reached entry {known.Version}, and its only replica's log ends at {own.Last}"
+                );
+            }
+        }
+        catch (CorruptionException)
+        {
+            // The replica meets the same damage, and stops.
+        }
+    }
+
     /// <summary>Stops the void replicas that run. True if there were none.</summary>
     public bool StopVoidReplicas()
     {

@@ -116,8 +116,9 @@ internal sealed partial class StoreIntroduction(
             : Task.CompletedTask;
 
     /// <summary>
-    /// Checks whether another process has taken over the name or the store since this process introduced itself: with a
-    /// copied directory, or as a replacement. A silo that the catalog has forgotten meanwhile introduces itself again.
+    /// Checks whether the directory is an earlier copy, and whether another process has taken over the name or the store
+    /// since this process introduced itself: with a copied directory, or as a replacement. A silo that the catalog has
+    /// forgotten meanwhile introduces itself again.
     /// </summary>
     public void Check(Catalog known)
     {
@@ -133,6 +134,11 @@ internal sealed partial class StoreIntroduction(
 
         // A catalog from before this process's introduction can't show a takeover.
         _hasSeenItself |= binding.Process == settings.Process;
+        if (!_hasSeenItself && WhyEarlierCopy(binding) is { } reason)
+        {
+            Refuse(reason);
+        }
+
         if (!_hasSeenItself || binding.Process == settings.Process)
         {
             return;
@@ -185,22 +191,27 @@ internal sealed partial class StoreIntroduction(
             return false;
         }
 
-        if (
-            binding is not null
-            && binding.Store == incarnation.StoreId
-            && binding.OpenCounter > introduced
-            && binding.FeatureLevel >= FeatureLevels.NotedIntroductions
-        )
+        if (binding is not null && WhyEarlierCopy(binding) is { } reason)
         {
-            Refuse(
-                $"it last introduced itself in opening {introduced}, and the cluster knows opening "
-                    + $"{binding.OpenCounter}: an earlier copy of the directory was put back"
-            );
+            Refuse(reason);
             IsDone = true;
-            return false;
         }
 
-        return true;
+        return !IsDone;
+    }
+
+    // Any catalog of the cluster can prove this, however old it is. The control group may never give its verdict: other
+    // silos ignore an earlier opening's messages, and a copy's own replica may take itself for the whole group.
+    private string? WhyEarlierCopy(SiloBinding binding)
+    {
+        var (mine, introduced) = (store.Identity, record.Value.Introduced);
+        return binding.Store != mine.StoreId ? null
+            : binding.OpenCounter > introduced && binding.FeatureLevel >= FeatureLevels.NotedIntroductions
+                ? $"it last introduced itself in opening {introduced}, and the cluster knows opening "
+                    + $"{binding.OpenCounter}: an earlier copy of the directory was put back"
+            : binding.OpenCounter >= mine.OpenCounter
+                ? $"this is its opening {mine.OpenCounter}, and opening {binding.OpenCounter} is known already"
+            : null;
     }
 
     private string? FindReasonToWait(SiloBinding? binding) =>
