@@ -16,7 +16,7 @@ public sealed class JobTests
     [Fact]
     public async Task A_job_far_ahead_from_a_cluster_with_a_longer_history_is_adopted_and_can_be_cancelled()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var sink = new RaftBackupDirectory(folder.Path);
         var (source, target) = (NewSilo(), NewSilo());
         await Task.WhenAll(source.InitializeAsync(), target.InitializeAsync());
@@ -101,7 +101,7 @@ public sealed class JobTests
     [Fact]
     public async Task Jobs_of_many_hours_share_a_journal_for_each_day_and_are_cancelled_before_anything_has_adopted_those()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var sink = new RaftBackupDirectory(folder.Path);
         var (source, target) = (NewSilo(), NewSilo(checkInterval: TimeSpan.FromHours(1)));
         await Task.WhenAll(source.InitializeAsync(), target.InitializeAsync());

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Journaling.Tests;
 [Trait("Suite", "Slow")]
 public sealed class KilledClusterTests(ITestOutputHelper output) : IDisposable
 {
-    private readonly Folder _data = new();
+    private readonly TemporaryDirectory _data = new();
     private readonly int[] _ports = LoopbackPorts.Take(9);
     private Child[] _silos = [];
 

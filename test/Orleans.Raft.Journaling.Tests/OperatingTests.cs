@@ -23,7 +23,7 @@ public sealed class OperatingTests : IAsyncLifetime
     [Fact]
     public async Task A_backup_brings_journals_and_their_properties_into_a_cluster_with_other_groups()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var (sink, large) = (new RaftBackupDirectory(folder.Path), new string('x', 3 * JournalParts.MaxBytes));
         var (source, target) = (await StartAsync(groups: 4), await StartAsync(groups: 3));
         for (var number = 0; number < 20; number++)
@@ -73,7 +73,7 @@ public sealed class OperatingTests : IAsyncLifetime
             Assert.Equal($"{large}{appended}!", await silo.TextOfAsync(id));
         }
 
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var (sink, target) = (new RaftBackupDirectory(folder.Path), await StartAsync(groups: 3));
         await silo.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
         await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
@@ -167,7 +167,7 @@ public sealed class OperatingTests : IAsyncLifetime
     [Trait("Suite", "Slow")]
     public async Task The_sample_finishes_the_order_that_its_last_run_left()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var port = $"{LoopbackPorts.TakeAt([0, 1, 2, 100, 101, 102, 200, 201, 202])}";
         var first = await Child.RunAsync(Programs.Sample("Journals"), folder.Path, port);
         Assert.Contains("At the end: 1 is ready, 2 is baking.", first, StringComparison.Ordinal);

@@ -270,11 +270,3 @@ internal class Child : IDisposable, IAsyncDisposable
         }
     }
 }
-
-/// <summary>A folder that is deleted at the end of a test.</summary>
-internal sealed class Folder : IDisposable
-{
-    public string Path { get; } = Directory.CreateTempSubdirectory("orleans-raft-test-").FullName;
-
-    public void Dispose() => Directory.Delete(Path, recursive: true);
-}
