@@ -85,7 +85,11 @@ internal sealed class AgentCallFilter(TimeProvider time, CallWatch watch) : IOut
     {
         try
         {
-            call.Result = await new DeliveryAttempt(call, agent, watch).RunAsync(() => CallAsync(call, agent.Cache));
+            var stream = ((StreamBatch)call.Request.GetArgument(2)!).StreamId;
+            var turns = await agent.Failures.TakeTurnAsync(stream, SubscriptionOf(call), agent.Cache.Stopping.Token);
+            var attempt = new DeliveryAttempt(call, agent, watch).RunAsync(() => CallAsync(call, agent.Cache));
+            turns?.EndAfterAsync(attempt).Ignore();
+            call.Result = await attempt;
         }
         catch (OperationCanceledException) when (agent.Cache.Stopping.IsCancellationRequested)
         {

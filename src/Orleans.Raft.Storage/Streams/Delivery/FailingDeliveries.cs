@@ -35,12 +35,17 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
 {
     private const int MaxSkipReads = 1000;
 
+    // These have turns of their own, so that a brief failure does not wait behind all the lasting ones.
+    private const int EarlyRetries = 3;
+
     // Longer than the pause between two attempts, with the calls that report the failure to the subscriber.
     private static readonly TimeSpan Validity = TimeSpan.FromMinutes(3);
     private static readonly TimeSpan DoubtfulValidity = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan StoreInterval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<(StreamId Stream, Guid Subscription), DeliveryNotes> _notes = [];
+    private readonly RetryTurns _earlyTurns = new(provider.Time);
+    private readonly RetryTurns _laterTurns = new(provider.Time);
     private bool _hasBegun;
     private long _storedAt;
 
@@ -57,6 +62,29 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
         Find(stream, subscription) ?? (_notes[(stream, subscription)] = new DeliveryNotes());
 
     public void Remove(StreamId stream, Guid subscription) => _notes.Remove((stream, subscription));
+
+    /// <summary>Waits for a turn if the subscription is failing. Returns where to end that turn; null if it needs none.</summary>
+    public async ValueTask<RetryTurns?> TakeTurnAsync(
+        StreamId stream,
+        Guid subscription,
+        CancellationToken cancellationToken
+    )
+    {
+        if (Find(stream, subscription) is not { Failure: { } failure } notes)
+        {
+            return null;
+        }
+
+        // No attempt can confirm the failure meanwhile, so the wait does not count against its validity.
+        var (turns, left) = (
+            failure.Attempts <= EarlyRetries ? _earlyTurns : _laterTurns,
+            notes.ValidUntil - Now.UtcTicks
+        );
+        notes.ValidUntil = long.MaxValue;
+        await turns.TakeAsync(cancellationToken);
+        notes.ValidUntil = Now.UtcTicks + left;
+        return turns;
+    }
 
     /// <summary>An attempt has failed, or is still unanswered.</summary>
     public void Confirm(DeliveryFailure failure)
