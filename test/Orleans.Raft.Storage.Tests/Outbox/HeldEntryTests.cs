@@ -63,6 +63,19 @@ public sealed class HeldEntryTests(ITestOutputHelper output)
         Assert.Equal(expected, Run(seed: 1, mayDrop, rowsFrom: int.MaxValue));
 
     [Fact]
+    public void A_stream_that_moves_on_by_one_held_entry_loses_only_that()
+    {
+        var entry = EntryOf(Streams[0], 10);
+        Assert.True(Apply(QueueCommandKind.Append, 0, entry) && Apply(QueueCommandKind.Append, 0, entry));
+        for (var oldest = 1; oldest <= 2; oldest++)
+        {
+            Assert.True(ChangeTo(new QueueCheckpoint(Head.Next, [new(Streams[0], oldest)])));
+            Assert.True(Apply(QueueCommandKind.Expire, long.MaxValue, []));
+            Assert.Equal((3 - oldest, oldest), (Head.HeldEntries, Head.Oldest));
+        }
+    }
+
+    [Fact]
     public void A_queue_holds_nothing_until_all_replicas_know_how()
     {
         _limits = _limits with { MayHold = false };

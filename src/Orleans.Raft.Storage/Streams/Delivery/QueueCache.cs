@@ -30,7 +30,7 @@ internal sealed class QueueCache(
 
     private readonly Dictionary<StreamId, KnownStream> _streams = [];
 
-    // The streams that are stalled or may have changed since the last checkpoint, so that the next need not walk all of them.
+    // The streams that are stalled or may have changed since the last checkpoint. The next one walks only these.
     private readonly HashSet<StreamId> _touched = [];
 
     // Subscriptions that the agent knows and has no cursor for yet, with the reader's position and the time then.
