@@ -1,0 +1,64 @@
+using System.Diagnostics;
+using Xunit;
+using Xunit.Abstractions;
+
+namespace Orleans.Raft.Simulation;
+
+/// <summary>Runs the simulation of whole clusters, which needs processes of its own.</summary>
+[Trait("Suite", "Slow")]
+public sealed class WholeClusterTests(ITestOutputHelper output)
+{
+    // The seeds have other predecessors in each process, so nothing may carry over from one run to the next.
+    [Fact]
+    public async Task Seeds_keep_every_rule_and_have_the_same_hash_in_other_processes()
+    {
+        var first = await HashesAsync("--seeds 9 --hashes");
+        var second = await HashesAsync("--seeds 9 --first 4 --hashes");
+        var replay = await SimulateAsync("--seed 6 --verbose");
+
+        Assert.Equal(9, first.Select(static line => line.Split("hash=")[1]).Distinct().Count());
+        Assert.Equal(first[3..], second[..6]);
+        Assert.Equal(first[5], replay[^1]);
+    }
+
+    [Fact]
+    public async Task The_fixed_scenarios_keep_every_rule() =>
+        Assert.NotEmpty(await HashesAsync("--scenarios --hashes --keep-going"));
+
+    [Theory]
+    [InlineData("", "Give one of")]
+    [InlineData("--seeds many", "--seeds needs a positive number")]
+    [InlineData("--seed 1 --scenario Typo", "There is no scenario 'Typo'")]
+    public async Task A_mistake_in_the_arguments_is_named(string arguments, string message)
+    {
+        await using var child = Start(arguments);
+        Assert.Equal(2, await child.WaitForExitAsync());
+        Assert.Contains(message, child.Output, StringComparison.Ordinal);
+    }
+
+    private static Child Start(string arguments) =>
+        new(
+            new ProcessStartInfo("bash", $"test/simulate --no-build {arguments}")
+            {
+                WorkingDirectory = Programs.Repository,
+                Environment = { ["ORLEANS_RAFT_SIMULATION"] = Programs.Silo("Orleans.Raft.ClusterSimulation") },
+            }
+        )
+        {
+            Limit = TimeSpan.FromMinutes(5),
+        };
+
+    private static async Task<string[]> SimulateAsync(string arguments)
+    {
+        await using var child = Start(arguments);
+        await child.WaitForSuccessAsync();
+        return child.Lines;
+    }
+
+    private async Task<string[]> HashesAsync(string arguments)
+    {
+        var lines = await SimulateAsync(arguments);
+        Array.ForEach(lines, output.WriteLine);
+        return Array.FindAll(lines, static line => line.StartsWith("seed=", StringComparison.Ordinal));
+    }
+}
