@@ -25,6 +25,7 @@ internal static class SiloServices
     {
         var (builder, machine) = (new Builder(), silo.Machine);
         machine.Mix.Configure(builder, machine);
+        machine.Cluster.AddMore?.Invoke(builder);
         IServiceCollection services = new ServiceCollection();
         builder.Services.Where(IsSimulated).ToList().ForEach(services.Add);
         services.Configure<SiloOptions>(options => options.SiloName = silo.Name);
@@ -51,6 +52,16 @@ internal static class SiloServices
     private static RaftSiloSettings SettingsOf(SimMachine machine, IServiceProvider provider)
     {
         var settings = RaftSettings.Of(provider.GetRequiredService<IOptions<RaftOptions>>().Value, provider);
+        if (machine.Cluster.AwaitsAllSilos)
+        {
+            settings = settings with
+            {
+                InitialSilos = [],
+                Voters = [.. machine.Cluster.Machines.Select(static one => one.Name)],
+                FounderCount = machine.Mix.Founders,
+            };
+        }
+
         return settings with
         {
             FeatureLevel = machine.FeatureLevel,

@@ -12,6 +12,7 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
         var target = _cluster.Processes[
             silos.Find(peer) ?? throw new RaftUnavailableException($"No address of the silo {peer} is known yet.")
         ];
+        _cluster.Network.Traffic?.Add("Channels", own, target, batch.Length);
         _cluster.Network.Send(own, target, batch, mayRepeat: true, () =>
             target.Endpoint?.Post(_ => target.Local.Receive(batch), null)
         );
@@ -31,6 +32,7 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
         var (target, question) = (_cluster.Processes[SiloAddress.FromParsableString(address)], request.ToByteArray());
         var answered = new TaskCompletionSource<PeerAnswer?>();
         _cluster.OnAsked(request);
+        _cluster.Network.Traffic?.Add($"{request.QuestionCase}", own, target, question.Length);
         if (Refuses(target))
         {
             own.Process.After(2 * _cluster.Network.NextLatency(), () =>
@@ -58,6 +60,7 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
                 answer = new PeerAnswer { Failure = exception.Message }.ToByteArray();
             }
 
+            _cluster.Network.Traffic?.Add($"{request.QuestionCase}", target, own, answer.Length);
             _cluster.Network.Send(target, own, answer, mayRepeat: false, () =>
                 answered.SetResult(PeerAnswer.Parser.ParseFrom(answer))
             );

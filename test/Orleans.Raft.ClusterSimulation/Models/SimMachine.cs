@@ -5,7 +5,11 @@ internal sealed class SimMachine
 {
     public SimMachine(SimCluster cluster, int number)
     {
-        (Cluster, Number, Name) = (cluster, number, $"{cluster.Prefix}{number}");
+        (Cluster, Number, Name) = (
+            cluster,
+            number,
+            cluster.Prefix + $"{number}".PadLeft($"{cluster.Mix.Silos}".Length, '0')
+        );
         (Disk, FeatureLevel) = (
             new SimDisk(this),
             cluster.Machines.Select(static one => one.FeatureLevel).Append(Mix.FirstLevel).Max()

@@ -6,6 +6,9 @@ internal sealed class SimNetwork(World world, Mix mix)
     /// <summary>Each tells whether the way from one machine to another is cut.</summary>
     public List<Func<SimMachine, SimMachine, bool>> Cuts { get; } = [];
 
+    /// <summary>Null unless a scenario measures it.</summary>
+    public Traffic? Traffic { get; set; }
+
     public int LossPercent { get; set; }
 
     public int RepeatPercent { get; set; }
