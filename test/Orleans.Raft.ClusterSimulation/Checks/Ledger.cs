@@ -2,19 +2,28 @@ namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>What the bank's callers were told, and what has entered the queues.</summary>
 /// <param name="world">Is told of violations.</param>
+/// <param name="mix">The options of the run.</param>
 /// <param name="isStrict">False while a recovery may lose and repeat what was acknowledged.</param>
-internal sealed class Ledger(World world, bool isStrict)
+internal sealed class Ledger(World world, Mix mix, bool isStrict)
 {
     private readonly Dictionary<int, Outcome> _outcomes = [];
     private readonly Dictionary<int, long> _tokens = [];
     private readonly Dictionary<(string To, long Token), int> _entries = [];
     private readonly Dictionary<(string From, string To), int> _lastSerials = [];
     private Dictionary<int, TimeSpan> _minted = [];
+    private Ledger? _original;
     private int _coins;
     private int _serials;
 
     /// <summary>A ledger for a restored cluster, which has the same coins and another future.</summary>
-    public Ledger ForRestore() => new(world, isStrict) { _minted = _minted, _serials = _serials };
+    public Ledger ForRestore() =>
+        new(world, mix, isStrict)
+        {
+            _minted = new(_minted),
+            _coins = _coins,
+            _serials = _serials,
+            _original = this,
+        };
 
     public int NewCoin() => ++_coins;
 
@@ -23,7 +32,7 @@ internal sealed class Ledger(World world, bool isStrict)
     public Payment NewPayment(string from, int[] coins, int hops)
     {
         world.Tell($"{from} makes payment {++_serials} of the coins [{string.Join(' ', coins)}]", isDetail: true);
-        return new(_serials, from, coins, hops, new byte[600]);
+        return new(_serials, from, coins, hops, new byte[mix.HasTinyReserves ? 3600 : 600]);
     }
 
     public void OnEnded(Payment? payment, Outcome outcome, Exception? error)
@@ -51,6 +60,12 @@ internal sealed class Ledger(World world, bool isStrict)
         }
 
         Require(_tokens.TryAdd(serial, token), $"payment {serial} of {payment.From} has entered its queue twice");
+
+        // Subscribers outside the cluster still have the tokens that were given out after the backup.
+        if (serial > _original?._serials && !mix.Has(Fault.WrongClocks))
+        {
+            Require(!_original._tokens.ContainsValue(token), $"the restored cluster gives out the token {token} again");
+        }
 
         // Two activations of a purse may both find no state, and store their payments in either order.
         Require(

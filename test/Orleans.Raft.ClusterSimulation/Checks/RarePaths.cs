@@ -11,6 +11,16 @@ internal static class RarePaths
     public const string OutboxFull = "an outbox is full";
     public const string BackupRestored = "a backup is restored";
     public const string RestoreResumed = "an interrupted restore is resumed";
+    public const string DamagedBackupRejected = "a damaged backup is rejected";
+    public const string StrayImported = "a state is imported during a restore";
+    public const string BackupExpired = "the schedule deletes a file";
+    public const string TurnLost = "a silo loses its turn for backups";
+    public const string BarrierDelayed = "a request of a backup's barrier is late";
+    public const string BackupMeetsSplit = "a backup waits for a split to seal";
+    public const string DriverPaused = "the driver of a split pauses";
+    public const string SplitCompared = "the rows of a split are compared";
+    public const string LateUndo = "a failed call undoes its change late";
+    public const string EventsDiscarded = "a call discards its events";
 
     /// <summary>From so many seeds on, a path that none has reached fails the run.</summary>
     public const int LongRun = 1000;
@@ -22,6 +32,21 @@ internal static class RarePaths
             OutboxFull,
             BackupRestored,
             RestoreResumed,
+            DamagedBackupRejected,
+            StrayImported,
+            BackupExpired,
+            TurnLost,
+            BarrierDelayed,
+            BackupMeetsSplit,
+            DriverPaused,
+            SplitCompared,
+            LateUndo,
+            EventsDiscarded,
+            Of(StepKind.Death),
+            Of(StepKind.Repair),
+            Of(StepKind.Drain),
+            Of(StepKind.Rebuild),
+            Of(StepKind.Balance),
             .. Enum.GetNames<Outcome>().Select(static outcome => $"calls: {outcome}"),
             .. Enum.GetValues<Fault>()
                 .Except([Fault.None, Fault.LateMembership, Fault.CancelledCalls])
@@ -40,4 +65,7 @@ internal static class RarePaths
             nameof(RaftEvent.GroupSplit),
             "OutboxRelay.LogBlocked",
         ];
+
+    /// <summary>A step of the autopilot that was checked.</summary>
+    public static string Of(StepKind kind) => $"autopilot: {kind}";
 }

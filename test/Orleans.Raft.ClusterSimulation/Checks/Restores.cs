@@ -2,14 +2,12 @@ using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Keeps the backups that a cluster completes, and restores some of them into new clusters of other sizes.</summary>
+/// <summary>Reads each backup that a cluster completes, and restores one of them into a new cluster of another size.</summary>
 internal sealed class Restores
 {
-    private const int MostRestores = 2;
-
     private readonly SimCluster _source;
     private readonly World _world;
-    private readonly Dictionary<string, TimeSpan> _begun = [];
+    private readonly Dictionary<string, (TimeSpan Time, int Level)> _begun = [];
     private readonly List<(string Name, SimSink Files, Moment Moment)> _complete = [];
 
     public Restores(SimCluster source)
@@ -20,8 +18,17 @@ internal sealed class Restores
 
     public async Task CheckAsync(IWorkload[] workloads)
     {
-        foreach (var (name, files, moment) in _complete.OrderBy(_ => _world.Random.Next()).Take(MostRestores))
+        foreach (var (place, (name, files, moment)) in _complete.OrderBy(_ => _world.Random.Next()).Index())
         {
+            var backup = await files.VerifyAsync(name);
+            var notes = await ReadNotesAsync(backup, files);
+            CheckLevel(backup);
+            workloads.OfType<StateWorkload>().Single().CheckBackup(notes, moment);
+            if (place > 0)
+            {
+                continue;
+            }
+
             var silos = _world.Random.OneOf(1, 1, 3);
             var mix = _source.Mix with
             {
@@ -34,7 +41,7 @@ internal sealed class Restores
             };
             _world.Tell($"the backup {name} is restored into {silos} new silos");
             var cluster = new SimCluster(_world, mix, files, prefix: "r");
-            await RestoreAsync(cluster, name);
+            await new RestoreTrial(cluster, backup, notes).RunAsync();
             foreach (var workload in workloads)
             {
                 await workload.CheckRestoredAsync(cluster, moment);
@@ -45,53 +52,40 @@ internal sealed class Restores
         }
     }
 
-    private static RestoreStage? StageOn(SimSilo silo) =>
-        silo.Services.GetRequiredService<BackupLedger>().Known.Restore?.Stage;
+    private static async Task<List<RaftStateRecord>> ReadNotesAsync(RaftBackup backup, SimSink files)
+    {
+        var part = backup.Parts.Single(static one => one.Name == SiloServices.Storage);
+        await using var content = await files.OpenReadAsync(backup.Name, part.File, default);
+        return await new BackupReader(content!)
+            .ReadAsync(part.Name, default)
+            .Where(static one => one.StateName == StateWorkload.Name)
+            .ToListAsync();
+    }
+
+    // A release of a lower level would restore queues that it cannot read (docs/safety.md#tokens).
+    private void CheckLevel(RaftBackup backup)
+    {
+        if (
+            _begun[backup.Name].Level >= FeatureLevels.RisingTokens
+            && backup.Parts.Any(static part =>
+                part is { Records: > 0, FeatureLevel: < FeatureLevels.RisingTokens }
+                && part.Name.StartsWith(FamilySettings.Streams, StringComparison.Ordinal)
+            )
+        )
+        {
+            throw new ViolationException($"the backup {backup.Name} does not name the feature level of its queues");
+        }
+    }
 
     private void OnStored(string backup, string file)
     {
         if (file == BackupManifest.Incomplete)
         {
-            _begun[backup] = _world.Now;
+            _begun.TryAdd(backup, (_world.Now, _source[_world.Running.Name].Silo!.Local.Opened.Catalog.FeatureLevel));
         }
         else if (file == BackupManifest.Complete && _begun.TryGetValue(backup, out var began))
         {
-            _complete.Add((backup, _source.Sink.CopyOf(backup), new Moment(backup, began, _world.Now)));
+            _complete.Add((backup, _source.Sink.CopyOf(backup), new Moment(backup, began.Time, _world.Now)));
         }
-    }
-
-    // An operator repeats a restore that a crash has interrupted.
-    private async Task RestoreAsync(SimCluster cluster, string name)
-    {
-        await Health.AwaitAsync(cluster);
-        var crashing =
-            cluster.Mix.Has(Fault.Crash) && _world.Random.Percent(50) ? CrashAsync(cluster) : Task.CompletedTask;
-        await _world.UntilAsync($"the backup {name} is not restored", Health.Limit, async () =>
-        {
-            var restoring = cluster.CallAsync(async silo =>
-            {
-                if (StageOn(silo) is RestoreStage.Writing)
-                {
-                    _world.Count(RarePaths.RestoreResumed);
-                }
-
-                await (
-                    StageOn(silo) is RestoreStage.Complete
-                        ? Task.CompletedTask
-                        : silo.Services.GetRequiredService<IRaftBackups>().RestoreAsync(name)
-                );
-            });
-            return await Outcomes.OfAsync(restoring) is Outcome.Done
-                ? null
-                : $"{restoring.Exception?.InnerException?.Message}";
-        });
-        await crashing;
-        await Health.AwaitAsync(cluster);
-    }
-
-    private async Task CrashAsync(SimCluster cluster)
-    {
-        await _world.WaitAsync(_world.Random.Between(Millis(100), Millis(800)));
-        await new PassingFaults(cluster).Begin(Fault.Crash)!;
     }
 }

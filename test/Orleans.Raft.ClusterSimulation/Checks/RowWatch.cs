@@ -23,7 +23,7 @@ internal sealed class RowWatch
     }
 
     /// <summary>Is raised in the leader's silo when a split has made progress.</summary>
-    public event Action? SplitStep;
+    public event Action<SplitProgress>? SplitStep;
 
     /// <summary>False while a recovery may take a group back to slots that it has given up.</summary>
     public bool ComparesOwners
@@ -98,7 +98,7 @@ internal sealed class RowWatch
             _cluster.World.Count(
                 $"split: {progress.Stage}{(progress is { Stage: SplitStage.Sending, Round: > 1 } ? " again" : "")}"
             );
-            SplitStep?.Invoke();
+            SplitStep?.Invoke(progress);
         }
         else if (replica.Group.Name == SiloServices.Storage && key.StartsWith(OutboxKeys.Heads.From.Span))
         {

@@ -8,11 +8,12 @@ internal sealed class Operator(SimCluster cluster)
 
     private readonly World _world = cluster.World;
 
-    /// <summary>Completes when the request is answered.</summary>
-    public Task Begin(Fault kind)
+    /// <summary>Completes when the request is answered. It is about the preferred group, if that is possible.</summary>
+    public Task Begin(Fault kind, RaftGroupId? preferred = null)
     {
         var groups = CatalogGroups.Placements(cluster.Catalog!).ToArray();
-        var placement = _world.Random.Pick(groups.Where(one => kind is not Fault.Split || CanSplit(one.Group)))!;
+        var possible = Array.FindAll(groups, one => kind is not Fault.Split || CanSplit(one.Group));
+        var placement = Array.Find(possible, one => one.Group == preferred) ?? _world.Random.Pick(possible)!;
         var (group, member) = (placement.Group, _world.Random.Pick(placement.Replicas)!.Silo);
         var other = _world
             .Random.Pick(cluster.Present.Where(one => one.HoldsReplicas && !placement.IsOn(one.Name)))
@@ -37,16 +38,10 @@ internal sealed class Operator(SimCluster cluster)
         };
     }
 
-    /// <summary>Destroys two silos, and recovers the groups that have lost their majority by that.</summary>
-    public async Task LoseMajorityAsync()
+    /// <summary>Destroys silos, and recovers the groups that have lost their majority by that.</summary>
+    public async Task LoseAsync(IEnumerable<SimMachine> machines)
     {
-        var placement = _world.Random.Pick(CatalogGroups.Placements(cluster.Catalog!).Skip(1))!;
-        foreach (
-            var machine in placement
-                .Replicas.OrderBy(_ => _world.Random.Next())
-                .Take(2)
-                .Select(one => cluster[one.Silo])
-        )
+        foreach (var machine in machines)
         {
             cluster.Note(Fault.LostMajority, machine.Name);
             machine.IsGone = true;

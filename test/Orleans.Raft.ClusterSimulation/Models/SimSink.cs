@@ -1,4 +1,15 @@
+using System.Text.Json;
+using Orleans.Raft.Storage.Backup;
+
 namespace Orleans.Raft.ClusterSimulation;
+
+internal enum SinkAccess
+{
+    Read,
+    Write,
+    List,
+    Delete,
+}
 
 /// <summary>An object store for backups, which all silos share. A file appears only when it is complete.</summary>
 internal sealed class SimSink(World world) : IRaftBackupSink
@@ -10,10 +21,16 @@ internal sealed class SimSink(World world) : IRaftBackupSink
     /// <summary>Is told the backup and the name of each file that is stored.</summary>
     public event Action<string, string>? Stored;
 
+    /// <summary>Is told the same of each file that is deleted.</summary>
+    public event Action<string, string>? Deleted;
+
+    /// <summary>Holds up an access to a file, just before it takes effect. It runs in the process that makes the access.</summary>
+    public Func<SinkAccess, string, Task>? Delay { get; set; }
+
     public async Task WriteAsync(string backup, string file, Stream content, CancellationToken cancellationToken)
     {
         using var bytes = new MemoryStream();
-        await TravelAsync(cancellationToken);
+        await ArriveAsync(SinkAccess.Write, file, cancellationToken);
         await content.CopyToAsync(bytes, cancellationToken);
         _files[(backup, file)] = bytes.ToArray();
         Stored?.Invoke(backup, file);
@@ -22,20 +39,35 @@ internal sealed class SimSink(World world) : IRaftBackupSink
 
     public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
     {
-        await TravelAsync(cancellationToken);
+        await ArriveAsync(SinkAccess.Read, file, cancellationToken);
         return _files.TryGetValue((backup, file), out var bytes) ? new MemoryStream(bytes, writable: false) : null;
     }
 
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
-        await TravelAsync(cancellationToken);
+        await ArriveAsync(SinkAccess.List, "", cancellationToken);
         return [.. _files.Keys.Select(static key => key.Backup).Distinct()];
     }
 
     public async Task DeleteAsync(string backup, string file, CancellationToken cancellationToken)
     {
-        await TravelAsync(cancellationToken);
-        _files.Remove((backup, file));
+        await ArriveAsync(SinkAccess.Delete, file, cancellationToken);
+        if (_files.Remove((backup, file)))
+        {
+            Deleted?.Invoke(backup, file);
+        }
+    }
+
+    public bool Has(string backup, string file) => _files.ContainsKey((backup, file));
+
+    public RaftBackup ManifestOf(string backup, string file) =>
+        JsonElement.Parse(_files[(backup, file)]).GetProperty("backup").Deserialize<RaftBackup>(BackupManifest.Json)!;
+
+    /// <summary>Flips a bit of a file.</summary>
+    public void Damage(string backup, string file)
+    {
+        var bytes = _files[(backup, file)] = [.. _files[(backup, file)]];
+        bytes[world.Random.Next(bytes.Length)] ^= 1;
     }
 
     /// <summary>Another store with the files of one backup.</summary>
@@ -47,6 +79,12 @@ internal sealed class SimSink(World world) : IRaftBackupSink
     }
 
     public override string ToString() => "the object store";
+
+    private async Task ArriveAsync(SinkAccess access, string file, CancellationToken cancellationToken)
+    {
+        await TravelAsync(cancellationToken);
+        await (Delay?.Invoke(access, file) ?? Task.CompletedTask).WaitAsync(cancellationToken);
+    }
 
     private async Task TravelAsync(CancellationToken cancellationToken)
     {

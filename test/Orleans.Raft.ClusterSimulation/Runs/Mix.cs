@@ -44,12 +44,18 @@ internal sealed record Mix
     public bool HasTinyLogs { get; init; }
     public bool HasTinyQueues { get; init; }
     public bool HasTinyWindows { get; init; }
+    public bool HasTinyReserves { get; init; }
+    public bool HasLongHolds { get; init; }
+    public int AimedPercent { get; init; }
     public int SplitPageBytes { get; init; } = 4 << 20;
     public TimeSpan RequestTimeout { get; init; } = Seconds(10);
     public TimeSpan DeadAfter { get; init; } = Seconds(20);
     public TimeSpan SettleTime { get; init; } = Seconds(5);
     public TimeSpan AuditInterval { get; init; } = TimeSpan.FromDays(1);
     public bool WaitsForRestore { get; init; }
+
+    /// <summary>What a scenario adds to the configuration, at each start of a silo.</summary>
+    public Action<ISiloBuilder>? ConfigureMore { get; init; }
 
     public static Mix Choose(Random random)
     {
@@ -60,7 +66,7 @@ internal sealed record Mix
         var faults = Enum.GetValues<Fault>()
             .Where(one => random.Percent(one is Fault.Split or Fault.Backup or Fault.Crash ? 60 : share))
             .Aggregate(Fault.None, static (all, one) => all | one);
-        return new Mix
+        var mix = new Mix
         {
             Silos = silos,
             Founders = Math.Min(silos, faults.HasFlag(Fault.LostMajority) ? 5 : random.OneOf(1, 3, 3, 3, 5)),
@@ -94,7 +100,10 @@ internal sealed record Mix
             DeadAfter = Seconds(random.OneOf(3, 8, 20)),
             SettleTime = Seconds(random.OneOf(0, 2, 8)),
             AuditInterval = faults.HasFlag(Fault.WrongRow) || random.Percent(30) ? Seconds(20) : TimeSpan.FromDays(1),
+            HasLongHolds = random.Percent(50),
+            AimedPercent = random.OneOf(0, 20, 50),
         };
+        return mix with { HasTinyReserves = mix.HasTinyQueues && !mix.Has(Work.LargeValues) && random.Percent(30) };
     }
 
     public bool Has(Fault fault) => Faults.HasFlag(fault);
@@ -105,14 +114,20 @@ internal sealed record Mix
     public void Configure(ISiloBuilder silo, SimMachine machine)
     {
         silo.AddRaft(raft => Configure(raft, machine));
+        ConfigureMore?.Invoke(silo);
         silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions storage) =>
         {
             (storage.Groups, storage.ReplicationFactor, storage.DeleteStateOnClear) = (Groups, Factor, DeletesOnClear);
             storage.MaxOutboxBytes = HasTinyQueues ? 4 << 10 : storage.MaxOutboxBytes;
+            storage.MaxStateSize = HasTinyReserves ? 6 << 10 : storage.MaxStateSize;
         });
         silo.ConfigureRaftBackups(backups =>
         {
-            (backups.MaxHold, backups.RetryTimeout, backups.Keep) = (Millis(50) + (8 * NetworkLatency), Seconds(10), 1);
+            (backups.MaxHold, backups.RetryTimeout, backups.Keep) = (
+                HasLongHolds ? Seconds(1) : Millis(50) + (8 * NetworkLatency),
+                Seconds(10),
+                1
+            );
             (backups.Interval, backups.WaitForRestore) = (
                 Has(Work.ScheduledBackups) ? Seconds(12) : null,
                 WaitsForRestore
@@ -141,7 +156,10 @@ internal sealed record Mix
             silo.AddRaftStreams(SiloServices.Streams, streams =>
             {
                 (streams.Groups, streams.ReplicationFactor) = (Queues, Factor);
-                streams.MaxQueueBytes = HasTinyQueues ? 16 << 10 : streams.MaxQueueBytes;
+                streams.MaxQueueBytes =
+                    HasTinyReserves ? 48 << 10
+                    : HasTinyQueues ? 16 << 10
+                    : streams.MaxQueueBytes;
             });
         }
     }

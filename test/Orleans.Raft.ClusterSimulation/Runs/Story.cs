@@ -2,28 +2,32 @@ namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
 /// The course of a run. A cluster starts, and callers use it during the faults. Then it must heal without an operator.
-/// Its data and the callers' histories are checked, and some of its backups are restored and checked too.
+/// Its data and the callers' histories are checked, and so are its backups, one of them by a restore.
 /// </summary>
 internal sealed class Story
 {
     private readonly World _world;
     private readonly SimCluster _cluster;
     private readonly RowWatch _rows;
+    private readonly RetentionWatch _retention;
     private Load? _load;
 
     public Story(World world, Mix mix)
     {
         world.Tell(mix.ToString());
         (_world, _cluster) = (world, new SimCluster(world, mix, new SimSink(world)));
-        _rows = new RowWatch(_cluster);
-        _rows.SplitStep += () => _load?.OnStep();
+        (_rows, _retention) = (new RowWatch(_cluster), new RetentionWatch(_cluster));
+        _rows.SplitStep += _ => _load?.OnStep();
         _cluster.Asked += request => (request.Barrier is null ? null : _load)?.OnStep();
     }
 
     public SimCluster Cluster => _cluster;
 
     /// <summary>Runs with the faults of the mix, at random times.</summary>
-    public Task RunAsync() => RunAsync(load => new FaultSchedule(_cluster, load).RunAsync());
+    public Task RunAsync() =>
+        RunAsync(load =>
+            new AimedFaults(_cluster, load, _rows).AccompanyAsync(new FaultSchedule(_cluster, load).RunAsync())
+        );
 
     /// <summary>Runs with other faults, which are over when their task completes.</summary>
     public async Task RunAsync(Func<Load, Task> faults)
@@ -34,12 +38,17 @@ internal sealed class Story
                 ? null
                 : "it has no groups"
         );
+        _world.Spawn(new PlanWatch(_cluster).RunAsync);
+        await (_cluster.Mix.Has(Work.ScheduledBackups) ? _retention.AddForeignBackupAsync() : Task.CompletedTask);
         if (_cluster.Mix is { Founders: >= 5, FirstLevel: FeatureLevels.Known } && _cluster.Mix.Has(Fault.LostMajority))
         {
             await LoseMajorityAsync();
         }
 
         var (restores, workloads) = (new Restores(_cluster), StartCallers(round: "", isStrict: true));
+        var writer = new SoleWriter(_cluster, _load!);
+        writer.Start();
+        new SplitWatch(_cluster).Start();
         await faults(_load!);
         while (_cluster.Present.Any(static machine => machine.FeatureLevel < FeatureLevels.Known))
         {
@@ -49,7 +58,15 @@ internal sealed class Story
         _world.Tell("the faults have ended");
         await Health.AwaitAsync(_cluster);
         _world.Tell("the cluster is healthy");
+        if (_cluster.Mix.Has(Fault.Backup))
+        {
+            await _cluster.InsistAsync("no backup can be taken", static silo =>
+                silo.Services.GetRequiredService<IRaftBackups>().CreateAsync()
+            );
+        }
+
         await _load!.StopAsync();
+        await writer.CheckAsync();
         foreach (var workload in workloads)
         {
             await workload.CheckAsync();
@@ -74,17 +91,29 @@ internal sealed class Story
 
         var (workloads, person) = (StartCallers(round: "early-", isStrict: false), new Operator(_cluster));
         await _world.WaitAsync(Seconds(5));
-        await person.Begin(Fault.Split);
-        await Task.WhenAny(_load!.NextStep, _world.WaitAsync(Seconds(5)));
-        await _world.WaitAsync(_world.Random.Between(Millis(1), Millis(500)));
+        var placement = _world.Random.Pick(CatalogGroups.Placements(_cluster.Catalog!).Skip(1))!;
+        if (_world.Random.Percent(50))
+        {
+            await person.Begin(Fault.Split, placement.Group);
+            await Task.WhenAny(_load!.NextStep, _world.WaitAsync(Seconds(5)));
+            await _world.WaitAsync(_world.Random.Between(Millis(1), Millis(500)));
+        }
 
-        // A survivor may lag, and so lack what was acknowledged.
-        var lagging = new PassingFaults(_cluster).Begin(Fault.Crash)!;
-        await _world.WaitAsync(_world.Random.Between(Millis(1), Seconds(2)));
+        // The survivor lags, and so lacks what was acknowledged.
+        var machines = placement
+            .Replicas.Select(one => _cluster[one.Silo])
+            .OrderBy(_ => _world.Random.Next())
+            .ToArray();
+        _cluster.Note(Fault.Crash, machines[^1].Name);
+        machines[^1].Kill();
+        await _world.WaitAsync(_world.Random.Percent(30) ? _world.Random.Between(Millis(1), Seconds(2)) : Seconds(5));
+
+        // If these callers stop now, the first writes of the recovered groups are judged too.
+        await (_world.Random.Percent(50) && machines.Length > 2 ? _load!.StopAsync() : Task.CompletedTask);
         _rows.ComparesOwners = false;
-        await person.LoseMajorityAsync();
-        await lagging;
-        await _load.StopAsync();
+        machines[^1].Start();
+        await person.LoseAsync(machines.Take(2));
+        await _load!.StopAsync();
         await Task.WhenAll(workloads.OfType<Bank>().Select(static bank => bank.SettleAsync()));
         await Health.AwaitAsync(_cluster);
         _rows.ComparesOwners = true;
@@ -98,7 +127,7 @@ internal sealed class Story
             new StateWorkload(_cluster, load, round),
             mix.Has(Work.Reminders) ? new ReminderWorkload(_cluster, load, round) : null,
             mix.Has(Work.Journals) ? new JournalWorkload(_cluster, load, round) : null,
-            mix.Has(Work.Bank) ? new Bank(_cluster, load, round, new Ledger(_world, isStrict)) : null,
+            mix.Has(Work.Bank) ? new Bank(_cluster, load, round, new Ledger(_world, mix, isStrict)) : null,
         ];
         IWorkload[] workloads = [.. chosen.OfType<IWorkload>()];
         Array.ForEach(workloads, static workload => workload.Start());

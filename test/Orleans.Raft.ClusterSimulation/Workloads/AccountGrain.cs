@@ -8,6 +8,9 @@ internal enum OutboxStyle
     Commit,
     ReentrantCommit,
     Add,
+
+    /// <summary>Is safe only if the grain never clears its state, and each change has an event.</summary>
+    ReentrantAdd,
 }
 
 /// <summary>
@@ -18,24 +21,37 @@ internal sealed class AccountGrain(SimActivation activation, string name, Outbox
 {
     private readonly IPersistentState<Account> _account = activation.Persistent;
     private readonly IRaftOutbox _outbox = activation.Outbox;
+    private readonly World _world = activation.Silo.Machine.World;
     private readonly Random _random = activation.Silo.Process.Random;
 
     public SimActivation Activation => activation;
 
+    private bool Adds => style is OutboxStyle.Add or OutboxStyle.ReentrantAdd;
+
     public Task ReadAsync() => _account.ReadStateAsync(load.NextToken());
 
-    public Task MintAsync(int coin)
+    public Task MintAsync(int coin, string witness)
     {
         _account.State.Coins.Add(coin);
-        return StoreAsync(null, isClear: false, undo: () => _account.State.Coins.Remove(coin));
+        return StoreAsync(
+            style is OutboxStyle.ReentrantAdd ? (witness, ledger.NewPayment(name, [], hops: 0)) : null,
+            isClear: false,
+            undo: () => _account.State.Coins.Remove(coin)
+        );
     }
 
     public Task PayAsync(string to)
     {
+        // A read that the grain has not awaited discards the payment, so the write must fail.
+        var reading = style is OutboxStyle.Add && _random.Percent(5) ? ReadAsync() : Task.CompletedTask;
         int[] coins = [.. _account.State.Coins.Take(1)];
         _account.State.Coins.RemoveRange(0, coins.Length);
-        return StoreAsync((to, ledger.NewPayment(name, coins, _random.OneOf(0, 0, 2))), isClear: false, undo: () =>
-            _account.State.Coins.AddRange(coins)
+        var hops = activation.Silo.Machine.Mix.HasTinyReserves ? 3 : _random.OneOf(0, 0, 2);
+        return Task.WhenAll(
+            StoreAsync((to, ledger.NewPayment(name, coins, hops)), isClear: false, undo: () =>
+                _account.State.Coins.AddRange(coins)
+            ),
+            reading
         );
     }
 
@@ -64,17 +80,24 @@ internal sealed class AccountGrain(SimActivation activation, string name, Outbox
 
     private async Task StoreAsync((string To, Payment Payment)? sent, bool isClear, Action? undo)
     {
-        var storing = style is OutboxStyle.Add ? AddAndStoreAsync(sent, isClear, undo) : CommitAsync(sent, isClear);
+        var storing = Adds ? AddAndStoreAsync(sent, isClear, undo) : CommitAsync(sent, isClear);
         var outcome = await Outcomes.OfAsync(storing);
 
         // An added event stays after a failure, and goes with a later write.
         ledger.OnEnded(
             sent?.Payment,
-            style is OutboxStyle.Add && outcome is not Outcome.Done ? Outcome.Unknown : outcome,
+            Adds && outcome is not Outcome.Done ? Outcome.Unknown : outcome,
             storing.Exception?.InnerException
         );
-        if (outcome is not Outcome.Done && style is not OutboxStyle.Add && _random.Percent(30))
+        if (outcome is not Outcome.Done && !Adds && _random.Percent(40))
         {
+            if (style is OutboxStyle.ReentrantCommit && _random.Percent(50))
+            {
+                // By then, other calls have stopped waiting for this one, and have read the state.
+                await _world.WaitAsync(Seconds(1.5));
+                _world.Count(RarePaths.LateUndo);
+            }
+
             undo?.Invoke();
         }
 
@@ -95,10 +118,21 @@ internal sealed class AccountGrain(SimActivation activation, string name, Outbox
     private async Task AddAndStoreAsync((string To, Payment Payment)? sent, bool isClear, Action? undo)
     {
         // Discard would also drop the events of earlier calls, whose changes this call cannot undo.
-        var mayUndo = _outbox.Count == 0 && sent is not null;
+        var mayUndo = (_outbox.Count == 0 || style is OutboxStyle.ReentrantAdd) && sent is not null;
         if (sent is var (to, payment))
         {
             _outbox.Add(StreamTo(to), payment);
+        }
+
+        if (style is OutboxStyle.ReentrantAdd && _random.Percent(50))
+        {
+            // It calls another grain, which may reject the payment.
+            await _world.WaitAsync(4 * _random.NextDouble() * load.CallTime);
+            if (_random.Percent(40))
+            {
+                Discard(undo!);
+                throw new OperationCanceledException("The payment is called off.");
+            }
         }
 
         Task storing;
@@ -109,10 +143,16 @@ internal sealed class AccountGrain(SimActivation activation, string name, Outbox
 
         if (!storing.IsCompletedSuccessfully && mayUndo && undo is not null && _random.Percent(40))
         {
-            undo();
-            _outbox.Discard();
+            Discard(undo);
         }
 
         await storing;
+    }
+
+    private void Discard(Action undo)
+    {
+        undo();
+        _outbox.Discard();
+        _world.Count(RarePaths.EventsDiscarded);
     }
 }

@@ -9,7 +9,7 @@ namespace Orleans.Raft.ClusterSimulation;
 internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger ledger) : IWorkload
 {
     private const int Accounts = 6;
-    private const int Purses = 3;
+    private const int Purses = 4;
 
     private readonly World _world = cluster.World;
     private readonly Dictionary<string, AccountGrain> _directory = [];
@@ -19,7 +19,7 @@ internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger l
     public void Start()
     {
         Agents.Start();
-        for (var count = 0; count < 4; count++)
+        for (var count = 0; count < 3; count++)
         {
             load.Add(CallSomeAsync);
         }
@@ -32,6 +32,11 @@ internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger l
         var own = ledger.ForRestore();
         var bank = new Bank(restored, load, round, own);
         bank.Agents.Start();
+        for (var count = 0; count < Accounts; count++)
+        {
+            await bank.CallAsync($"{round}account-{count}", "pays", grain => grain.PayAsync(AnyAccount()));
+        }
+
         own.Check(await bank.SettleAsync(), moment.Earliest);
     }
 
@@ -73,21 +78,42 @@ internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger l
             select $"the outbox of {replica.Group} on {silo.Name} has events"
         ).FirstOrDefault();
 
-    private async Task CallSomeAsync()
+    // Calls often come in a burst, so that they interleave, or follow a failure at once.
+    private Task CallSomeAsync()
     {
-        var (isPurse, choice, to) = (_world.Random.Percent(40), _world.Random.Next(10), AnyAccount());
+        var isPurse = _world.Random.Percent(50);
         var name = isPurse ? $"{round}purse-{_world.Random.Next(Purses)}" : AnyAccount();
+        return Task.WhenAll(
+            Enumerable
+                .Range(0, _world.Random.OneOf(1, 1, 1, 4))
+                .Select(async place =>
+                {
+                    await _world.WaitAsync(place * _world.Random.NextDouble() * load.CallTime);
+                    await CallOnceAsync(name, mayClear: isPurse && StyleOf(name) is not OutboxStyle.ReentrantAdd);
+                })
+        );
+    }
+
+    // With tiny reserves, a write has room for only one payment.
+    private OutboxStyle StyleOf(string name) =>
+        cluster.Mix.HasTinyReserves
+            ? OutboxStyle.Commit
+            : (OutboxStyle)((name[^1] - '0') % (name.Contains("purse") ? 4 : 3));
+
+    private async Task CallOnceAsync(string name, bool mayClear)
+    {
+        var (choice, to) = (_world.Random.Next(10), AnyAccount());
         if (choice >= 3)
         {
             await (
-                choice == 3 ? CallAsync(name, "reads", static grain => grain.ReadAsync())
-                : choice < 7 && isPurse ? CallAsync(name, $"pays out to {to}", grain => grain.PayOutAsync(to))
+                choice == 3 || (choice == 4 && !mayClear) ? CallAsync(name, "reads", static grain => grain.ReadAsync())
+                : choice < 7 && mayClear ? CallAsync(name, $"pays out to {to}", grain => grain.PayOutAsync(to))
                 : CallAsync(name, $"pays {to}", grain => grain.PayAsync(to))
             );
         }
         else if (
             ledger.NewCoin() is var coin
-            && await CallAsync(name, $"mints coin {coin}", grain => grain.MintAsync(coin))
+            && await CallAsync(name, $"mints coin {coin}", grain => grain.MintAsync(coin, to))
         )
         {
             ledger.OnMinted(coin);
@@ -118,11 +144,11 @@ internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger l
             || _world.Random.Percent(2)
         )
         {
-            var style = (OutboxStyle)((name[^1] - '0') % 3);
+            var style = StyleOf(name);
             var activation = new SimActivation(
                 await cluster.AnyAsync(),
                 GrainId.Create("account", name),
-                style is OutboxStyle.ReentrantCommit
+                style is OutboxStyle.ReentrantCommit or OutboxStyle.ReentrantAdd
             );
             grain = _directory[name] = new AccountGrain(activation, name, style, ledger, load);
             _world.Tell($"{name} is activated on {activation.Silo.Name}", isDetail: true);

@@ -21,7 +21,7 @@ internal sealed class Load(SimCluster cluster)
     public Task NextStep => _step.Task;
 
     /// <summary>About what a write takes.</summary>
-    private TimeSpan CallTime => Millis(1) + (4 * (cluster.Mix.NetworkLatency + cluster.Mix.DiskLatency));
+    public TimeSpan CallTime => Millis(1) + (4 * (cluster.Mix.NetworkLatency + cluster.Mix.DiskLatency));
 
     /// <summary>Adds a caller that makes one call after another.</summary>
     public void Add(Func<Task> call) =>

@@ -50,9 +50,13 @@ internal abstract class RegisterWorkload(SimCluster cluster, Load load, string n
         }
     }
 
-    public async Task CheckRestoredAsync(SimCluster restored, Moment moment)
+    public async Task CheckRestoredAsync(SimCluster restored, Moment moment) =>
+        Show(await restored.InsistAsync($"the restored {name} cannot be listed", ReadAllAsync), moment);
+
+    /// <summary>Narrows down the moment of a backup by all its records.</summary>
+    protected void Show(List<(string Key, string Value)> records, Moment moment)
     {
-        var values = ByKey(await restored.InsistAsync($"the restored {name} cannot be listed", ReadAllAsync));
+        var values = ByKey(records);
         foreach (var (key, operations) in _history)
         {
             moment.Show(key, values.GetValueOrDefault(key), operations);

@@ -13,9 +13,16 @@ internal sealed class Note
 internal sealed class StateWorkload(SimCluster cluster, Load load, string round)
     : RegisterWorkload(cluster, load, $"{round}note", keys: 24, callers: 4)
 {
-    private const string Name = "note";
+    public const string Name = "note";
 
     private readonly Dictionary<(string Key, string Version), string> _versions = [];
+
+    /// <summary>The value of a record from a backup's file.</summary>
+    public static string ValueOf(RaftStateRecord note) =>
+        SiloServices.Serializer.Deserialize<Note>(note.Payload)!.Text.TrimEnd();
+
+    public void CheckBackup(List<RaftStateRecord> notes, Moment moment) =>
+        Show(notes.ConvertAll(static one => ($"{one.GrainId.Key}", ValueOf(one))), moment);
 
     protected override Func<string, Task> NewCaller(SimSilo silo)
     {

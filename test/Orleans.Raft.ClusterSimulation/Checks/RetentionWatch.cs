@@ -1,0 +1,90 @@
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>
+/// Checks each deletion in the object store (docs/safety.md#backup-retention). No operator deletes a backup, so it is
+/// the work of the schedule, or of the run that writes the backup.
+/// </summary>
+internal sealed class RetentionWatch
+{
+    private const string Foreign = "of-a-former-cluster";
+
+    private readonly SimCluster _cluster;
+    private readonly World _world;
+    private readonly Dictionary<string, Written> _backups = [];
+
+    public RetentionWatch(SimCluster cluster)
+    {
+        (_cluster, _world) = (cluster, cluster.World);
+        _cluster.Sink.Stored += OnStored;
+        _cluster.Sink.Deleted += OnDeleted;
+    }
+
+    /// <summary>Stores an old scheduled backup of the cluster that this one replaces.</summary>
+    public Task AddForeignBackupAsync()
+    {
+        var foreign = new RaftBackup
+        {
+            Name = Foreign,
+            Id = _world.Outside.NewGuid(),
+            Cluster = _world.Outside.NewGuid(),
+            IsScheduled = true,
+        };
+        return BackupManifest.WriteAsync(_cluster.Sink, foreign, BackupManifest.Complete, default);
+    }
+
+    private void OnStored(string name, string file)
+    {
+        if (file == BackupManifest.Incomplete && name != Foreign)
+        {
+            _backups.TryAdd(name, new(_cluster.Sink.ManifestOf(name, file), _cluster[_world.Running.Name].Silo!));
+        }
+    }
+
+    private void OnDeleted(string name, string file)
+    {
+        var written = _backups.GetValueOrDefault(name);
+        if (written is { IsUnderWay: true } && written.Writer.Process == _world.Running)
+        {
+            written.IsFinished = file == BackupManifest.Incomplete && IsComplete(name) && IsMember(written.Writer);
+            return;
+        }
+
+        _world.Count(RarePaths.BackupExpired);
+        var objection = written switch
+        {
+            null => "another cluster has taken it",
+            { Plan.IsScheduled: false, IsFinished: true } => "an operator has taken it",
+            { IsUnderWay: true } when (written.Plan.IsScheduled ? HasTurn(written) : IsMember(written.Writer)) =>
+                $"{written.Writer.Name} is writing it",
+            { IsFinished: true } when file == BackupManifest.Complete && !_backups.Keys.Any(IsComplete) =>
+                "it is the only complete one",
+            _ => null,
+        };
+        if (objection is not null)
+        {
+            _world.Fail($"{_world.Running.Name} deletes {file} of the backup {name}, although {objection}");
+        }
+    }
+
+    private bool IsComplete(string name) => _cluster.Sink.Has(name, BackupManifest.Complete);
+
+    // With late membership, a silo that has just joined is gone as far as the others know.
+    private bool IsMember(SimSilo silo) =>
+        !_cluster.Mix.Has(Fault.LateMembership)
+        && _cluster.Membership.Table.Members[silo.SiloAddress].Status is SiloStatus.Active;
+
+    private bool HasTurn(Written written) =>
+        BackupNotes.Parse(_cluster.Catalog!.BackupNotes).Turn is { } turn && written.Runs(turn.Run);
+
+    private sealed record Written(RaftBackup Plan, SimSilo Writer)
+    {
+        /// <summary>Whether it was completed by a silo that no other could take for dead.</summary>
+        public bool IsFinished { get; set; }
+
+        public bool IsUnderWay => Writer.Process.IsAlive && Runs(Plan.Id);
+
+        public bool Runs(Guid run) => Writer.Services.GetRequiredService<BackupSilo>().Runs.ContainsKey(run);
+    }
+}

@@ -1,0 +1,115 @@
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Mixes that spend a whole run on one feature. Seeds choose similar ones, but seldom.</summary>
+internal static class FeatureScenarios
+{
+    private static readonly Mix Short = new() { Duration = Seconds(12), FaultPause = Seconds(4) };
+
+    /// <summary>Splits in small pages, with drivers that overlap, and a state store that lags behind the commands.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task BusySplits(World world) =>
+        new Story(
+            world,
+            Short with
+            {
+                Groups = 1,
+                Faults = Fault.Split,
+                Work = Work.Listings,
+                SplitPageBytes = 64,
+                DeletesOnClear = true,
+                StalledWritePercent = 100,
+                DiskLatency = Millis(4),
+                AimedPercent = 50,
+            }
+        ).RunAsync();
+
+    /// <summary>Backups whose requests are late, while leaders change and groups split.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task BusyBackups(World world) =>
+        new Story(
+            world,
+            Short with
+            {
+                Groups = 3,
+                Faults = Fault.Backup | world.Random.OneOf(Fault.None, Fault.Split),
+                Work = Work.ScheduledBackups,
+                HasLongHolds = true,
+                AimedPercent = 50,
+            }
+        ).RunAsync();
+
+    /// <summary>Grains whose writes are canceled or rejected all the time.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task BusyOutboxes(World world) =>
+        new Story(
+            world,
+            Short with
+            {
+                Faults = Fault.CancelledCalls | Fault.Transfer | Fault.LostMessages,
+                Work = Work.Bank,
+                CallPause = Millis(200),
+                RequestTimeout = Seconds(1),
+                HasTinyQueues = world.Random.Percent(50),
+                DeletesOnClear = true,
+            }
+        ).RunAsync();
+
+    /// <summary>Subscribers publish to their own queue, and use up the reserve of the outbox.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task FullCycle(World world) =>
+        new Story(
+            world,
+            Short with
+            {
+                Silos = 1,
+                Founders = 1,
+                Groups = 1,
+                Work = Work.Bank,
+                CallPause = Millis(300),
+                HasTinyQueues = true,
+                HasTinyReserves = true,
+            }
+        ).RunAsync();
+
+    /// <summary>A group is recovered from a replica that lacks events, or the end of a split.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task RecoveryFromBehind(World world) =>
+        new Story(
+            world,
+            Short with
+            {
+                Silos = 5,
+                Founders = 5,
+                Faults = Fault.LostMajority,
+                Work = Work.Bank,
+                Duration = Seconds(4),
+            }
+        ).RunAsync();
+
+    /// <summary>Callers alone don't make the attempts of a backup fail.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task BackupsAtFirstAttempt(World world)
+    {
+        const int Backups = 8;
+        var story = new Story(world, new Mix { Groups = 1, HasLongHolds = true });
+        return story.RunAsync(async _ =>
+        {
+            await Health.AwaitAsync(story.Cluster);
+            var marks = new HashSet<Guid>();
+            story.Cluster.Asked += request =>
+                marks.UnionWith(request.Barrier is { } step ? [step.Mark.ToIdentity()] : []);
+            for (var count = 0; count < Backups; count++)
+            {
+                await new Operator(story.Cluster).Begin(Fault.Backup);
+            }
+
+            // The leader may move once, to its preferred silo.
+            if (marks.Count is < Backups or > Backups + 1)
+            {
+                throw new ViolationException(
+                    $"{Backups} backups of a healthy cluster have taken {marks.Count} attempts"
+                );
+            }
+        });
+    }
+}

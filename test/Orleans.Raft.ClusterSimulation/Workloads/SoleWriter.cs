@@ -1,0 +1,56 @@
+using Orleans.Raft.Storage.Provider;
+using Orleans.Storage;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>
+/// A grain whose state has no other writer. It must never get a conflict (docs/safety.md#unknown-outcome), which a
+/// history cannot show. In a healthy cluster its writes must succeed.
+/// </summary>
+internal sealed class SoleWriter(SimCluster cluster, Load load)
+{
+    private const string Name = "diary";
+
+    private readonly Random _random = cluster.World.Random;
+    private GrainState<Note> _state = new(new Note());
+    private int _lost;
+
+    // An ETag stands for only so many lost writes. Then another grain takes over.
+    private GrainId Id => GrainId.Create(Name, $"{_lost / Expectation.MaxOperations}");
+
+    public void Start() =>
+        load.Add(async () =>
+        {
+            var id = Id;
+            var call = cluster.CallAsync(silo =>
+                _random.Next(5) switch
+                {
+                    0 => StorageOf(silo).ReadStateAsync(Name, id, _state, load.NextToken()),
+                    1 => StorageOf(silo).ClearStateAsync(Name, id, _state, load.NextToken()),
+                    _ => StorageOf(silo).WriteStateAsync(Name, id, _state, load.NextToken()),
+                }
+            );
+            var outcome = await Outcomes.OfAsync(call);
+            if (outcome is Outcome.Conflict)
+            {
+                throw new ViolationException(
+                    $"the only writer of a state has got a conflict: {call.Exception!.InnerException!.Message}"
+                );
+            }
+
+            _lost +=
+                call.Exception?.InnerException is ProcessKilledException ? Expectation.MaxOperations
+                : outcome is Outcome.Unknown ? 1
+                : 0;
+            _state = id == Id ? _state : new(new Note());
+        });
+
+    public Task CheckAsync() => cluster.InsistAsync("a state cannot be written", async silo =>
+        {
+            await StorageOf(silo).WriteStateAsync(Name, Id, _state);
+            return true;
+        });
+
+    private static IGrainStorage StorageOf(SimSilo silo) =>
+        silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage);
+}
