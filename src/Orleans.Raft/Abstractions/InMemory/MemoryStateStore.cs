@@ -75,32 +75,40 @@ public sealed class MemoryStateStore : IStateStore
 /// Rows of one generation at one moment; never changes, so it is its own view. Readers get a copy, as from a
 /// disk: state machines may change in place what they are given.
 /// </summary>
-internal sealed record MemoryState(AppliedState Applied, ImmutableSortedDictionary<byte[], byte[]> Rows) : IStateView
+/// <param name="Applied">The position in the log that the rows reflect.</param>
+/// <param name="Rows">Compared by their keys alone. Unlike a sorted dictionary, a set can seek the start of a scan.</param>
+internal sealed record MemoryState(AppliedState Applied, ImmutableSortedSet<StateRow> Rows) : IStateView
 {
     public static readonly MemoryState Empty = new(
         AppliedState.None,
-        ImmutableSortedDictionary.Create<byte[], byte[]>(KeyComparer.Instance)
+        ImmutableSortedSet.Create<StateRow>(
+            Comparer<StateRow>.Create(static (one, other) => KeyComparer.Instance.Compare(one.Key, other.Key))
+        )
     );
 
-    public byte[]? Get(ReadOnlySpan<byte> key) => Rows.GetValueOrDefault(key.ToArray())?.AsSpan().ToArray();
+    public byte[]? Get(ReadOnlySpan<byte> key) =>
+        Rows.TryGetValue(new StateRow(key.ToArray(), []), out var row) ? row.Value.AsSpan().ToArray() : null;
 
-    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
-        Rows.SkipWhile(row => row.Key.AsSpan().SequenceCompareTo(from.Span) < 0)
-            .TakeWhile(row => to.IsEmpty || row.Key.AsSpan().SequenceCompareTo(to.Span) < 0)
-            .Select(row => new StateRow(row.Key, row.Value.AsSpan().ToArray()));
+    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
+    {
+        var end = to.IsEmpty ? Rows.Count : CountBefore(to);
+        for (var index = CountBefore(from); index < end; index++)
+        {
+            var row = Rows[index];
+            yield return new StateRow(row.Key, row.Value.AsSpan().ToArray());
+        }
+    }
 
     public MemoryState With(StateBatch batch)
     {
         var rows = Rows.ToBuilder();
         foreach (var (key, value) in batch.Rows)
         {
-            if (value is null)
+            var row = new StateRow(key, value ?? []);
+            rows.Remove(row);
+            if (value is not null)
             {
-                rows.Remove(key);
-            }
-            else
-            {
-                rows[key] = value;
+                rows.Add(row);
             }
         }
 
@@ -110,5 +118,11 @@ internal sealed record MemoryState(AppliedState Applied, ImmutableSortedDictiona
     public void Dispose()
     {
         // Nothing is held: the view is the state itself.
+    }
+
+    private int CountBefore(ReadOnlyMemory<byte> key)
+    {
+        var index = Rows.IndexOf(new StateRow(key.ToArray(), []));
+        return index < 0 ? ~index : index;
     }
 }
