@@ -61,9 +61,7 @@ internal sealed class AgentCallFilter(TimeProvider time, CallWatch watch) : IOut
     private async Task AskAsync(IOutgoingGrainCallContext call, QueueCache cache)
     {
         var (subscription, asking) = (SubscriptionOf(call), call.Invoke());
-        await asking
-            .WaitAsync(HandshakeLimit, time)
-            .ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+        await asking.CompletesWithinAsync(HandshakeLimit, time, CancellationToken.None);
         if (!asking.IsCompletedSuccessfully)
         {
             // If the subscriber keeps failing, the agent reports that when it delivers the empty batch.
