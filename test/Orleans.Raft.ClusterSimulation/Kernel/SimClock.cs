@@ -35,33 +35,35 @@ internal sealed class SimClock(World world, SimProcess process, double rate) : T
     private sealed class Timer(SimClock clock, Action callback) : ITimer
     {
         private long _setting;
-        private bool _isDisposed;
+
+        // Null once the timer is disposed of. Its events stay in the queue, and must not keep what it refers to.
+        private Action? _callback = callback;
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
             var setting = ++_setting;
-            if (dueTime != Timeout.InfiniteTimeSpan && !_isDisposed)
+            if (dueTime != Timeout.InfiniteTimeSpan && _callback is not null)
             {
                 clock.After(dueTime, Fire);
             }
 
-            return !_isDisposed;
+            return _callback is not null;
 
             void Fire()
             {
-                if (setting == _setting && !_isDisposed)
+                if (setting == _setting && _callback is not null)
                 {
                     if (period > TimeSpan.Zero)
                     {
                         clock.After(period, Fire);
                     }
 
-                    callback();
+                    _callback();
                 }
             }
         }
 
-        public void Dispose() => _isDisposed = true;
+        public void Dispose() => _callback = null;
 
         public ValueTask DisposeAsync()
         {

@@ -5,6 +5,8 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>Stands for the grain calls between the silos' endpoints.</summary>
 internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
 {
+    private static readonly TimeSpan ResponseTimeout = Seconds(30);
+
     private readonly SimCluster _cluster = own.Machine.Cluster;
 
     public void Send(string peer, byte[] batch)
@@ -46,7 +48,7 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
             );
         }
 
-        return answered.Task;
+        return WithinTimeoutAsync(answered.Task);
 
         async Task AnswerAsync()
         {
@@ -66,6 +68,11 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
             );
         }
     }
+
+    private async Task<PeerAnswer?> WithinTimeoutAsync(Task<PeerAnswer?> call) =>
+        await call.CompletesWithinAsync(ResponseTimeout, own.Process.Clock, default)
+            ? await call
+            : new PeerAnswer { Failure = "the call has timed out" };
 
     // A machine without power stays silent. Orleans rejects calls to a silo that it knows to be dead.
     private bool Refuses(SimSilo target) =>
