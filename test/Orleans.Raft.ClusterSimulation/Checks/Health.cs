@@ -95,6 +95,9 @@ internal static class Health
         }
 
         var factor = Math.Min(cluster.Mix.Factor, cluster.Present.Count(static one => one.HoldsReplicas));
+
+        // The autopilot adds a second replica only together with a third, unless the factor is two.
+        factor = factor == 2 && (cluster.Mix.Factor > 2 || placement.Group == CatalogGroups.MetaId) ? 1 : factor;
         return placement.Replicas.Length < factor && !placement.IsPinned
                 ? $"has {placement.Replicas.Length} of {factor} replicas"
             : catalog.IsUnfinished(placement.Group) ? "is still being split off"
