@@ -430,9 +430,12 @@ internal sealed partial class RaftSilo
 
             await _follower.RunAsync(stopping);
         }
-        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        catch (Exception exception)
+            when (stopping.IsCancellationRequested
+                && exception is OperationCanceledException or LogStoreException or ObjectDisposedException
+            )
         {
-            // The silo stops.
+            // The silo stops. If its disk hangs, it has closed the stores without waiting for this round.
         }
         catch (Exception exception)
         {

@@ -1,0 +1,28 @@
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>A silo is shut down at an awkward time.</summary>
+internal static class ShutdownScenarios
+{
+    [Scenario]
+    public static async Task A_stop_while_a_new_replica_waits_for_a_hanging_disk_logs_no_failure(World world)
+    {
+        var cluster = new SimCluster(world, new Mix { Groups = 1, Factor = 1 }, new SimSink(world));
+        await Health.AwaitAsync(cluster);
+        var placement = cluster.Catalog!.PlacementOf(new RaftGroupId(SiloServices.Storage, 0))!;
+        var (holder, newcomer) = (cluster[placement.Replicas[0].Silo].Silo!, cluster.AddMachine());
+        newcomer.Start();
+        await Health.AwaitAsync(cluster);
+
+        newcomer.Disk.HangsUntil = world.Now + Seconds(20);
+        await holder.Process.CallAsync(() =>
+            holder.Local.Opened.Requests.PlaceAsync(new PlacementChange(placement.Group, [newcomer.Name], []), default)
+        );
+        await world.WaitAsync(Seconds(2));
+        await newcomer.StopAsync();
+        world.RequireReached(nameof(RaftEvent.DiskHangs));
+
+        newcomer.Start();
+        await Health.AwaitAsync(cluster);
+        cluster.Destroy();
+    }
+}
