@@ -10,6 +10,8 @@ namespace Orleans.Raft.ClusterSimulation;
 /// </summary>
 internal sealed class SplitWatch(SimCluster cluster)
 {
+    private const int Probes = 30;
+
     private static readonly byte[] FactsKey = StateKeys.OfUser(GroupFacts.Key);
     private static readonly byte[] ProgressKey = StateKeys.OfUser([0, 1]);
 
@@ -79,6 +81,11 @@ internal sealed class SplitWatch(SimCluster cluster)
         if (now.Stage is SplitStage.Sealed)
         {
             _handovers[target] = new(now, FactsOf(rows).Incarnation, RowsOf(group, rows, now));
+            var query = GrainQuery.Get((ushort)now.First, FactsOf(rows).Groups, (byte[])[0]).Encode();
+            foreach (var silo in group.Name == SiloServices.Storage ? cluster.Active : [])
+            {
+                silo.Process.After(TimeSpan.Zero, () => cluster.World.Spawn(() => ProbeAsync(silo, target, query)));
+            }
         }
 
         return (before.Stage, now.Stage) switch
@@ -114,6 +121,37 @@ internal sealed class SplitWatch(SimCluster cluster)
             : handover.TargetIncarnation == handover.SourceIncarnation
                 ? "has the incarnation of its source, so it can repeat ETags"
             : null;
+    }
+
+    // Callers ask the target only once it has taken over, so they hardly ever meet a replica that is doing so.
+    private async Task ProbeAsync(SimSilo silo, RaftGroupId target, byte[] query)
+    {
+        for (
+            var count = 0;
+            count < Probes && silo.Replicas.FirstOrDefault(one => one.Group == target) is { } replica;
+            count++
+        )
+        {
+            var asking = replica.QueryAsync(query);
+            await Task.WhenAny(asking);
+            if (
+                !asking.IsCompletedSuccessfully
+                || replica.Rows?.Get(GroupFacts.Key) is not { } row
+                || GroupFacts.Decode(row).Slots is [_]
+            )
+            {
+                return;
+            }
+
+            if (GrainAnswer.Decode(target, asking.Result).Verdict is not GrainVerdict.NotOwned)
+            {
+                cluster.World.Fail(
+                    $"in a split, {target} on {silo.Name} serves a read before its last page is visible"
+                );
+            }
+
+            await cluster.World.WaitAsync(cluster.Mix.DiskLatency + (cluster.Mix.NetworkLatency / 2));
+        }
     }
 
     // The driver's catalog may be older or newer. So only the first replicas count, on silos that were never lost.

@@ -17,6 +17,9 @@ internal sealed class AimedFaults(SimCluster cluster, Load load, RowWatch rows)
     private TaskCompletionSource _backupBegun = new();
     private int _splits;
 
+    // Has written the first file of a backup, and has yet to read it back.
+    private SimProcess? _beginner;
+
     private bool IsDue => _world.Random.Percent(cluster.Mix.AimedPercent);
 
     /// <summary>Is active until the other faults have ended.</summary>
@@ -123,19 +126,27 @@ internal sealed class AimedFaults(SimCluster cluster, Load load, RowWatch rows)
         {
             _world.Outside.After(TimeSpan.Zero, () => Interlocked.Exchange(ref _backupBegun, new()).SetResult());
         }
-        else if (
-            access is SinkAccess.Read
-            && file == BackupManifest.Incomplete
-            && cluster.Mix.Has(Fault.Split)
-            && IsDue
-            && _world.Random.Percent(50)
-            && _splits++ < MostSplits
-        )
+        else if (access is SinkAccess.Write)
         {
-            // This read is also the last access before the barrier.
-            Begin(RarePaths.BackupMeetsSplit, () => new Operator(cluster).Begin(Fault.Split));
-            await _world.Outside.CallAsync(() => AwaitAsync(_sealing.Task));
+            _beginner = _world.Running;
         }
+        else if (file == BackupManifest.Incomplete && _beginner == _world.Running)
+        {
+            // This is the last access before the barrier.
+            _beginner = null;
+            await (
+                access is SinkAccess.Read && cluster.Mix.Has(Fault.Split) && IsDue && _splits++ < MostSplits
+                    ? AwaitSealAsync()
+                    : Task.CompletedTask
+            );
+        }
+    }
+
+    private async Task AwaitSealAsync()
+    {
+        Begin(RarePaths.BackupMeetsSplit, () => new Operator(cluster).Begin(Fault.Split));
+        await _world.Outside.CallAsync(() => AwaitAsync(_sealing.Task));
+        await _world.WaitAsync(load.CallTime * _world.Random.NextDouble());
     }
 
     // Stands for a silo that is declared dead and does not learn of it: the others find that the turn is not being run.

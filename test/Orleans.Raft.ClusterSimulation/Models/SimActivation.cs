@@ -19,8 +19,8 @@ internal sealed class SimActivation : IStorage<Account>, IOutboxState
     private readonly IGrainContext _context;
     private readonly StagedEvents _staged;
     private readonly GrainState<Account> _state = new(new Account());
-    private readonly SemaphoreSlim _operations = new(1);
     private readonly SemaphoreSlim _calls;
+    private Task _lastOperation = Task.CompletedTask;
     private object? _component;
     private Task? _activating;
 
@@ -118,7 +118,11 @@ internal sealed class SimActivation : IStorage<Account>, IOutboxState
         CancellationToken token
     )
     {
-        await _operations.WaitAsync(CancellationToken.None);
+        // The next operation may begin before or after the caller of this one continues.
+        var ended = new TaskCompletionSource(
+            Silo.Process.Random.OneOf(TaskCreationOptions.None, TaskCreationOptions.RunContinuationsAsynchronously)
+        );
+        await Interlocked.Exchange(ref _lastOperation, ended.Task);
         try
         {
             Accessor.Current.Value = _context;
@@ -126,7 +130,7 @@ internal sealed class SimActivation : IStorage<Account>, IOutboxState
         }
         finally
         {
-            _operations.Release();
+            ended.SetResult();
         }
     }
 

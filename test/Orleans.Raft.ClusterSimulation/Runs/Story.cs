@@ -124,7 +124,7 @@ internal sealed class Story
         var (mix, load) = (_cluster.Mix, _load = new Load(_cluster));
         IWorkload?[] chosen =
         [
-            new StateWorkload(_cluster, load, round),
+            new StateWorkload(_cluster, load, round, isStrict),
             mix.Has(Work.Reminders) ? new ReminderWorkload(_cluster, load, round) : null,
             mix.Has(Work.Journals) ? new JournalWorkload(_cluster, load, round) : null,
             mix.Has(Work.Bank) ? new Bank(_cluster, load, round, new Ledger(_world, mix, isStrict)) : null,

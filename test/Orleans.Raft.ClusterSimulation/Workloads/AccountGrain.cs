@@ -94,7 +94,7 @@ internal sealed class AccountGrain(SimActivation activation, string name, Outbox
             if (style is OutboxStyle.ReentrantCommit && _random.Percent(50))
             {
                 // By then, other calls have stopped waiting for this one, and have read the state.
-                await _world.WaitAsync(Seconds(1.5));
+                await _world.WaitAsync(_random.Between(Seconds(1.2), Seconds(4)));
                 _world.Count(RarePaths.LateUndo);
             }
 
@@ -127,7 +127,7 @@ internal sealed class AccountGrain(SimActivation activation, string name, Outbox
         if (style is OutboxStyle.ReentrantAdd && _random.Percent(50))
         {
             // It calls another grain, which may reject the payment.
-            await _world.WaitAsync(4 * _random.NextDouble() * load.CallTime);
+            await _world.WaitAsync(_random.Between(load.CallTime / 2, Seconds(2)));
             if (_random.Percent(40))
             {
                 Discard(undo!);

@@ -103,10 +103,10 @@ internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger l
     private async Task CallOnceAsync(string name, bool mayClear)
     {
         var (choice, to) = (_world.Random.Next(10), AnyAccount());
-        if (choice >= 3)
+        if (choice >= 4)
         {
             await (
-                choice == 3 || (choice == 4 && !mayClear) ? CallAsync(name, "reads", static grain => grain.ReadAsync())
+                choice == 4 || (choice == 5 && !mayClear) ? CallAsync(name, "reads", static grain => grain.ReadAsync())
                 : choice < 7 && mayClear ? CallAsync(name, $"pays out to {to}", grain => grain.PayOutAsync(to))
                 : CallAsync(name, $"pays {to}", grain => grain.PayAsync(to))
             );

@@ -10,7 +10,7 @@ internal sealed class Note
 }
 
 /// <summary>Reads, writes and clears grain states. Several callers have the same state, like duplicate activations.</summary>
-internal sealed class StateWorkload(SimCluster cluster, Load load, string round)
+internal sealed class StateWorkload(SimCluster cluster, Load load, string round, bool isStrict)
     : RegisterWorkload(cluster, load, $"{round}note", keys: 24, callers: 4)
 {
     public const string Name = "note";
@@ -113,8 +113,11 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round)
         var parts = (copy.State.ETag ?? "").Split('?', '!', '+');
         copy.Seen = value;
         copy.Lost.RemoveAll(_ => parts.Length == 1);
+
+        // A recovery may give the ETag of a lost write to another one.
         if (
-            value is not null
+            isStrict
+            && value is not null
             && !_versions.TryAdd((copy.Key, parts[0]), value)
             && _versions[(copy.Key, parts[0])] is var former
             && former != value
