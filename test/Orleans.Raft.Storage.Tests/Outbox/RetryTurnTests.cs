@@ -15,11 +15,7 @@ public sealed class RetryTurnTests
     {
         var time = new FakeTimeProvider();
         var turns = new RetryTurns(time);
-        using var stopping = new CancellationTokenSource();
-        var taking = Enumerable
-            .Range(0, RetryTurns.Count + 2)
-            .Select(_ => turns.TakeAsync(stopping.Token).AsTask())
-            .ToArray();
+        var taking = Enumerable.Range(0, RetryTurns.Count + 2).Select(_ => Request(turns, 1, 1)).ToArray();
         Assert.Equal(RetryTurns.Count, taking.Count(static one => one.IsCompleted));
 
         var (retry, wait) = outcome switch
@@ -31,8 +27,38 @@ public sealed class RetryTurnTests
         Assert.Equal(wait == TimeSpan.Zero, turns.EndAfterAsync(retry).IsCompleted);
         time.Advance(wait);
         await taking[^2].WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.False(taking[^1].IsCompleted);
+    }
 
-        await stopping.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => taking[^1]);
+    [Theory]
+    [InlineData(1, 3)] // Its subscriber has a backlog.
+    [InlineData(3, 1)] // A new leader has met the stuck events only after it.
+    public async Task A_brief_failure_overtakes_the_lasting_ones_and_does_not_starve_them(long number, long since)
+    {
+        var turns = new RetryTurns(new FakeTimeProvider());
+        var stuck = Enumerable.Range(0, 30_000).Select(_ => Request(turns, 2, 2)).ToArray();
+        for (var attempt = 0; attempt < 10; attempt++)
+        {
+            var brief = Request(turns, number, since);
+            await PassAsync(turns, 4);
+            Assert.True(brief.IsCompleted);
+        }
+
+        var served = stuck.Count(static one => one.IsCompleted);
+        var newer = Enumerable.Range(0, 100).Select(_ => Request(turns, 4, 4)).ToArray();
+        await PassAsync(turns, 100);
+        Assert.Equal(served + 50, stuck.TakeWhile(static one => one.IsCompleted).Count());
+        Assert.Equal(50, newer.Count(static one => one.IsCompleted));
+    }
+
+    private static Task<bool> Request(RetryTurns turns, long number, long since) =>
+        turns.Request(new DeliveryFailure(new(number, 0, Guid.Empty), default, default, since)).HasTurn.Task;
+
+    private static async Task PassAsync(RetryTurns turns, int count)
+    {
+        for (; count > 0; count--)
+        {
+            await turns.EndAfterAsync(Task.CompletedTask);
+        }
     }
 }

@@ -83,8 +83,13 @@ internal sealed class AgentCallFilter(TimeProvider time, CallWatch watch) : IOut
     {
         try
         {
-            var stream = ((StreamBatch)call.Request.GetArgument(2)!).StreamId;
-            var turns = await agent.Failures.TakeTurnAsync(stream, SubscriptionOf(call), agent.Cache.Stopping.Token);
+            var batch = (StreamBatch)call.Request.GetArgument(2)!;
+            var turns = await agent.Failures.TakeTurnAsync(
+                batch.StreamId,
+                SubscriptionOf(call),
+                batch.FirstNumber,
+                agent.Cache.Stopping.Token
+            );
             var attempt = new DeliveryAttempt(call, agent, watch).RunAsync(() => CallAsync(call, agent.Cache));
             turns?.EndAfterAsync(attempt).Ignore();
             call.Result = await attempt;

@@ -11,6 +11,9 @@ internal sealed class DeliveryNotes
     /// <summary>The time, in UTC ticks, at which the failure counts as over unless an attempt confirms it.</summary>
     public long ValidUntil { get; set; }
 
+    /// <summary>Set while a retry waits for its turn.</summary>
+    public RetryTurns.Ticket? Ticket { get; set; }
+
     /// <summary>Whether the failure was logged as stuck.</summary>
     public bool IsLogged { get; set; }
 
@@ -35,17 +38,13 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
 {
     private const int MaxSkipReads = 1000;
 
-    // These have turns of their own, so that a brief failure does not wait behind all the lasting ones.
-    private const int EarlyRetries = 3;
-
     // Longer than the pause between two attempts, with the calls that report the failure to the subscriber.
     private static readonly TimeSpan Validity = TimeSpan.FromMinutes(3);
     private static readonly TimeSpan DoubtfulValidity = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan StoreInterval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<(StreamId Stream, Guid Subscription), DeliveryNotes> _notes = [];
-    private readonly RetryTurns _earlyTurns = new(provider.Time);
-    private readonly RetryTurns _laterTurns = new(provider.Time);
+    private readonly RetryTurns _turns = new(provider.Time);
     private bool _hasBegun;
     private long _storedAt;
 
@@ -61,29 +60,36 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
     public DeliveryNotes Open(StreamId stream, Guid subscription) =>
         Find(stream, subscription) ?? (_notes[(stream, subscription)] = new DeliveryNotes());
 
-    public void Remove(StreamId stream, Guid subscription) => _notes.Remove((stream, subscription));
+    public void Remove(StreamId stream, Guid subscription)
+    {
+        if (_notes.Remove((stream, subscription), out var notes))
+        {
+            _turns.Exempt(notes.Ticket);
+        }
+    }
 
-    /// <summary>Waits for a turn if the subscription is failing. Returns where to end that turn; null if it needs none.</summary>
+    /// <summary>
+    /// Waits for a turn if the subscription is failing at the entry with this number, or at a later one. Returns where to
+    /// end that turn; null if it needs none.
+    /// </summary>
     public async ValueTask<RetryTurns?> TakeTurnAsync(
         StreamId stream,
         Guid subscription,
+        long number,
         CancellationToken cancellationToken
     )
     {
-        if (Find(stream, subscription) is not { Failure: { } failure } notes)
+        if (Find(stream, subscription) is not { Failure: { } failure } notes || failure.Id.Number < number)
         {
             return null;
         }
 
         // No attempt can confirm the failure meanwhile, so the wait does not count against its validity.
-        var (turns, left) = (
-            failure.Attempts <= EarlyRetries ? _earlyTurns : _laterTurns,
-            notes.ValidUntil - Now.UtcTicks
-        );
-        notes.ValidUntil = long.MaxValue;
-        await turns.TakeAsync(cancellationToken);
-        notes.ValidUntil = Now.UtcTicks + left;
-        return turns;
+        var left = notes.ValidUntil - Now.UtcTicks;
+        (notes.Ticket, notes.ValidUntil) = (_turns.Request(failure), long.MaxValue);
+        var hasTurn = await notes.Ticket.HasTurn.Task.WaitAsync(cancellationToken);
+        (notes.Ticket, notes.ValidUntil) = (null, Now.UtcTicks + left);
+        return hasTurn ? _turns : null;
     }
 
     /// <summary>An attempt has failed, or is still unanswered.</summary>
@@ -129,13 +135,14 @@ internal sealed partial class FailingDeliveries(StreamQueues provider, StreamQue
             }
         }
 
-        // A skip ends a failure at its next attempt. Those that operators can see are to leave the list at once.
-        var skipped = failures
-            .OrderBy(static one => one.Since)
-            .Take(MaxSkipReads)
-            .Where(IsSkipped)
-            .Select(static one => one.Id)
-            .ToHashSet();
+        // A skip ends a failure at its next attempt. Those that operators can see leave the list, and stop waiting, at once.
+        var skipped = new HashSet<DeliveryId>();
+        foreach (var failure in failures.OrderBy(static one => one.Since).Take(MaxSkipReads).Where(IsSkipped))
+        {
+            skipped.Add(failure.Id);
+            _turns.Exempt(_notes[(failure.Stream, failure.Id.Subscription)].Ticket);
+        }
+
         failures.RemoveAll(one => skipped.Contains(one.Id));
         var row = FailureList.Encode(failures);
         return row.AsSpan().SequenceEqual(queue.Local.ReadFailures()) ? null : row;
