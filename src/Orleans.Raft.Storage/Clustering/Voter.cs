@@ -602,17 +602,19 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     {
         try
         {
-            if (!_silo.Introduction.IsDone || !_silo.Groups.TryFind(CatalogGroups.MetaId, out var group))
-            {
-                return false;
-            }
-
+            // A refusal can come with the introduction or without it, so it is read afterwards.
+            var isIntroduced = _silo.Introduction.IsDone;
             if (_silo.Progress.Refusal is not null)
             {
                 // A refused directory records no start. The table judges by the counter alone: it would take an earlier
                 // copy that was started often enough for the voter's latest opening, end the original's silo, and
                 // refuse the original from then on.
                 return true;
+            }
+
+            if (!isIntroduced || !_silo.Groups.TryFind(CatalogGroups.MetaId, out var group))
+            {
+                return false;
             }
 
             // A conflict is final: the name has another store by now, or this store a later opening.
