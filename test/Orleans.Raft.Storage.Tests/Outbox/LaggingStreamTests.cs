@@ -90,7 +90,12 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
                     foreach (var command in agent.Checkpoint(mayUseRows: step > 60).Take(random.Next(4)))
                     {
                         sent.Add(command);
-                        Assert.True(random.Next(4) == 0 || Apply(command));
+                        if (random.Next(4) == 0)
+                        {
+                            break;
+                        }
+
+                        Assert.True(Apply(command));
                     }
 
                     break;
@@ -127,6 +132,21 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
         _failing.Clear();
         Settle(NewAgent());
         Assert.All(_undelivered.Values, Assert.Empty);
+    }
+
+    [Fact]
+    public void The_commands_of_a_checkpoint_follow_each_other_before_their_rows_are_visible()
+    {
+        var (streams, agent) = (StreamsOf(50, idBytes: 8000), NewAgent());
+        _failing.UnionWith(streams);
+        Assert.True(streams.All(stream => TryPublish(stream)) && agent.Read());
+        Assert.Equal(
+            [true, true, true, true],
+            agent.Checkpoint().Take(5).ToArray().Select(command => Apply(command)).ToList()
+        );
+        Assert.Equal(Rows.ReadHead().Next, Rows.ReadCheckpoint().Position);
+        Assert.Empty(agent.Checkpoint());
+        AssertNothingIsLost();
     }
 
     [Fact]

@@ -44,9 +44,6 @@ internal sealed class ModelAgent(LocalQueue rows, Func<StreamId, long, bool> try
     public IEnumerable<(QueueCommandKind Kind, byte[] Content)> Checkpoint(bool mayUseRows = true)
     {
         var progress = _cache.TakeCheckpoint([], joinedAfter: 0);
-        while (_cache.Position > 0 && progress.TakeCommand(mayUseRows) is { } command)
-        {
-            yield return command;
-        }
+        return _cache.Position > 0 ? progress.TakeCommands(mayUseRows) : [];
     }
 }

@@ -53,23 +53,29 @@ internal sealed class DeliveryProgress(LocalQueue rows)
     public QueueCheckpoint ToWhole() =>
         QueueCheckpoint.Of(Position, _open.Select(static one => new OpenStream(one.Key, one.Value)));
 
-    /// <summary>The next command to propose; null if there is nothing to store.</summary>
+    /// <summary>
+    /// The commands to propose, each after the one before it was applied. Only the first reads the rows, because a command
+    /// is answered before its rows are visible.
+    /// </summary>
     /// <param name="mayUseRows">Whether all replicas know <see cref="CheckpointRows"/>.</param>
-    public (QueueCommandKind Kind, byte[] Content)? TakeCommand(bool mayUseRows)
+    public IEnumerable<(QueueCommandKind Kind, byte[] Content)> TakeCommands(bool mayUseRows)
     {
         var stored = rows.ReadCheckpoint();
         if (stored.Head is null && !mayUseRows)
         {
             var whole = ToWhole().Encode();
-            return CheckpointChange.RevisionAfter(whole) == stored.Revision
-                ? null
-                : (QueueCommandKind.Checkpoint, whole);
+            if (CheckpointChange.RevisionAfter(whole) != stored.Revision)
+            {
+                yield return (QueueCommandKind.Checkpoint, whole);
+            }
+
+            yield break;
         }
 
         // Another reader was ahead. This one would close streams whose undelivered entries it has yet to read.
         if (Position < stored.Position)
         {
-            return null;
+            yield break;
         }
 
         if (_revision != stored.Revision)
@@ -77,17 +83,17 @@ internal sealed class DeliveryProgress(LocalQueue rows)
             Compare(stored);
         }
 
-        if (_unsent.Count == 0 && Position == stored.Position && stored.Head is not null)
+        var isDone = _unsent.Count == 0 && Position == stored.Position && stored.Head is not null;
+        for (var revision = stored.Revision; !isDone; )
         {
-            return null;
+            // The new position calls every stream delivered that is not open, so it goes with the last of them.
+            var streams = TakeUnsent();
+            isDone = _unsent.Count == 0;
+            var position = isDone ? Position : stored.Position;
+            var change = new CheckpointChange(revision, position, streams).Encode();
+            _revision = revision = CheckpointChange.RevisionAfter(change);
+            yield return (QueueCommandKind.ChangeCheckpoint, change);
         }
-
-        // The new position calls every stream delivered that is not open, so it goes with the last of them.
-        var streams = TakeUnsent();
-        var position = _unsent.Count == 0 ? Position : stored.Position;
-        var change = new CheckpointChange(stored.Revision, position, streams).Encode();
-        _revision = CheckpointChange.RevisionAfter(change);
-        return (QueueCommandKind.ChangeCheckpoint, change);
     }
 
     private long OldestOf(StreamId stream) => _open.GetValueOrDefault(stream, CheckpointChange.Closed);

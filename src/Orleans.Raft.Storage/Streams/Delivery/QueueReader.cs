@@ -156,12 +156,9 @@ internal sealed partial class QueueReader(
         await earlier;
         try
         {
-            while (queue.IsLedHere && progress.TakeCommand(queue.CanSetAside) is var (kind, content))
+            foreach (var (kind, content) in queue.IsLedHere ? progress.TakeCommands(queue.CanSetAside) : [])
             {
-                if (
-                    !await queue.ProposeAsync(kind, 0, content, CancellationToken.None)
-                    || kind is QueueCommandKind.Checkpoint
-                )
+                if (!await queue.ProposeAsync(kind, 0, content, CancellationToken.None) || !queue.IsLedHere)
                 {
                     break;
                 }
