@@ -115,7 +115,7 @@ internal static class Bank
     public static async Task<AccountState[]> ExpectAllMoneyAsync(IGrainFactory grains)
     {
         AccountState[] all = [];
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             async () =>
                 await Record.ExceptionAsync(async () =>
                     all = await Task.WhenAll(

@@ -16,7 +16,7 @@ public sealed class BankTests
     [Fact]
     public async Task Payments_arrive_with_newer_tokens_after_each_restore_also_without_the_streams()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var (sink, newest) = (new RaftBackupDirectory(folder.Path), 0L);
         await RunAsync(queues: 1, before: static _ => Task.CompletedTask, backups => backups.CreateAsync("b", sink));
         await RunAsync(queues: 1, backups => backups.RestoreAsync("b", sink));
@@ -42,7 +42,7 @@ public sealed class BankTests
             {
                 var group = silo.Services.GetRequiredService<IRaftGroupFactory>().GetGroup("raft", index);
                 var lanes = new OutboxMessage(OutboxMessageKind.Lanes).Encode();
-                await Wait.UntilAsync(
+                await Until.TrueAsync(
                     async () =>
                         OutboxPage
                             .Decode(group.Id, await group.ReadAsync(lanes, RaftReadOptions.Linearizable, default))
@@ -59,7 +59,7 @@ public sealed class BankTests
     [Fact]
     public async Task A_backup_with_events_is_refused_by_earlier_releases_and_below_its_feature_level()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var (sink, silo) = (new RaftBackupDirectory(folder.Path), await Bank.StartAsync(queues: 1));
         var backups = silo.Services.GetRequiredService<IRaftBackups>();
         await backups.CreateAsync("empty", sink);
@@ -84,7 +84,7 @@ public sealed class BankTests
     [Fact]
     public async Task Tokens_stay_new_after_a_recovery_from_a_directory_that_lacks_events()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var (whole, survivor) = (Path.Combine(folder.Path, "whole"), Path.Combine(folder.Path, "survivor"));
         await PayAsync(whole);
         foreach (var file in Directory.GetFiles(whole, "*", SearchOption.AllDirectories))

@@ -94,7 +94,7 @@ public sealed class CycleTests
         foreach (var sender in senders)
         {
             var (grain, refusals) = (silo.Grains.GetGrain<IForwarderGrain>(sender), 0);
-            await Wait.UntilAsync(
+            await Until.TrueAsync(
                 async () =>
                 {
                     var id = $"{number++}";
@@ -110,7 +110,7 @@ public sealed class CycleTests
         }
 
         inbox.Before = static _ => Task.CompletedTask;
-        await Wait.UntilAsync(() => !sent.Except(inbox.Texts).Any(), () => $"Of {sent.Count} events, {inbox}");
+        await Until.TrueAsync(() => !sent.Except(inbox.Texts).Any(), () => $"Of {sent.Count} events, {inbox}");
         await silo.DisposeAsync();
 
         static ISiloBuilder Add(string name, ISiloBuilder builder) =>

@@ -100,7 +100,7 @@ public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
         // More than the reader keeps in memory of one stream.
         await silo.PublishAsync("mixed", Numbers(0, 300), provider);
         await healthy.ExpectAsync(Numbers(0, 300));
-        await Wait.UntilAsync(() => failing.Errors.Count >= 2, failing.ToString);
+        await Until.TrueAsync(() => failing.Errors.Count >= 2, failing.ToString);
         Assert.IsType<StreamEventDeliveryFailureException>(failing.Errors.First());
 
         release.SetResult();
@@ -193,7 +193,7 @@ public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
     public async Task A_token_that_the_queue_has_never_given_out_is_an_error()
     {
         var inbox = await silo.SubscribeAsync("events/foreign/1", new EventSequenceTokenV2(long.MaxValue / 2));
-        await Wait.UntilAsync(() => !inbox.Errors.IsEmpty, inbox.ToString);
+        await Until.TrueAsync(() => !inbox.Errors.IsEmpty, inbox.ToString);
         await silo.PublishAsync("foreign", ["0"]);
         await inbox.ExpectAsync("0");
     }

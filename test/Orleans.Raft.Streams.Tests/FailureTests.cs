@@ -36,7 +36,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         foreach (var one in Numbers(0, 40, 1000))
         {
             // On a slow machine, a checkpoint can take longer than a producer waits for it.
-            await Wait.UntilAsync(
+            await Until.TrueAsync(
                 async () =>
                     await Record.ExceptionAsync(() => Silo.PublishAsync("implicit-neighbour", [one], Small))
                         is not RaftBusyException,
@@ -45,7 +45,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         }
 
         await other.ExpectAsync(Numbers(0, 40, 1000));
-        await Wait.UntilAsync(() => Silo.Measure("orleans-raft-stream-fill") < 0.1, () => "The queue counts as full.");
+        await Until.TrueAsync(() => Silo.Measure("orleans-raft-stream-fill") < 0.1, () => "The queue counts as full.");
 
         // A former leader's reader and the next agent both find the two events before the queue's front.
         Assert.Contains(paused.Read(rows.ReadHead()), static notice =>
@@ -91,7 +91,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         await Silo.Grains.GetGrain<IImplicitGrain>(Name).LeaveAsync();
         await Silo.PublishAsync(Name, ["3"]);
         await inbox.ExpectAsync("0", "2", "2", "3");
-        await Wait.UntilAsync(async () => await Manage(Events).ListFailingAsync() is [], () => "It stays listed.");
+        await Until.TrueAsync(async () => await Manage(Events).ListFailingAsync() is [], () => "It stays listed.");
         Assert.Empty(await Manage(Events).ListDeadLettersAsync().ToListAsync());
     }
 
@@ -104,7 +104,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         await Silo.Stream(Name, Parking).OnNextBatchAsync(Numbers(0, 8));
         await Silo.PublishAsync(Name, ["8", "9"], Parking);
         RequestContext.Clear();
-        await Wait.UntilAsync(() => inbox.Texts.Contains("9"), inbox.ToString);
+        await Until.TrueAsync(() => inbox.Texts.Contains("9"), inbox.ToString);
         Assert.Equal(Numbers(0, 10).Except(["5"]), inbox.Texts.Distinct());
         await other.ExpectAsync(Numbers(0, 10));
         var letter = Assert.Single(await LettersAsync(Name));
@@ -119,7 +119,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
         Assert.False(await Manage(Parking).RepublishDeadLetterAsync(letter.Id));
         await Silo.PublishAsync(Name, ["10"], Parking);
         await other.ExpectAsync([.. Numbers(0, 10), "5", "10"]);
-        await Wait.UntilAsync(() => inbox.Texts is [.., "9", "5", "10"], inbox.ToString);
+        await Until.TrueAsync(() => inbox.Texts is [.., "9", "5", "10"], inbox.ToString);
         Assert.True(
             other.Events.ElementAt(10) is { Tenant: "blue" } again && again.Token.Newer(other.Events.ElementAt(9).Token)
         );
@@ -286,7 +286,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
     )
     {
         RaftFailedDelivery? found = null;
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             async () =>
                 (
                     found = (await Manage(provider).ListFailingAsync()).FirstOrDefault(one =>
@@ -315,7 +315,7 @@ public sealed class FailureTests(FailureTests.Scene scene) : IClassFixture<Failu
 
             // On a slow machine, the first write of a subscription can take longer than the response timeout.
             await Silo.PublishAsync("implicit-start", ["0"]);
-            await Wait.UntilAsync(() => !Silo.Inboxes["implicit-start"].Events.IsEmpty, () => "Nothing is delivered.");
+            await Until.TrueAsync(() => !Silo.Inboxes["implicit-start"].Events.IsEmpty, () => "Nothing is delivered.");
         }
 
         public Task DisposeAsync() => Silo.DisposeAsync();

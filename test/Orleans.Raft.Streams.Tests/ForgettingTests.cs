@@ -35,18 +35,18 @@ public sealed class ForgettingTests
             var late = await silo.SubscribeAsync("events/late/1");
             await silo.PublishAsync("late", ["1"]);
             var (early, stream) = (0, new QualifiedStreamId(Events, StreamId.Create("late", "late")));
-            await Wait.UntilAsync(() => !late.Events.IsEmpty || ++early > 30, late.ToString);
+            await Until.TrueAsync(() => !late.Events.IsEmpty || ++early > 30, late.ToString);
             Assert.Empty(late.Events);
             release.SetResult();
             await late.ExpectAsync("1");
             var later = await silo.SubscribeAsync("events/late/2");
             await silo.PublishAsync("late", ["2"]);
-            await Wait.UntilAsync(() => later.Texts.Contains("2"), later.ToString);
+            await Until.TrueAsync(() => later.Texts.Contains("2"), later.ToString);
 
             Assert.True(
-                silo.Services.GetRequiredService<RaftHost>().TryFind(new RaftGroupId("PubSubStore", 0), out var group)
+                silo.Services.GetRequiredService<LocalRaft>().TryFind(new RaftGroupId("PubSubStore", 0), out var group)
             );
-            await Wait.UntilAsync(
+            await Until.TrueAsync(
                 () => FindRows() is [var only] && only.Contains("late", StringComparison.Ordinal),
                 () => string.Join(' ', FindRows())
             );
@@ -86,7 +86,7 @@ public sealed class ForgettingTests
     [Trait("Suite", "Slow")]
     public async Task The_registrations_of_a_dead_silo_are_removed_and_those_of_a_live_one_stay()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var (left, kept) = (
             new QualifiedStreamId(Events, StreamId.Create("a", "left")),
             new QualifiedStreamId(Events, StreamId.Create("a", "kept"))
@@ -100,7 +100,7 @@ public sealed class ForgettingTests
             await silo.InitializeAsync();
             await RegisterAsync(kept);
             var storage = silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>("PubSubStore");
-            await Wait.UntilAsync(
+            await Until.TrueAsync(
                 async () => await storage.ExportAsync(null, default).CountAsync() == 1,
                 () => "Both states stay."
             );

@@ -179,7 +179,7 @@ public sealed class InterleavingTests(ITestOutputHelper output) : ILoggerProvide
         var (name, outcomes) = ($"ledger{seed}", new ConcurrentDictionary<string, Exception?>());
         var grain = silo.Grains.GetGrain<ILedgerGrain>(name);
         await Task.WhenAll(Enumerable.Range(0, 5).Select(CallAsync));
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             async () => await Record.ExceptionAsync(() => grain.CommitAsync(LedgerStep.Write, "last")) is null,
             () => "The grain takes no last item."
         );

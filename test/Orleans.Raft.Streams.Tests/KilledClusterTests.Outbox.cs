@@ -31,7 +31,7 @@ public sealed partial class KilledClusterTests
             .. Enumerable.Range(0, 2).Select(n => new Writer(grains.GetGrain<IReentrantListGrain>($"shared{n}"))),
         ];
         using var ending = new CancellationTokenSource();
-        using var backups = new Folder();
+        using var backups = new TemporaryDirectory();
         var writing = Task.WhenAll(
             writers
                 .Concat(writers[6..])
@@ -73,13 +73,13 @@ public sealed partial class KilledClusterTests
         await RetryAsync(grain.GetAsync);
         await grain.StageAsync("before", Events);
         var (home, silos) = (await grain.MigrateAsync(null), new Dictionary<SiloAddress, SiloStatus>());
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             async () => (silos = await grains.GetGrain<IManagementGrain>(0).GetHosts(onlyActive: true)).Count == 3,
             () => "Not all silos are active."
         );
         var other = silos.Keys.First(silo => silo.ToParsableString() != home);
         await grain.MigrateAsync(other);
-        await Wait.UntilAsync(async () => await grain.MigrateAsync(null) != home, () => "The grain stays.");
+        await Until.TrueAsync(async () => await grain.MigrateAsync(null) != home, () => "The grain stays.");
         await grain.CommitAsync("after");
         var events = await new Replay<string>().UntilAsync(StreamOf(client.Services, "migrant"), static one =>
             one == "after"
@@ -108,7 +108,7 @@ public sealed partial class KilledClusterTests
         async Task GoOnAsync(string after)
         {
             var before = Array.ConvertAll(writers, static writer => writer.Done.Count);
-            await Wait.UntilAsync(
+            await Until.TrueAsync(
                 () => writers.Zip(before).All(static one => one.First.Done.Count >= one.Second + 10),
                 () => $"Writing does not go on after {after}."
             );
@@ -136,7 +136,7 @@ public sealed partial class KilledClusterTests
 
         public async Task CheckAsync(IHost client)
         {
-            await Wait.UntilAsync(TryAppendAsync, () => $"{grain} takes no last item.");
+            await Until.TrueAsync(TryAppendAsync, () => $"{grain} takes no last item.");
             var (state, last, id) = (await grain.GetAsync(), Done.Last(), grain.GetGrainId());
             state = state[..(state.IndexOf(last) + 1)];
             Assert.Empty(Done.Except(state));

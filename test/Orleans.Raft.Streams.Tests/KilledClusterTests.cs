@@ -15,7 +15,7 @@ public sealed partial class KilledClusterTests(ITestOutputHelper output) : IDisp
 {
     private static readonly string[] Names = [.. Enumerable.Range(0, 6).Select(static n => $"implicit-{n}")];
 
-    private readonly Folder _data = new();
+    private readonly TemporaryDirectory _data = new();
     private readonly int[] _ports = LoopbackPorts.Take(9);
     private readonly Child[] _silos = new Child[3];
     private readonly ConcurrentQueue<Child> _started = new();
@@ -84,7 +84,7 @@ public sealed partial class KilledClusterTests(ITestOutputHelper output) : IDisp
     private static Task RetryAsync(Func<Task> call)
     {
         Exception? error = null;
-        return Wait.UntilAsync(async () => (error = await Record.ExceptionAsync(call)) is null, () => $"{error}");
+        return Until.TrueAsync(async () => (error = await Record.ExceptionAsync(call)) is null, () => $"{error}");
     }
 
     private async Task DisturbAsync()
@@ -122,7 +122,7 @@ public sealed partial class KilledClusterTests(ITestOutputHelper output) : IDisp
     private async Task ProgressAsync(string after)
     {
         var before = Array.ConvertAll(_acknowledged, static numbers => numbers.Count);
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             () => _acknowledged.Zip(before).All(static one => one.First.Count >= one.Second + 6),
             () => $"Publishing does not go on after {after}."
         );
@@ -134,7 +134,7 @@ public sealed partial class KilledClusterTests(ITestOutputHelper output) : IDisp
     {
         var acknowledged = _acknowledged[stream].ToArray();
         (int Number, string Token)[] got = [];
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             () => (got = DeliveriesOf(subscriber)).Any(one => one.Number == acknowledged[^1]),
             () => $"{subscriber} has {got.LastOrDefault()} and not {acknowledged[^1]}."
         );

@@ -194,7 +194,7 @@ public sealed class Replay<T> : IAsyncObserver<T>
         // A slow machine has a longer history, so each event is examined once, and only a standstill fails.
         for (var seen = 0; Events is var events && !events.Skip(seen).Any(isLast); seen = events.Length)
         {
-            await Wait.UntilAsync(
+            await Until.TrueAsync(
                 () => Events.Length > events.Length,
                 () => $"{stream.StreamId} stands still after {events.Length} events, at {events.LastOrDefault()}."
             );

@@ -48,7 +48,7 @@ public sealed class Inbox : IAsyncObserver<string>
     /// <summary>Waits for the last of some events, and asserts that it has got exactly these.</summary>
     public async Task ExpectAsync(params string[] texts)
     {
-        await Wait.UntilAsync(() => Texts.Contains(texts[^1]), () => $"{texts[^1]} is missing: {this}");
+        await Until.TrueAsync(() => Texts.Contains(texts[^1]), () => $"{texts[^1]} is missing: {this}");
         Xunit.Assert.Equal(texts, Texts);
     }
 
@@ -68,15 +68,6 @@ public sealed class Inboxes(Action<string, Inbox>? onNew = null)
             onNew?.Invoke(name, inbox);
             return inbox;
         });
-}
-
-public static class Wait
-{
-    public static Task UntilAsync(Func<bool> condition, Func<string> otherwise) =>
-        Until.TrueAsync(condition, otherwise);
-
-    public static Task UntilAsync(Func<Task<bool>> condition, Func<string> otherwise) =>
-        Until.TrueAsync(condition, otherwise);
 }
 
 /// <summary>An explicit subscriber. Its key is "provider/stream/name", and is also the name of its inbox.</summary>

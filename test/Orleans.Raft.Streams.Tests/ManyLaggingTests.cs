@@ -147,7 +147,7 @@ public sealed class ManyLaggingTests(ITestOutputHelper output) : IAsyncLifetime
             .Services.GetRequiredKeyedService<IStreamProvider>(Provider)
             .GetStream<string>("implicit", name);
         Exception? error = null;
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             async () =>
                 (error = await Record.ExceptionAsync(() => stream.OnNextAsync(text)))
                     is not (RaftBusyException or OutcomeUnknownException),
@@ -158,7 +158,7 @@ public sealed class ManyLaggingTests(ITestOutputHelper output) : IAsyncLifetime
 
     private async Task UntilAsync(string what, Func<bool> condition)
     {
-        await Wait.UntilAsync(condition, () =>
+        await Until.TrueAsync(condition, () =>
             $"Expected that {what}. {_rejected.Count} streams have failed. {QueuesOf(_silos[0]).Found[0].Local.ReadHead()}"
         );
         output.WriteLine($"{_watch.Elapsed.TotalSeconds:0.0} s: {what}");

@@ -20,7 +20,7 @@ public sealed class OperatingTests : IAsyncLifetime
     [Fact]
     public async Task After_a_restart_only_the_stream_of_a_lagging_subscriber_repeats_and_a_silent_one_rewinds()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var before = await StartAsync(Queues(1), folder.Path);
         var (done, lagging) = await FillAsync(before);
         await before.DisposeAsync();
@@ -35,7 +35,7 @@ public sealed class OperatingTests : IAsyncLifetime
     [Trait("Suite", "Slow")]
     public async Task A_client_keeps_its_subscription_although_a_delivery_comes_before_it_has_reconnected()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var missed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var silo = await StartAsync(
             Queues(1) + (builder => builder.AddOutgoingGrainCallFilter(WatchAsync)),
@@ -49,9 +49,9 @@ public sealed class OperatingTests : IAsyncLifetime
 
         // On a slow machine the client may have reconnected by itself.
         await silo.PublishAsync("a", ["0"]);
-        await Wait.UntilAsync(() => missed.Task.IsCompleted || !inbox.Events.IsEmpty, inbox.ToString);
+        await Until.TrueAsync(() => missed.Task.IsCompleted || !inbox.Events.IsEmpty, inbox.ToString);
         var other = StreamOf(client.Services, "b");
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             async () => await Record.ExceptionAsync(() => other.OnNextAsync("")) is null,
             () => "No silo."
         );
@@ -76,7 +76,7 @@ public sealed class OperatingTests : IAsyncLifetime
     [Trait("Suite", "Slow")]
     public async Task The_totals_of_the_sample_agree()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var port = $"{LoopbackPorts.TakeAt([0, 1, 2, 100, 101, 102, 200, 201, 202])}";
         var output = await Child.RunAsync(Programs.Sample("Orders"), folder.Path, port);
         Assert.Contains("The read model: Totals { Orders = 100, ", output, StringComparison.Ordinal);
@@ -87,7 +87,7 @@ public sealed class OperatingTests : IAsyncLifetime
     [Trait("Suite", "Slow")]
     public async Task A_backup_has_events_tokens_subscriptions_and_progress_and_needs_as_many_queues()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var (source, sink) = (await StartAsync(Queues(1)), new RaftBackupDirectory(folder.Path));
         var (done, lagging) = await FillAsync(source);
         await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
@@ -109,7 +109,7 @@ public sealed class OperatingTests : IAsyncLifetime
     [Trait("Suite", "Slow")]
     public async Task A_backup_has_the_dead_letters()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var parking =
             Queues(1)
             + (builder => builder.AddRaftStreams(Events, static options => options.DeadLetterAfterRejections = 1));
@@ -151,7 +151,7 @@ public sealed class OperatingTests : IAsyncLifetime
         );
 
         lagging.Before = static _ => Task.CompletedTask;
-        await Wait.UntilAsync(() => silo.Measure("orleans-raft-stream-lag") == 0, lagging.ToString);
+        await Until.TrueAsync(() => silo.Measure("orleans-raft-stream-lag") == 0, lagging.ToString);
         Assert.Equal(0, silo.Measure("orleans-raft-stream-lag-age"));
     }
 
@@ -172,10 +172,10 @@ public sealed class OperatingTests : IAsyncLifetime
         var (inbox, status) = (silo.Inboxes["implicit-a"], "");
         inbox.Before = static _ => throw new InvalidOperationException("No.");
         await silo.PublishAsync("implicit-a", Numbers(0, 14, 1000));
-        await Wait.UntilAsync(IsReportedAsync, () => status);
+        await Until.TrueAsync(IsReportedAsync, () => status);
 
         inbox.Before = static _ => Task.CompletedTask;
-        await Wait.UntilAsync(async () => !await IsReportedAsync(), () => status);
+        await Until.TrueAsync(async () => !await IsReportedAsync(), () => status);
 
         async Task<bool> IsReportedAsync() =>
             (status = await http.GetStringAsync($"{url}/api/v1/status")).Contains(Finding, StringComparison.Ordinal);
@@ -204,14 +204,14 @@ public sealed class OperatingTests : IAsyncLifetime
             handshakes += happened is StreamingEvents.SubscriptionAdded ? 1 : 0
         );
         await silo.PublishAsync("implicit-a", ["0", "1"]);
-        await Wait.UntilAsync(() => isStuck, inbox.ToString);
+        await Until.TrueAsync(() => isStuck, inbox.ToString);
 
         // The first agent stops during a delivery, and the second while it asks the subscriber for its token.
         await silo.RestartAgentsAsync(Events);
-        await Wait.UntilAsync(() => handshakes >= 2, () => "The second agent does not know the subscriber.");
+        await Until.TrueAsync(() => handshakes >= 2, () => "The second agent does not know the subscriber.");
         await silo.RestartAgentsAsync(Events);
         release.SetResult();
-        await Wait.UntilAsync(() => inbox.Texts.Distinct().SequenceEqual(["0", "1"]), inbox.ToString);
+        await Until.TrueAsync(() => inbox.Texts.Distinct().SequenceEqual(["0", "1"]), inbox.ToString);
     }
 
     [Fact]
@@ -267,7 +267,7 @@ public sealed class OperatingTests : IAsyncLifetime
         await done.ExpectAsync(Numbers(0, 5));
         await lagging.ExpectAsync("0", "1");
         var rows = silo.Queues(Events).Found[0].Local;
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             () =>
                 rows.ReadCheckpoint() is { Head: { OpenStreams: 1 } head }
                 && (head.Position - rows.ReadHead().First, head.Position - head.OpenFrom) == (12, 3),

@@ -103,12 +103,12 @@ public sealed class OutboxTests : IAsyncLifetime
     [Trait("Suite", "Slow")]
     public async Task Events_that_wait_for_a_full_queue_are_counted_and_survive_a_backup_into_other_groups()
     {
-        using var folder = new Folder();
+        using var folder = new TemporaryDirectory();
         var sink = new RaftBackupDirectory(folder.Path);
         var source = await StartAsync(static options => options.MaxOutboxBytes = 8 << 10, Small);
         (await source.SubscribeAsync("events/a/1")).Before = static _ => throw new InvalidOperationException("No.");
         var (grain, written) = (source.Grains.GetGrain<IPlainListGrain>("a"), new List<string>());
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             async () =>
             {
                 var item = $"{written.Count}".PadRight(1000, '0');
@@ -119,7 +119,7 @@ public sealed class OutboxTests : IAsyncLifetime
             },
             () => $"{written.Count} writes were not enough."
         );
-        await Wait.UntilAsync(() => source.Measure("orleans-raft-outbox-pending") > 0, () => "No event is pending.");
+        await Until.TrueAsync(() => source.Measure("orleans-raft-outbox-pending") > 0, () => "No event is pending.");
         await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
         await source.DisposeAsync();
 
@@ -127,7 +127,7 @@ public sealed class OutboxTests : IAsyncLifetime
         await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
         await target.Inboxes["events/a/1"].ExpectAsync([.. written]);
         Assert.Equal(written, await target.Grains.GetGrain<IPlainListGrain>("a").GetAsync());
-        await Wait.UntilAsync(() => target.Measure("orleans-raft-outbox-pending") == 0, () => "Events stay pending.");
+        await Until.TrueAsync(() => target.Measure("orleans-raft-outbox-pending") == 0, () => "Events stay pending.");
 
         static void Small(ISiloBuilder builder) =>
             builder.AddRaftStreams(Events, static options => options.MaxQueueBytes = 16 << 10);

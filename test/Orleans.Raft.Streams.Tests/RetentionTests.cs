@@ -31,7 +31,7 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
 
         // The reader still has the number of the stream's last event in memory.
         var late = await silo.SubscribeAsync("brief/implicit-aging/1", inbox.Events.First().Token);
-        await Wait.UntilAsync(() => !late.Errors.IsEmpty, () => "The old token is no error.");
+        await Until.TrueAsync(() => !late.Errors.IsEmpty, () => "The old token is no error.");
         await silo.PublishAsync("implicit-aging", ["5"], "brief");
         await late.ExpectAsync("5");
         Assert.IsType<DataNotAvailableException>(Assert.Single(late.Errors));
@@ -114,9 +114,9 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
         var (events, inbox) = (Numbers(0, 20, 1000), silo.Inboxes["implicit-failing"]);
         inbox.Before = one => one.Text == events[0] ? throw new InvalidOperationException("No.") : Task.CompletedTask;
         await silo.PublishAsync("implicit-failing", events[..1], "dropping-failed");
-        await Wait.UntilAsync(() => !inbox.Errors.IsEmpty, inbox.ToString);
+        await Until.TrueAsync(() => !inbox.Errors.IsEmpty, inbox.ToString);
         await silo.PublishAsync("implicit-failing", events[1..], "dropping-failed");
-        await Wait.UntilAsync(() => inbox.Texts.Contains(events[^1]), inbox.ToString);
+        await Until.TrueAsync(() => inbox.Texts.Contains(events[^1]), inbox.ToString);
         Assert.NotEmpty(inbox.Errors.OfType<DataNotAvailableException>());
     }
 
@@ -142,7 +142,7 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
         }
 
         var rows = (await provider.FindAsync(None))[0].Local;
-        await Wait.UntilAsync(() => rows.ReadHead().Dropped == 5, () => $"{rows.ReadHead()}");
+        await Until.TrueAsync(() => rows.ReadHead().Dropped == 5, () => $"{rows.ReadHead()}");
         var zero = rows.ReadHead().Next - 8;
         Assert.Equal([3, 3, 3, 4, 5, 3, 3], streams.Select(stream => rows.ReadLastDeleted(stream).Number - zero));
         Assert.Equal(2, rows.ReadHead().DeletedStreams);
@@ -162,7 +162,7 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
         var next = rows.ReadHead().Next;
         cache.OnJoining(stream, subscription, timestamp: 5);
         await silo.PublishAsync("s", ["1"]);
-        await Wait.UntilAsync(() => cache.Read(rows.ReadHead()).Count > 0, () => "The entry is not read.");
+        await Until.TrueAsync(() => cache.Read(rows.ReadHead()).Count > 0, () => "The entry is not read.");
         Assert.Equal([new OpenStream(stream, next)], cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Open);
         cache.OnLeft(stream, subscription);
         Assert.Equal(next + 1, cache.TakeCheckpoint([], joinedAfter: 0).ToWhole().Undelivered);
@@ -183,7 +183,7 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
         foreach (var one in events)
         {
             Exception? error = null;
-            await Wait.UntilAsync(
+            await Until.TrueAsync(
                 async () =>
                     (error = await Record.ExceptionAsync(() => silo.PublishAsync(stream, [one], "small")))
                         is not RaftBusyException,

@@ -109,7 +109,7 @@ public sealed class StreamSilo : IAsyncLifetime
     internal async Task<QueueReport> UntilQueueAsync(string provider, Func<QueueReport, bool> condition)
     {
         QueueReport? report = null;
-        await Wait.UntilAsync(
+        await Until.TrueAsync(
             async () =>
                 (report = (await QueueReport.ReadAsync(Queues(provider), CancellationToken.None))[0]).Problem is null
                 && condition(report),

@@ -21,7 +21,7 @@ public sealed class WaitingRetryTests : IAsyncLifetime
         await _silo.PublishAsync("stuck", ["0"]);
         var (provider, stream) = (_silo.Queues(StreamSilo.Events), _silo.Stream("stuck").StreamId);
         var queue = provider.Found[0];
-        await Wait.UntilAsync(() => queue.CanSetAside && queue.Local.ReadHead().Entries > 0, () => "No entry.");
+        await Until.TrueAsync(() => queue.CanSetAside && queue.Local.ReadHead().Entries > 0, () => "No entry.");
         var (failures, number) = (
             new FailingDeliveries(provider, queue, NullLogger.Instance),
             queue.Local.ReadHead().First
@@ -39,7 +39,7 @@ public sealed class WaitingRetryTests : IAsyncLifetime
         Assert.Null(await TakeTurnAsync(all[0], number + 1));
 
         Assert.True(await queue.SkipAsync(all[^1], null, CancellationToken.None));
-        await Wait.UntilAsync(() => queue.Local.ReadSkips(number).Contains(all[^1].Id), () => "No skip.");
+        await Until.TrueAsync(() => queue.Local.ReadSkips(number).Contains(all[^1].Id), () => "No skip.");
         Assert.Equal(all.Length - 1, FailureList.Decode(failures.TakeChange(new DeliveryProgress(queue.Local))).Total);
         Assert.Null(await retries[^1]);
 
