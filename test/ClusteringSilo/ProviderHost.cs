@@ -159,7 +159,7 @@ internal static class ProviderHost
 
     private static async Task<string> DescribeSplitsAsync(IServiceProvider services, int groups)
     {
-        var factory = services.GetRequiredService<RaftHost>().Groups;
+        var factory = services.GetRequiredService<LocalRaft>().Groups;
         var (states, reminders) = (factory.Find("raft")!, factory.Find("orleans-reminders")!);
         var stage =
             Math.Min(states.Count, reminders.Count) >= groups && !states.Unfinished.Concat(reminders.Unfinished).Any()
@@ -190,7 +190,7 @@ internal static class ProviderHost
 
     // True once the cluster has accepted this start, of the silo's store and of its voter's.
     private static string IsIntroduced(IServiceProvider services) =>
-        services.GetRequiredService<RaftHost>().Opened.Progress.IsSettled
+        services.GetRequiredService<LocalRaft>().Opened.Progress.IsSettled
         && services.GetRequiredService<ClusteringNode>().Voter is Voter { Announcing.IsCompleted: true }
             ? $"done {Nothing} {Nothing}"
             : $"failed {Nothing} {Nothing}";

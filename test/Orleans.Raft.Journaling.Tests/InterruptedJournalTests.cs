@@ -23,7 +23,7 @@ public sealed class InterruptedJournalTests : IClassFixture<JournalSilo>
 
     public InterruptedJournalTests(JournalSilo silo)
     {
-        (_silo, _groups) = (silo, new WatchedGroups(silo.Services.GetRequiredService<RaftHost>().Groups));
+        (_silo, _groups) = (silo, new WatchedGroups(silo.Services.GetRequiredService<LocalRaft>().Groups));
         _storage = new(
             "watched",
             new RowFamily(FamilySettings.Journals, _groups, null),

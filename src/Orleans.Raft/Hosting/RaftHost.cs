@@ -57,17 +57,6 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     /// <inheritdoc cref="LocalRaft.Finder"/>
     public GroupFinder Finder => Local.Finder;
 
-    public RaftManagement Management => Local.Management;
-
-    public ISiloExtension? Extension
-    {
-        get => Local.Extension;
-        set => Local.Extension = value;
-    }
-
-    public Task<RaftHealth> GetHealthWithClusterAsync(CancellationToken token) =>
-        Local.GetHealthWithClusterAsync(token);
-
     /// <inheritdoc cref="LocalRaft.TryFind"/>
     public bool TryFind(RaftGroupId id, out GroupRuntime runtime) => Local.TryFind(id, out runtime);
 

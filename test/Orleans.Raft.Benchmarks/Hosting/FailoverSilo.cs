@@ -26,7 +26,7 @@ internal static class FailoverSilo
         using var host = Build(arguments, groups);
         await host.StartAsync();
         using var enough = new CancellationTokenSource();
-        var watching = Task.Run(() => WatchAsync(host.Services.GetRequiredService<RaftHost>(), groups, enough.Token));
+        var watching = Task.Run(() => WatchAsync(host.Services.GetRequiredService<LocalRaft>(), groups, enough.Token));
         while (await Console.In.ReadLineAsync() is not null) { }
 
         await enough.CancelAsync();
@@ -68,7 +68,7 @@ internal static class FailoverSilo
 
     private static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
 
-    private static async Task WatchAsync(RaftHost host, int groups, CancellationToken enough)
+    private static async Task WatchAsync(LocalRaft host, int groups, CancellationToken enough)
     {
         var leads = new bool[groups];
         var counts = "";

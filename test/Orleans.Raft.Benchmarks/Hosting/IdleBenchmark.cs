@@ -90,9 +90,9 @@ internal sealed class IdleBenchmark : IBenchmark
 
     private static async Task WaitUntilIdleAsync(BenchmarkCluster cluster, int groups, bool isAsleep)
     {
-        var hosts = cluster.Hosts.Select(host => host.Services.GetRequiredService<RaftHost>()).ToList();
+        var hosts = cluster.Hosts.Select(host => host.Services.GetRequiredService<LocalRaft>()).ToList();
         var patience = Stopwatch.StartNew();
-        bool IsIdle(RaftHost host, int index) =>
+        bool IsIdle(LocalRaft host, int index) =>
             host.TryFind(new RaftGroupId(Family, index), out var group)
             && group.Replica is { } replica
             && (isAsleep ? replica.IsAsleep : !group.Client.Leader.IsNone);

@@ -81,7 +81,7 @@ internal sealed class SnapshotBenchmark : IBenchmark
 
     private static string FindEmptySilo(BenchmarkCluster cluster, RaftGroupId id)
     {
-        var hosts = cluster.Hosts.Select(host => host.Services.GetRequiredService<RaftHost>()).ToArray();
+        var hosts = cluster.Hosts.Select(host => host.Services.GetRequiredService<LocalRaft>()).ToArray();
         return hosts.Any(host => host.Opened.Groups.TryFind(id, out var group) && group.Log?.Reader.FirstIndex <= 2)
             ? throw new InvalidOperationException($"A log of {id} is not cut yet: the replica would need no snapshot.")
             : hosts.Single(host => host.Opened.Groups.ReplicaOf(id) is null).Silo;

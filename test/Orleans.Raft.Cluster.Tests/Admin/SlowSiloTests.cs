@@ -14,7 +14,7 @@ public sealed class SlowSiloTests
         await scene.StartAsync(0, 1, 2);
         await scene.ExpectAsync("status --wait 60");
 
-        var host = scene.Silos[1].GetRequiredService<RaftHost>();
+        var host = scene.Silos[1].GetRequiredService<LocalRaft>();
         var released = new TaskCompletionSource();
         host.Extension = new Held(released.Task);
         try

@@ -33,7 +33,7 @@ public sealed class PlacementAdviceTests
         await scene.StartAsync(0);
 
         // Concurrent removals in release 0.1.0 could leave a catalog like this.
-        var control = scene.Silos[0].GetRequiredService<RaftHost>().Opened.Control;
+        var control = scene.Silos[0].GetRequiredService<LocalRaft>().Opened.Control;
         await control.ProposeAsync(new MetaCommand.Move { Retire = "s1" }, CancellationToken.None);
         await scene.Silos.StopAsync(0);
         hasMore = true;
@@ -88,7 +88,7 @@ public sealed class PlacementAdviceTests
             );
             var removal = await RunAsync("silo remove s4 --yes");
             Assert.True(removal.Code == 0, $"{removal}");
-            var groups = hosts[0].Services.GetRequiredService<RaftHost>().Groups;
+            var groups = hosts[0].Services.GetRequiredService<LocalRaft>().Groups;
             await Until.AsyncTrue(
                 () => Task.FromResult(groups.FeatureLevel),
                 static level => level == FeatureLevels.Known

@@ -40,7 +40,7 @@ public sealed class BackupTests : IDisposable
                 .GetRequiredService<IGrainFactory>()
                 .GetGrain<IAlarmGrain>(alarm)
                 .SetAsync(TimeSpan.FromSeconds(1));
-            var replicas = old.Silos[0].GetRequiredService<RaftHost>().Opened.Groups;
+            var replicas = old.Silos[0].GetRequiredService<LocalRaft>().Opened.Groups;
             await Until.AsyncTrue(
                 () => Task.FromResult(replicas.Replicas.Count(one => one.IsAsleep)),
                 count => count >= 200

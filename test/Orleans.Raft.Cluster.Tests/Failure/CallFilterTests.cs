@@ -98,7 +98,7 @@ public sealed class CallFilterTests
         await silos.BecomeWholeAsync();
 
         await SiloSet.SetAsync(silos.Group(0), "k", "v");
-        var raft = silos[0].GetRequiredService<RaftHost>().Opened;
+        var raft = silos[0].GetRequiredService<LocalRaft>().Opened;
         await Until.AsyncTrue(
             () => Task.FromResult(raft.Groups.Replicas.Count(replica => replica.IsOn(raft.Replicas.Scheduler))),
             static left => left == 0

@@ -46,7 +46,7 @@ internal sealed class DamageScene : IAsyncDisposable
 
     public string PathOf(int silo, params string[] names) => Path.Combine([_directory.Path, $"s{silo + 1}", .. names]);
 
-    public RaftSilo RaftOf(int silo) => Silos[silo].GetRequiredService<RaftHost>().Opened;
+    public RaftSilo RaftOf(int silo) => Silos[silo].GetRequiredService<LocalRaft>().Opened;
 
     /// <summary>Starts the silos, and writes until the first group's log was cut and its rows are in table files.</summary>
     public async Task StartAsync()

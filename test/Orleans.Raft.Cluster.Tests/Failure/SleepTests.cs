@@ -87,7 +87,7 @@ public sealed class SleepTests : IDisposable
     {
         foreach (var silo in which)
         {
-            var host = silos[silo].GetRequiredService<RaftHost>();
+            var host = silos[silo].GetRequiredService<LocalRaft>();
             await Until.AsyncTrue(
                 () =>
                     Task.FromResult(

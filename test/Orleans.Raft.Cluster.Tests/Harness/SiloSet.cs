@@ -58,7 +58,7 @@ public sealed class SiloSet : IAsyncDisposable
     public Task BecomeWholeAsync(string family = Family) =>
         Task.WhenAll(
             Running.Select(silo =>
-                Until.AsyncTrue(this[silo].GetRequiredService<RaftHost>().Management.GetGroupsAsync, groups =>
+                Until.AsyncTrue(this[silo].GetRequiredService<LocalRaft>().Management.GetGroupsAsync, groups =>
                     groups.Any(group => group.Name == family) && groups.All(group => group.IsWhole)
                 )
             )

@@ -86,7 +86,7 @@ public sealed class CopiedDirectoryTests : IDisposable
     private static async Task<long> KnownOpeningAsync(SiloSet silos, string name)
     {
         var meta = await silos[0]
-            .GetRequiredService<RaftHost>()
+            .GetRequiredService<LocalRaft>()
             .Finder.FindAsync(CatalogGroups.MetaId, CancellationToken.None);
         var catalog = MetaCodec.ReadCatalog(await meta.Client.ReadAsync(default, CancellationToken.None));
         return CatalogGroups.BindingOf(catalog, name)!.OpenCounter;

@@ -85,8 +85,8 @@ public sealed class GroupRecoveryTests : IDisposable
         await silos.StartAsync(3, 4);
         foreach (var silo in (int[])[3, 4])
         {
-            var raft = silos[silo].GetRequiredService<RaftHost>().Opened;
-            var placements = silos[0].GetRequiredService<RaftHost>().Opened.Catalog.Current!.Placements;
+            var raft = silos[silo].GetRequiredService<LocalRaft>().Opened;
+            var placements = silos[0].GetRequiredService<LocalRaft>().Opened.Catalog.Current!.Placements;
             Assert.DoesNotContain(raft.Groups.Replicas, replica =>
                 placements.GetValueOrDefault(replica.Group)?.Removed.Contains(replica.Id) is true
             );
@@ -106,7 +106,7 @@ public sealed class GroupRecoveryTests : IDisposable
         await silos.StartAsync(3, 4);
         foreach (var silo in (int[])[3, 4])
         {
-            var progress = silos[silo].GetRequiredService<RaftHost>().Opened.Progress;
+            var progress = silos[silo].GetRequiredService<LocalRaft>().Opened.Progress;
             await Until.AsyncTrue(() => Task.FromResult(progress.IsSettled), static isSettled => isSettled);
         }
 
@@ -186,7 +186,7 @@ public sealed class GroupRecoveryTests : IDisposable
                     await management.RecoverGroupAsync(plan.Name, plan.Index, plan.Confirmation!);
                 }
 
-                return await silos[silo].GetRequiredService<RaftHost>().GetHealthWithClusterAsync(default);
+                return await silos[silo].GetRequiredService<LocalRaft>().GetHealthWithClusterAsync(default);
             },
             static health => health.Cluster.WithoutMajority.IsEmpty
         );
@@ -245,7 +245,7 @@ public sealed class GroupRecoveryTests : IDisposable
         var silos = new SiloSet(5, Configure, canRestartFirst: true);
         await silos.StartAsync(0, 1, 2, 3, 4);
         await Until.AsyncTrue(
-            () => Task.FromResult(silos[0].GetRequiredService<RaftHost>().Opened.Catalog.Current),
+            () => Task.FromResult(silos[0].GetRequiredService<LocalRaft>().Opened.Catalog.Current),
             static catalog => catalog is not null && Holders.Of(catalog).Count() == 5
         );
 

@@ -100,7 +100,7 @@ public sealed class RestoredCopyTests : IAsyncLifetime
         await _silos.StopTogetherAsync(1, 2);
         await _silos.StartAsync(2);
         await AssertStoppedAsync();
-        Assert.Equal(3, _silos[2].GetRequiredService<RaftHost>().Opened.Groups.Replicas.Count());
+        Assert.Equal(3, _silos[2].GetRequiredService<LocalRaft>().Opened.Groups.Replicas.Count());
 
         await _silos.StartAsync(0, 1);
         await WaitUntilReplacedAsync();
@@ -226,10 +226,10 @@ public sealed class RestoredCopyTests : IAsyncLifetime
     private Task WaitUntilCaughtUpAsync()
     {
         var (witness, seen) = (
-            _silos[1].GetRequiredService<RaftHost>().Opened,
-            _silos[0].GetRequiredService<RaftHost>().Opened
+            _silos[1].GetRequiredService<LocalRaft>().Opened,
+            _silos[0].GetRequiredService<LocalRaft>().Opened
         );
-        var log = _silos[2].GetRequiredService<RaftHost>().Opened.Shared.Store;
+        var log = _silos[2].GetRequiredService<LocalRaft>().Opened.Shared.Store;
         var durable = log.DurableSequence;
         return Until.AsyncTrue(
             () => Task.FromResult(witness.Channels.Witness.Marks.Concat(seen.Channels.Witness.Marks)),

@@ -64,7 +64,7 @@ public sealed class CatchUpTests : IDisposable
         Assert.Equal((0, 0), Silo(silos, 0).Shared.Snapshots.Outgoing.Count);
     }
 
-    private static RaftSilo Silo(SiloSet silos, int silo) => silos[silo].GetRequiredService<RaftHost>().Opened;
+    private static RaftSilo Silo(SiloSet silos, int silo) => silos[silo].GetRequiredService<LocalRaft>().Opened;
 
     private static Replica Replica(SiloSet silos, int silo) =>
         Silo(silos, silo).Groups.Replicas.Single(replica => replica.Group.Name == SiloSet.Family);

@@ -101,7 +101,7 @@ public sealed class MembershipTests
         {
             Assert.True(
                 silos[silo]
-                    .GetRequiredService<RaftHost>()
+                    .GetRequiredService<LocalRaft>()
                     .TryFind(new RaftGroupId(SiloSet.Family, index), out var runtime)
             );
             IGroupClientPort client = runtime.Client;

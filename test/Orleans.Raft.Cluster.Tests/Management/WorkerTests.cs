@@ -49,7 +49,7 @@ public sealed class WorkerTests : IDisposable
         await Until.AsyncTrue(silos.Management(1).GetSilosAsync, static found => found.Length == 3);
         foreach (var silo in silos.Running)
         {
-            var raft = silos[silo].GetRequiredService<RaftHost>().Opened;
+            var raft = silos[silo].GetRequiredService<LocalRaft>().Opened;
             await Until.AsyncTrue(() => Task.FromResult(raft.Channels.Senders.Count()), static count => count == 2);
             await Until.AsyncTrue(
                 () => Task.FromResult(Observe(silos[silo], "orleans-raft-lane-up")),

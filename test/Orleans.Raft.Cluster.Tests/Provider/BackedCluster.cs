@@ -56,7 +56,7 @@ public sealed class BackedCluster : IAsyncLifetime
     internal FakeBacking Backing(int silo) => _backings[silo];
 
     internal GroupRuntime Runtime(int silo) =>
-        Silos[silo].GetRequiredService<RaftHost>().TryFind(Group, out var runtime)
+        Silos[silo].GetRequiredService<LocalRaft>().TryFind(Group, out var runtime)
             ? runtime
             : throw new RaftUnavailableException($"silo {silo} does not know {Group} yet");
 

@@ -26,7 +26,7 @@ public sealed class ProvidersFixture : IAsyncLifetime
 
     /// <summary>What a silo holds of a group.</summary>
     internal Replica? Replica(int silo, RaftGroupId group) =>
-        _silos![silo].GetRequiredService<RaftHost>().TryFind(group, out var runtime) ? runtime.Replica : null;
+        _silos![silo].GetRequiredService<LocalRaft>().TryFind(group, out var runtime) ? runtime.Replica : null;
 
     /// <summary>Silo of the leader of a default provider's grain state, once all silos name the same.</summary>
     public async Task<string?> LeaderOfAsync(GrainId grain, string stateName)
@@ -46,7 +46,7 @@ public sealed class ProvidersFixture : IAsyncLifetime
             silo.GetRequiredService<IRaftGroupFactory>()
         );
         var group = (await router.LocateAsync(grain, stateName, CancellationToken.None)).Group.Id;
-        silo.GetRequiredService<RaftHost>().TryFind(group, out var runtime);
+        silo.GetRequiredService<LocalRaft>().TryFind(group, out var runtime);
         return runtime.Descriptor.SiloOf(runtime.Client.Leader);
     }
 

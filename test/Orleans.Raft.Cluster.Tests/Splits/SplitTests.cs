@@ -38,7 +38,7 @@ public sealed class SplitTests : IDisposable
 
         // A health check that gets no answers at once judges by the last ones, so each silo must have some.
         await scene.Silos.BecomeWholeAsync("orleans-reminders");
-        foreach (var host in scene.Silos.Running.Select(silo => scene.Silos[silo].GetRequiredService<RaftHost>()))
+        foreach (var host in scene.Silos.Running.Select(silo => scene.Silos[silo].GetRequiredService<LocalRaft>()))
         {
             await Until.AsyncTrue(() => host.GetHealthWithClusterAsync(default), static now => now.Cluster.IsWell);
         }
@@ -81,7 +81,7 @@ public sealed class SplitTests : IDisposable
             await Task.WhenAll(backup, scene.WriteAsync(backups % 3, States, text));
             var health = await scene
                 .Silos[backups % 3]
-                .GetRequiredService<RaftHost>()
+                .GetRequiredService<LocalRaft>()
                 .GetHealthWithClusterAsync(default);
             Assert.Empty(health.Cluster.WithoutMajority);
             Assert.Equal(States, (await backup).Parts.Single(static part => part.Name == Provider).Records);
@@ -272,7 +272,7 @@ public sealed class SplitTests : IDisposable
         await scene.Silos.StopAsync(0);
         backing = "memory";
         await scene.Silos.StartAsync(0);
-        var groups = scene.Silos[0].GetRequiredService<RaftHost>().Opened.Groups;
+        var groups = scene.Silos[0].GetRequiredService<LocalRaft>().Opened.Groups;
         Assert.All([0, 1], index => Assert.Null(groups.ReplicaOf(new(Provider, index))));
 
         await scene.Silos.StopAsync(0);
@@ -302,7 +302,7 @@ public sealed class SplitTests : IDisposable
     }
 
     private static CatalogFamily FamilyOf(BackupScene scene, int silo) =>
-        scene.Silos[silo].GetRequiredService<RaftHost>().Groups.Find(Provider)!;
+        scene.Silos[silo].GetRequiredService<LocalRaft>().Groups.Find(Provider)!;
 
     private static async Task SplitAsync(BackupScene scene, int index)
     {

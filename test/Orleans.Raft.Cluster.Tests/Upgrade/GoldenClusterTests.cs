@@ -110,7 +110,7 @@ public sealed class GoldenClusterTests : IDisposable
     private static async Task SplitAsync(IHost host)
     {
         var management = host.Services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
-        var groups = host.Services.GetRequiredService<RaftHost>().Groups;
+        var groups = host.Services.GetRequiredService<LocalRaft>().Groups;
         await Until.AsyncTrue(
             () => Task.FromResult(groups.FeatureLevel),
             static level => level >= FeatureLevels.Splits

@@ -26,7 +26,7 @@ internal sealed class StoringSilos(params string[] directories) : IAsyncDisposab
 
     private IGrainStorage Storage => _silos[0].GetRequiredKeyedService<IGrainStorage>("raft");
 
-    public RaftHost this[int silo] => _silos[silo].GetRequiredService<RaftHost>();
+    public LocalRaft this[int silo] => _silos[silo].GetRequiredService<LocalRaft>();
 
     public static long SizeOf(string directory) =>
         new DirectoryInfo(directory)

@@ -31,7 +31,7 @@ public sealed class LeavingSilosTests
 
         silos[1] = Build(1);
         await silos[1].StartAsync();
-        var raft = silos[1].Services.GetRequiredService<RaftHost>();
+        var raft = silos[1].Services.GetRequiredService<LocalRaft>();
         await Until.TrueAsync(() => raft.GetHealth() is { IsReady: true } or { Faulted.Count: > 0 });
         Assert.Empty(raft.GetHealth().Faulted);
         Assert.Equal(
@@ -60,7 +60,7 @@ public sealed class LeavingSilosTests
             await timer.WaitForNextTickAsync();
         }
 
-        var raft = silos[0].Services.GetRequiredService<RaftHost>();
+        var raft = silos[0].Services.GetRequiredService<LocalRaft>();
         Assert.True(raft.TryFind(group.Id, out var runtime));
         PlacedReplica[] former =
         [

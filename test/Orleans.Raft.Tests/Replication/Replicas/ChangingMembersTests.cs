@@ -55,7 +55,7 @@ public sealed class ChangingMembersTests : IAsyncLifetime, IDisposable
     public async Task Silos_that_are_removed_at_the_same_time_do_not_keep_each_others_replicas()
     {
         await Group(1).ProposeAsync(SumMachine.Bytes(2), _limit.Token);
-        var raft = _silos[2].Services.GetRequiredService<RaftHost>();
+        var raft = _silos[2].Services.GetRequiredService<LocalRaft>();
         await Task.WhenAll(
             raft.Opened.Requests.RetireAsync("s1", _limit.Token),
             raft.Opened.Requests.RetireAsync("s2", _limit.Token)

@@ -27,7 +27,7 @@ public sealed class ReplicaHomeTests
             );
         });
         await host.StartAsync();
-        var raft = host.Services.GetRequiredService<RaftHost>();
+        var raft = host.Services.GetRequiredService<LocalRaft>();
         await Until.TrueAsync(() => raft.TryFind(new RaftGroupId("sum", 0), out _) && raft.GetHealth().IsReady);
         var group = raft.Groups.GetGroup("sum", 0);
         await group.ProposeAsync(SumMachine.Bytes(1), CancellationToken.None);
