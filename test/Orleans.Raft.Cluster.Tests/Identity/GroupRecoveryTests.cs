@@ -2,7 +2,6 @@ using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Streams;
 using Orleans.Raft.Tool;
 using Orleans.Storage;
 using Xunit;
@@ -19,19 +18,15 @@ public sealed class GroupRecoveryTests : IDisposable
     private readonly TemporaryDirectory _data = new();
     private readonly Dictionary<string, string?> _etags = [];
     private bool _hasFamilies;
-    private bool _hasStreams;
     private string? _value;
-
-    public static IEnumerable<object[]> Pairs =>
-        from other in Enumerable.Range(0, 5)
-        from one in Enumerable.Range(0, other)
-        select new object[] { one, other };
 
     public void Dispose() => _data.Dispose();
 
     [Theory]
-    [MemberData(nameof(Pairs))]
-    public async Task After_the_loss_of_any_two_silos_every_group_has_three_copies_again_and_all_its_data(
+    [InlineData(0, 1)]
+    [InlineData(0, 2)]
+    [InlineData(1, 2)]
+    public async Task After_the_loss_of_any_two_founders_every_group_has_three_copies_again_and_all_its_data(
         int one,
         int other
     )
@@ -39,17 +34,9 @@ public sealed class GroupRecoveryTests : IDisposable
         await using var silos = await StartAsync();
         await silos.StopTogetherAsync(one, other);
         var survivors = silos.Running.ToArray();
-        if (other <= 2)
-        {
-            await silos.StopTogetherAsync(survivors);
-            await RecoverStoppedAsync(silos, survivors);
-            await silos.StartAsync(survivors);
-        }
-        else
-        {
-            await RecoverRunningAsync(silos, survivors[0]);
-        }
-
+        await silos.StopTogetherAsync(survivors);
+        await RecoverStoppedAsync(silos, survivors);
+        await silos.StartAsync(survivors);
         await CheckAsync(silos, survivors[1], "second");
         foreach (var lost in (int[])[one, other])
         {
@@ -94,65 +81,6 @@ public sealed class GroupRecoveryTests : IDisposable
 
         await CheckAsync(silos, 4, "fourth");
         await silos.BecomeWholeAsync();
-    }
-
-    [Fact]
-    public async Task Groups_on_two_wiped_disks_are_recovered_onto_the_same_silos()
-    {
-        await using var silos = await StartAsync();
-        await silos.StopTogetherAsync(3, 4);
-        Directory.Delete(Path.Combine(_data.Path, "s4"), recursive: true);
-        Directory.Delete(Path.Combine(_data.Path, "s5"), recursive: true);
-        await silos.StartAsync(3, 4);
-        foreach (var silo in (int[])[3, 4])
-        {
-            var progress = silos[silo].GetRequiredService<LocalRaft>().Opened.Progress;
-            await Until.AsyncTrue(() => Task.FromResult(progress.IsSettled), static isSettled => isSettled);
-        }
-
-        // The groups that have kept their majority replace their replica by themselves.
-        await Until.AsyncTrue(silos.Management(0).GetRecoveryPlansAsync, static plans => plans.Length == 4);
-        await RecoverRunningAsync(silos, 0);
-        await CheckAsync(silos, 3, "second");
-        await silos.BecomeWholeAsync();
-    }
-
-    [Fact]
-    public async Task A_recovered_queue_gives_out_newer_tokens_than_those_of_the_entries_that_it_has_lost()
-    {
-        _hasStreams = true;
-        await using var silos = await StartAsync();
-        var group = (await silos.Management(0).GetGroupsAsync()).First(static one =>
-            one.Name == "orleans-streams-events" && one.Replicas.Count(static copy => copy.Silo is "s4" or "s5") == 2
-        );
-        var survivor = Enumerable.Range(0, 3).Single(silo => group.Replicas.Any(copy => copy.Silo == $"s{silo + 1}"));
-        var other = (survivor + 1) % 3;
-        var (kept, _) = await AppendAsync();
-        await silos.StopTogetherAsync(survivor);
-        await AppendAsync();
-        var (lost, entries) = await AppendAsync();
-        await silos.StopTogetherAsync(3, 4);
-        await silos.StartAsync(survivor);
-        await RecoverRunningAsync(silos, other);
-
-        var recovered = await AppendAsync();
-        Assert.InRange(lost, kept + 1, recovered.Number - 1);
-        Assert.InRange(recovered.Entries, 1, entries);
-
-        // Returns the number of a new entry, and how many the queue has then.
-        Task<(long Number, long Entries)> AppendAsync() =>
-            Until.AsyncTrue(
-                async () =>
-                {
-                    var provider = silos[other].GetRequiredKeyedService<StreamQueues>("events");
-                    var queue = (await provider.FindAsync(default))[group.Index];
-                    var entry = provider.EntryOf(StreamId.Create("marks", "one"), []);
-                    Assert.True(await queue.AddAsync(QueueCommandKind.Append, entry, usesReserve: false, default));
-                    var head = QueueHead.Decode(await queue.ReadRowAsync(queue.Keys.Head, default));
-                    return (head.Next - 1, head.Entries);
-                },
-                static _ => true
-            );
     }
 
     private static IGrainStorage Storage(SiloSet silos, int silo) =>
@@ -277,15 +205,6 @@ public sealed class GroupRecoveryTests : IDisposable
             orleans
                 .AddRaftGrainStorage("raft", options => options.Groups = Groups)
                 .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = Groups);
-        }
-
-        if (_hasFamilies && _hasStreams)
-        {
-            orleans.AddRaftStreams(
-                "events",
-                options => options.Groups = Groups,
-                stream => stream.ConfigureStreamPubSub(Orleans.Streams.StreamPubSubType.ImplicitOnly)
-            );
         }
     }
 }

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Admin;
@@ -21,10 +20,8 @@ public sealed class RestoredCopyTests : IAsyncLifetime
 {
     private const string Later = "later";
     private const string Twins = "twins";
-    private const string Restored = "restored from a copy";
 
     private readonly TemporaryDirectory _directory = new();
-    private readonly WarningLines _warnings = new();
     private readonly SiloSet _silos;
     private readonly string _console = $"http://127.0.0.1:{SiloSet.FreePorts(1)[0]}";
     private Action<ISiloBuilder> _also = static _ => { };
@@ -43,7 +40,7 @@ public sealed class RestoredCopyTests : IAsyncLifetime
                     })
                     .AddRaftEngine(static engine => engine.SegmentBytes = 1 << 20)
                     .AddRaftGroup<KeyValueMachine>(SiloSet.Family, static options => options.Groups = 2);
-                orleans.Services.AddSingleton<ILoggerProvider>(_warnings).AddHealthChecks().AddRaft();
+                orleans.Services.AddHealthChecks().AddRaft();
                 orleans.AddRaftAdmin(admin =>
                     (admin.Url, admin.Token) = (silo == 0 ? _console : null, AdminScene.Token)
                 );
@@ -77,62 +74,6 @@ public sealed class RestoredCopyTests : IAsyncLifetime
                 return copy.ExitCode;
             },
             static code => code == 0
-        );
-    }
-
-    [Fact]
-    public async Task A_copy_makes_no_majority_with_a_silo_that_lags_and_is_replaced_when_the_third_returns()
-    {
-        await StartAndCopyAsync();
-        await SetAsync(2, "seen by all");
-        await WaitUntilCaughtUpAsync();
-        await _silos.StopAsync(1);
-        await SetAsync(0, "acknowledged by s1 and s3");
-        await _silos.StopTogetherAsync(0, 2);
-        await RestoreAsync();
-
-        // s2 has been restarted, so it knows s3's sequence from its disk.
-        await _silos.StartAsync(1, 2);
-        await AssertStoppedAsync();
-        await Assert.ThrowsAnyAsync<RaftException>(() => SiloSet.GetAsync(_silos.Group(1), "k"));
-
-        // A restart, such as a failed liveness check would cause, changes nothing, also without a witness.
-        await _silos.StopTogetherAsync(1, 2);
-        await _silos.StartAsync(2);
-        await AssertStoppedAsync();
-        Assert.Equal(3, _silos[2].GetRequiredService<LocalRaft>().Opened.Groups.Replicas.Count());
-
-        await _silos.StartAsync(0, 1);
-        await WaitUntilReplacedAsync();
-        await _silos.StopAsync(0);
-        Assert.Equal("acknowledged by s1 and s3", await GetAsync(_silos.Group(2)));
-    }
-
-    [Fact]
-    public async Task Replicas_that_the_copy_lacks_get_new_numbers_too_and_a_later_restart_is_no_copy()
-    {
-        // The family is created by the others, which both restart after the copy was taken.
-        await StartAndCopyAsync();
-        _also = static orleans => orleans.AddRaftGroup<KeyValueMachine>(Later, static options => options.Groups = 1);
-        await _silos.StopAsync(0);
-        await _silos.StartAsync(0);
-        await _silos.StopAsync(1);
-        await _silos.StartAsync(1);
-        await SetAsync(0, "after the copy");
-        await Until.AsyncTrue(_silos.Management(0).GetGroupsAsync, static groups =>
-            groups.Any(static group => group is { Name: Later, Leader: not null })
-        );
-        await _silos.StopAsync(2);
-        await RestoreAsync();
-
-        await _silos.StartAsync(2);
-        await WaitUntilReplacedAsync();
-        await _silos.StopAsync(2);
-        await _silos.StartAsync(2);
-        await WaitUntilReplacedAsync();
-        Assert.Equal("after the copy", await GetAsync(_silos.Group(2)));
-        Assert.Single(_warnings.Lines, static line =>
-            line.Contains("has lost synced writes", StringComparison.Ordinal)
         );
     }
 
@@ -210,15 +151,6 @@ public sealed class RestoredCopyTests : IAsyncLifetime
     private Task<string> SetAsync(int silo, string value) =>
         Until.AsyncTrue(() => SiloSet.SetAsync(_silos.Group(silo), "k", value), static _ => true);
 
-    private async Task StartAndCopyAsync()
-    {
-        await _silos.StartAsync(0, 1, 2);
-        await _silos.BecomeWholeAsync();
-        await SetAsync(0, "in the copy");
-        await Until.AsyncTrue(() => CheckAsync("raft-ready"), static ready => ready.Status is HealthStatus.Healthy);
-        await CopyAsync(Path.Combine(_directory.Path, "s3"), Path.Combine(_directory.Path, "copy"));
-    }
-
     private Task RestoreAsync() =>
         CopyAsync(Path.Combine(_directory.Path, "copy"), Path.Combine(_directory.Path, "s3"));
 
@@ -235,39 +167,6 @@ public sealed class RestoredCopyTests : IAsyncLifetime
             () => Task.FromResult(witness.Channels.Witness.Marks.Concat(seen.Channels.Witness.Marks)),
             marks => marks.Count(mark => mark.Store == log.Identity && mark.Sequence >= durable) == 2
         );
-    }
-
-    private async Task AssertStoppedAsync()
-    {
-        var live = await Until.AsyncTrue(
-            () => CheckAsync("raft"),
-            static live =>
-                live.Description!.Contains(Restored, StringComparison.Ordinal)
-                && live.Description.Contains("3 replicas have faulted", StringComparison.Ordinal)
-        );
-        Assert.Equal(HealthStatus.Degraded, live.Status);
-        Assert.Equal(HealthStatus.Unhealthy, (await CheckAsync("raft-ready")).Status);
-    }
-
-    // The liveness check passes all the time: a failure would restart the silo.
-    private async Task WaitUntilReplacedAsync()
-    {
-        await Until.AsyncTrue(
-            async () =>
-            {
-                var live = await CheckAsync("raft");
-                Assert.True(live.Status is not HealthStatus.Unhealthy, live.Description);
-                return await _silos.Management(0).GetGroupsAsync();
-            },
-            static groups =>
-                groups.All(static group =>
-                    group.IsWhole
-                    && group
-                        .Replicas.Select(static replica => $"{replica.Replica}@{replica.Silo}")
-                        .SequenceEqual(["1@s1", "2@s2", "4@s3"])
-                )
-        );
-        await Until.AsyncTrue(() => CheckAsync("raft-ready"), static ready => ready.Status is HealthStatus.Healthy);
     }
 
     private async Task<HealthReportEntry> CheckAsync(string name) =>

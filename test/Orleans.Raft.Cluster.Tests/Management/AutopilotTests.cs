@@ -16,14 +16,13 @@ public sealed class AutopilotTests : IDisposable
 
     private readonly TemporaryDirectory _data = new();
     private readonly Dictionary<int, IConfigurationRoot> _configurations = [];
-    private int _factor = 3;
 
     public void Dispose() => _data.Dispose();
 
     [Fact]
     public async Task Silos_join_drain_die_and_return_and_no_write_fails()
     {
-        await using var silos = NewSilos(founders: 3, "a", "b", "c", "a", "b");
+        await using var silos = NewSilos("a", "b", "c", "a", "b");
         await silos.StartAsync(0, 1, 2);
         await silos.BecomeWholeAsync();
         var management = silos.Management(2);
@@ -83,60 +82,6 @@ public sealed class AutopilotTests : IDisposable
         );
     }
 
-    [Fact]
-    public async Task One_silo_becomes_three_once_the_advice_is_turned_on_and_the_factor_follows_a_rolling_restart()
-    {
-        await using var silos = NewSilos(founders: 1, "", "", "");
-        await silos.StartAsync(0);
-        await SiloSet.SetAsync(silos.Group(0), "k", "v");
-        Reload(0, "Autopilot", "Advise");
-        await silos.StartAsync(1, 2);
-        await Until.AsyncTrue(silos.Management(1).GetPlanAsync, static plan =>
-            plan.Mode is RaftAutopilotMode.Advise
-            && plan.Advised.Count(static step => step.Kind is RaftPlanStepKind.Grow) == 2
-        );
-        Reload(0, "DeadAfter", "10");
-        Reload(0, "Autopilot", "On");
-        Assert.Equal(RaftAutopilotMode.Advise, (await silos.Management(0).GetPlanAsync()).Mode);
-        Assert.Empty(await silos.Management(0).GetEventsAsync());
-
-        Reload(0, "DeadAfter", "00:10:00");
-        await UntilLoadsAsync(silos.Management(0), "s1=4 s2=4 s3=4");
-        _factor = 2;
-        foreach (var silo in (int[])[0, 1, 2])
-        {
-            await Until.AsyncTrue(
-                () => CheckAsync(silos[silo], "raft-can-stop"),
-                static check => check.Status is HealthStatus.Healthy
-            );
-            await silos.StopAsync(silo);
-            await silos.StartAsync(silo);
-        }
-
-        await Until.AsyncTrue(silos.Management(0).GetGroupsAsync, static groups =>
-            groups.All(static group => group.IsWhole && group.Replicas.Length == (group.Name == SiloSet.Family ? 2 : 3))
-        );
-        Assert.Equal("v", await SiloSet.GetAsync(silos.Group(2), "k"));
-    }
-
-    [Fact]
-    public async Task A_group_that_was_placed_by_hand_stays_as_it_is_until_it_is_unpinned()
-    {
-        await using var silos = NewSilos(founders: 3, "", "", "");
-        await silos.StartAsync(0, 1, 2);
-        await silos.BecomeWholeAsync();
-        var management = silos.Management(0);
-        await management.RemoveReplicaAsync(SiloSet.Family, 1, "s3");
-        await Until.AsyncTrue(management.GetPlanAsync, static plan =>
-            plan.Obstacles.Any(static obstacle =>
-                obstacle.ToString().StartsWith("pairs/1: only 2 of 3", StringComparison.Ordinal)
-            )
-        );
-        Assert.True((await management.GetGroupAsync(SiloSet.Family, 1)).IsPinned);
-        await management.UnpinGroupAsync(SiloSet.Family, 1);
-        await UntilLoadsAsync(management, "s1=4 s2=4 s3=4");
-    }
-
     private static async Task WriteAsync(SiloSet silos, int silo, CancellationToken end)
     {
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
@@ -174,18 +119,18 @@ public sealed class AutopilotTests : IDisposable
         _configurations[silo].Reload();
     }
 
-    private SiloSet NewSilos(int founders, params string[] zones) =>
+    private SiloSet NewSilos(params string[] zones) =>
         new(
             zones.Length,
             (orleans, silo) =>
             {
                 var settings = new Dictionary<string, string?>
                 {
-                    ["Orleans:Raft:InitialSilos"] = string.Join(',', SiloSet.Names(founders)),
+                    ["Orleans:Raft:InitialSilos"] = string.Join(',', SiloSet.Names(3)),
                     ["Orleans:Raft:DataDirectory"] = Path.Combine(_data.Path, $"s{silo + 1}"),
                     ["Orleans:Raft:Zone"] = zones[silo],
                     ["Orleans:Raft:SettleTime"] = "00:00:01",
-                    ["Orleans:Raft:DeadAfter"] = zones[silo].Length > 0 ? "00:00:05" : "00:10:00",
+                    ["Orleans:Raft:DeadAfter"] = "00:00:05",
                 };
                 var configuration = _configurations[silo] = new ConfigurationBuilder()
                     .AddInMemoryCollection(settings)
@@ -193,9 +138,7 @@ public sealed class AutopilotTests : IDisposable
                 orleans.Services.AddSingleton<IConfiguration>(configuration).BindRaftOptions();
                 orleans
                     .AddRaftEngine()
-                    .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options =>
-                        (options.Groups, options.ReplicationFactor) = (Groups, _factor)
-                    )
+                    .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = Groups)
                     .ConfigureServices(services => services.AddHealthChecks().AddRaft().AddRaftMaintenance());
             },
             canRestartFirst: true

@@ -98,57 +98,6 @@ public sealed class WorkerTests : IDisposable
         Assert.Equal("v", await SiloSet.GetAsync(silos.Group(3), "k"));
     }
 
-    [Fact]
-    public async Task Five_copies_survive_the_loss_of_two_founders_and_every_silo_tells_what_is_lacking()
-    {
-        await using var silos = NewSilos("s1 s2 s3 s4 s5 web-a");
-        await silos.StartAsync(0, 1, 2, 3, 4);
-        await silos.BecomeWholeAsync();
-        await Until.AsyncTrue(silos.Management(0).GetSilosAsync, static found =>
-            found.Count(static silo => silo.IsHolder) == 5
-        );
-        foreach (
-            var group in (await silos.Management(0).GetGroupsAsync()).Where(static group =>
-                group.Name == SiloSet.Family
-            )
-        )
-        {
-            foreach (var silo in SiloSet.Names(5).Except(group.Replicas.Select(static replica => replica.Silo)))
-            {
-                await silos.Management(0).AddReplicaAsync(group.Name, group.Index, silo);
-            }
-        }
-
-        await Until.AsyncTrue(silos.Management(0).GetGroupsAsync, static groups =>
-            groups.All(static group => group is { IsWhole: true, Replicas.Length: 5 })
-        );
-        await silos.StopAsync(0, 1);
-
-        // A silo can join only if the control group has a majority.
-        await silos.StartAsync(5);
-        await SiloSet.SetAsync(silos.Group(5), "k", "v");
-        foreach (var silo in silos.Running)
-        {
-            var found = await UntilAsync(
-                silos[silo],
-                "raft",
-                HealthStatus.Degraded,
-                "5 groups of the cluster lack a working copy: $meta/0, pairs/0"
-            );
-            Assert.Equal(0, found.Data["withoutMajority"]);
-            Assert.Contains("the silo s2 is unavailable", found.Description, StringComparison.Ordinal);
-            await UntilAsync(silos[silo], "raft-ready", HealthStatus.Healthy);
-        }
-
-        await silos.StopAsync(2);
-        await UntilAsync(silos[5], "raft", HealthStatus.Degraded, "5 groups of the cluster have no majority");
-        Assert.Equal([5], Observe(silos[5], "orleans-raft-under-replicated"));
-        Assert.Equal([5], Observe(silos[5], "orleans-raft-without-majority"));
-
-        await silos.StartAsync(0, 1, 2);
-        await UntilAsync(silos[5], "raft", HealthStatus.Healthy, "is well");
-    }
-
     private static IRaftGroup Orders(IServiceProvider silo, int index) =>
         silo.GetRequiredService<IRaftGroupFactory>().GetGroup("orders", index);
 

@@ -1,0 +1,171 @@
+using System.Globalization;
+using Microsoft.Extensions.Configuration;
+using Orleans.Configuration;
+using Orleans.Raft.Cluster.Tests.Splits;
+using Xunit;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Groups are split while callers use them.</summary>
+internal static class SplitScenarios
+{
+    private const string Provider = SiloServices.Storage;
+    private const int States = 200;
+
+    [Scenario(Seeds = 1)]
+    public static async Task Settings_alone_split_groups_under_a_writer_and_each_backup_meanwhile_has_each_state_once(
+        World world
+    )
+    {
+        var settings = Scene
+            .Names(3)
+            .ToDictionary(static name => name, static _ => new ConfigurationBuilder().AddInMemoryCollection().Build());
+        using var silos = new Scene(world, 3, orleans =>
+            orleans
+                .AddNotes(1)
+                .UseRaftReminderService(reminders => reminders.Groups = 3)
+                .Configure<RaftOptions>(raft => (raft.SettleTime, raft.MaxGroupBytes) = (TimeSpan.Zero, 64 << 10))
+                .Services.Configure<RaftGrainStorageOptions>(Provider, settings[world.Running.Name])
+        );
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(Provider);
+
+        // A health check that gets no answers at once judges by the last ones, so each silo must have some.
+        await silos.BecomeWholeAsync("orleans-reminders");
+        foreach (var silo in silos.Running)
+        {
+            await silos.UntilAsync(() => silos.HealthAsync(silo), static now => now.Cluster.IsWell);
+        }
+
+        var (backups, text) = (0, new string('x', 400));
+        await silos.WriteAllAsync(0, States, text);
+
+        // The rows take about 100 KB, however often they are overwritten.
+        await WorkUntilAsync(groups: 2);
+        await Task.WhenAll(
+            silos.Running.Select(silo => silos.ReloadAsync(silo, settings[silos[silo].Name], "Groups", "4"))
+        );
+        await WorkUntilAsync(groups: 4);
+        await silos.AssertHasAsync(2, States, text);
+
+        await silos.StopAsync(0, 1, 2);
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(Provider);
+        await silos.AssertHasAsync(1, States, text);
+        await silos.WriteAllAsync(2, States, text);
+        Assert.Equal(4, FamilyOf(silos, 0).Count);
+        foreach (var group in Enumerable.Range(0, 4))
+        {
+            var checksums = await silos.Management(0).GetChecksumsAsync(Provider, group);
+            Assert.NotNull(Assert.Single(checksums.Select(static checksum => checksum.Sha256).Distinct()));
+        }
+
+        Task WorkUntilAsync(int groups) =>
+            silos.UntilAsync(
+                async () =>
+                {
+                    // Outside of the wait's tolerance for errors: callers must see none.
+                    Assert.Null(await Record.ExceptionAsync(WorkAsync));
+                    return FamilyOf(silos, 0);
+                },
+                family => family.Count == groups && !family.Unfinished.Any()
+            );
+
+        async Task WorkAsync()
+        {
+            var backup = silos.Service<IRaftBackups>(1).CreateAsync($"b{backups++}");
+            await Task.WhenAll(backup, silos.WriteAllAsync(backups % 3, States, text));
+            var health = await silos.HealthAsync(backups % 3);
+            Assert.Empty(health.Cluster.WithoutMajority);
+            Assert.Equal(States, (await backup).Parts.Single(static part => part.Name == Provider).Records);
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Reads_under_a_lease_are_current_on_each_silo_while_the_slots_change_their_group(
+        World world
+    )
+    {
+        using var silos = new Scene(world, 3, static orleans =>
+            orleans.AddNotes(1).Configure<RaftOptions>(static raft => raft.ReadMode = RaftReadMode.Lease)
+        );
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(Provider);
+        const int Keys = 16;
+        var acknowledged = new int[Keys];
+        await silos.WriteAllAsync(0, Keys, "0");
+        var splitting = SplitAsync(silos, 0);
+        await Task.WhenAll([
+            splitting,
+            .. Enumerable.Range(0, 3).Select(silo => RepeatAsync(key => ReadAsync(silo, key))),
+            RepeatAsync(WriteAsync),
+        ]);
+
+        async Task RepeatAsync(Func<int, Task> step)
+        {
+            while (!splitting.IsCompleted)
+            {
+                await Task.WhenAll(Enumerable.Range(0, Keys).Select(step));
+                await world.WaitAsync(Millis(4));
+            }
+        }
+
+        async Task WriteAsync(int key)
+        {
+            await silos.WriteAsync(key % 3, key, $"{acknowledged[key] + 1}");
+            acknowledged[key]++;
+        }
+
+        async Task ReadAsync(int silo, int key)
+        {
+            var least = acknowledged[key];
+            var state = await silos.ReadAsync(silo, key);
+            Assert.True(state.RecordExists, $"{key} has no state");
+            Assert.InRange(int.Parse(state.State!.Text, CultureInfo.InvariantCulture), least, int.MaxValue);
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Groups_that_lose_their_majority_during_a_split_are_recovered_in_a_running_cluster_with_all_states(
+        World world
+    )
+    {
+        var hold = new CopyHold();
+        using var silos = new Scene(world, 3, orleans =>
+            hold.AddTo(orleans.AddNotes(1, factor: 2).UseRaftReminderService(reminders => reminders.Groups = 3))
+        );
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(Provider);
+        await silos.WriteAllAsync(0, States, "x");
+        var management = silos.Management(0);
+        await management.SplitGroupAsync(Provider, 0);
+        await silos.StopAsync(1);
+        hold.Release();
+        await silos.UntilAsync(
+            async () =>
+            {
+                var plans = await management.GetRecoveryPlansAsync();
+                foreach (var plan in plans.Where(static one => one.Confirmation is not null))
+                {
+                    await management.RecoverGroupAsync(plan.Name, plan.Index, plan.Confirmation!);
+                }
+
+                return FamilyOf(silos, 2);
+            },
+            static family => family.Count == 2 && !family.Unfinished.Any()
+        );
+        await silos.AssertHasAsync(2, States, "x");
+        await silos.WriteAllAsync(2, States, "y");
+    }
+
+    private static CatalogFamily FamilyOf(Scene silos, int silo) => silos[silo].Local.Groups.Find(Provider)!;
+
+    private static async Task SplitAsync(Scene silos, int index)
+    {
+        var target = await silos.Management(0).SplitGroupAsync(Provider, index);
+        await silos.UntilAsync(
+            () => Task.FromResult(FamilyOf(silos, 0)),
+            family => family.Count > target && !family.Unfinished.Any()
+        );
+    }
+}
