@@ -210,7 +210,8 @@ internal sealed partial class StoreIntroduction(
                 ? $"it last introduced itself in opening {introduced}, and the cluster knows opening "
                     + $"{binding.OpenCounter}: an earlier copy of the directory was put back"
             : binding.OpenCounter >= mine.OpenCounter
-                ? $"this is its opening {mine.OpenCounter}, and opening {binding.OpenCounter} is known already"
+                ? $"this is its opening {mine.OpenCounter}, and opening {binding.OpenCounter} is known already: the "
+                    + "directory was restored or copied"
             : null;
     }
 
