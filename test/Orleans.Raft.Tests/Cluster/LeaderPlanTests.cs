@@ -52,6 +52,39 @@ public sealed class LeaderPlanTests
     }
 
     [Fact]
+    public void Whatever_the_placement_the_plan_and_the_occupied_silos_are_those_of_earlier_releases()
+    {
+        var seed = Random.Shared.Next();
+        var random = new Random(seed);
+        for (var run = 0; run < 1_000; run++)
+        {
+            var silos = random.Next(1, 16);
+            var catalog = Born(silos, random.Next(1, 80), random.Next(1, 4)).Catalog;
+            foreach (var group in CatalogGroups.All(catalog).Where(_ => random.Next(4) <= run % 4))
+            {
+                // Neighbors share groups, and low numbers have more of them, so the balance needs long chains.
+                var near = random.Next(random.Next(silos + 2));
+                var replicas = Enumerable
+                    .Range(1, random.Next(5))
+                    .Select(i => new PlacedReplica(new(i), $"s{near + random.Next(3)}", default, random.Next(9) == 0));
+                catalog = catalog with
+                {
+                    Placements = catalog.Placements.SetItem(group, new(group, 9, [.. replicas], [])),
+                };
+            }
+
+            var (groups, plan) = (CatalogGroups.All(catalog).ToArray(), LeaderPlan.Of(catalog));
+            var released = ReleasedLeaderPlan.Assign([
+                .. groups.Select(group => ReleasedLeaderPlan.HoldersOf(catalog, catalog.PlacementOf(group)!)),
+            ]);
+
+            Assert.True(released.SequenceEqual(groups.Select(plan.GetValueOrDefault)), $"seed {seed} run {run}");
+            var occupied = groups.SelectMany(group => catalog.PlacementOf(group)!.Replicas).Select(one => one.Silo);
+            Assert.True(CatalogGroups.Occupied(catalog).SetEquals(occupied), $"seed {seed} run {run}");
+        }
+    }
+
+    [Fact]
     public void A_silo_that_lost_its_directory_stays_the_first_choice_of_what_it_was_first_choice_of()
     {
         var meta = Born(3, 8, 3);

@@ -75,12 +75,49 @@ internal static class CatalogGroups
             .Prepend(MetaId);
 
     /// <summary>Where the replicas of all groups are.</summary>
-    public static IEnumerable<GroupPlacement> Placements(Catalog catalog) =>
-        All(catalog).Select(group => PlacementOf(catalog, group)!);
+    public static IEnumerable<GroupPlacement> Placements(Catalog catalog)
+    {
+        var stores = catalog
+            .Silos.DistinctBy(static one => one.Silo)
+            .ToDictionary(static one => one.Silo, static one => one.Store);
+        var storeOf = (string silo) => stores.GetValueOrDefault(silo);
+        yield return catalog.PlacementOf(MetaId)!;
+        foreach (var family in catalog.Families)
+        {
+            for (var index = 0; index < family.Count; index++)
+            {
+                var group = new RaftGroupId(family.Name, index);
+                yield return catalog.Placements.GetValueOrDefault(group) ?? FirstPlacement(family, group, storeOf);
+            }
+        }
+    }
+
+    /// <summary>
+    /// A family's placements, without most of those that repeat another: the groups with which it was created take
+    /// turns on its silos, so of those that have not moved, one for each turn stands for all.
+    /// </summary>
+    public static IEnumerable<GroupPlacement> Samples(Catalog catalog, CatalogFamily family)
+    {
+        var turns = new HashSet<int>();
+        for (var index = 0; index < family.Count; index++)
+        {
+            var group = new RaftGroupId(family.Name, index);
+            if (
+                catalog.Placements.TryGetValue(group, out var stored)
+                || index >= family.Groups
+                || turns.Add(index % Math.Max(1, family.Silos.Length))
+            )
+            {
+                yield return stored ?? catalog.PlacementOf(group)!;
+            }
+        }
+    }
 
     /// <summary>The silos that have a replica, leaving or not.</summary>
     public static HashSet<string> Occupied(Catalog catalog) =>
-        Placements(catalog)
+        catalog
+            .Families.SelectMany(family => Samples(catalog, family))
+            .Prepend(catalog.PlacementOf(MetaId)!)
             .SelectMany(static placement => placement.Replicas)
             .Select(static replica => replica.Silo)
             .ToHashSet(StringComparer.Ordinal);
@@ -125,7 +162,9 @@ internal static class CatalogGroups
         }
 
         var family = catalog.Families.FirstOrDefault(family => family.Name == group.Name);
-        return family is null || group.Index >= family.Count ? null : FirstPlacement(catalog, family, group);
+        return family is null || group.Index >= family.Count
+            ? null
+            : FirstPlacement(family, group, silo => catalog.BindingOf(silo)?.Store ?? default);
     }
 
     /// <summary>How many of a group's staying replicas are in a silo's zone, not counting the one on another silo.</summary>
@@ -174,12 +213,12 @@ internal static class CatalogGroups
     private static GroupMember Member(PlacedReplica replica) =>
         new(replica.Replica, replica.Silo) { Store = replica.Store, IsLeaving = replica.IsLeaving };
 
-    private static GroupPlacement FirstPlacement(Catalog catalog, CatalogFamily family, RaftGroupId group)
+    private static GroupPlacement FirstPlacement(CatalogFamily family, RaftGroupId group, Func<string, Guid> storeOf)
     {
         var replicas = Group(family, group.Index).Members.Select(Place);
         return new GroupPlacement(group, family.FirstNumbersOf(group.Index) + 1, [.. replicas], []);
 
         PlacedReplica Place(GroupMember member) =>
-            new(member.Replica, member.Silo, catalog.BindingOf(member.Silo)?.Store ?? default, IsLeaving: false);
+            new(member.Replica, member.Silo, storeOf(member.Silo), IsLeaving: false);
     }
 }

@@ -14,8 +14,12 @@ internal static class LeaderPlan
     public static IReadOnlyDictionary<RaftGroupId, string> Of(Catalog catalog)
     {
         var placements = CatalogGroups.Placements(catalog).ToArray();
+        var first = catalog.Families.ToDictionary(
+            static family => family.Name,
+            static family => (PlacesOf(family.Silos), family.Silos.Length)
+        );
         return placements
-            .Zip(Assign([.. placements.Select(placement => HoldersOf(catalog, placement))]))
+            .Zip(Assign([.. placements.Select(one => HoldersOf(one, first.GetValueOrDefault(one.Group.Name)))]))
             .Where(pair => pair.Second is not null)
             .Where(pair =>
                 catalog.Audits.GetValueOrDefault(pair.First.Group)
@@ -31,90 +35,37 @@ internal static class LeaderPlan
     /// <param name="holders">Silos that hold a group, the preferred one first.</param>
     public static string?[] Assign(IReadOnlyList<IReadOnlyList<string>> holders)
     {
-        var chosen = holders.Select(silos => silos.Count > 0 ? silos[0] : null).ToArray();
-        var load = new SortedDictionary<string, int>(StringComparer.Ordinal);
-        foreach (var silo in holders.SelectMany(silos => silos))
-        {
-            load.TryAdd(silo, 0);
-        }
-
-        foreach (var silo in chosen.OfType<string>())
-        {
-            load[silo]++;
-        }
-
-        // Direct transfers do most of the balancing. Chains do the rest: if s1 and s3 share no group, s1 gives a group
-        // to s2, and s2 gives another group to s3.
-        for (var i = 0; i < chosen.Length; i++)
-        {
-            if (chosen[i] is { } from && holders[i].MinBy(silo => load[silo]) is { } to && load[from] - load[to] >= 2)
-            {
-                Give(chosen, load, i, to);
-            }
-        }
-
-        while (load.Keys.OrderByDescending(silo => load[silo]).Any(silo => TryRelieve(holders, chosen, load, silo))) { }
-
-        return chosen;
+        string[] names = [.. holders.SelectMany(static silos => silos).Distinct().Order(StringComparer.Ordinal)];
+        var numbers = PlacesOf(names);
+        var numberOf = (string silo) => numbers[silo];
+        var chosen = LeaderShares.Balance([.. holders.Select(silos => silos.Select(numberOf).ToArray())], names.Length);
+        return Array.ConvertAll(chosen, silo => silo < 0 ? null : names[silo]);
     }
 
-    private static void Give(string?[] chosen, SortedDictionary<string, int> load, int group, string to)
-    {
-        load[chosen[group]!]--;
-        load[to]++;
-        chosen[group] = to;
-    }
-
-    private static bool TryRelieve(
-        IReadOnlyList<IReadOnlyList<string>> holders,
-        string?[] chosen,
-        SortedDictionary<string, int> load,
-        string from
-    )
-    {
-        var cameBy = new Dictionary<string, int>(StringComparer.Ordinal) { [from] = -1 };
-        var reached = new Queue<string>([from]);
-        while (reached.TryDequeue(out var silo))
-        {
-            if (load[silo] <= load[from] - 2)
-            {
-                // Walks the path backwards: each silo gives away the group through which the search reached the next
-                // silo.
-                for (var to = silo; cameBy[to] is var group and >= 0; )
-                {
-                    var giver = chosen[group]!;
-                    Give(chosen, load, group, to);
-                    to = giver;
-                }
-
-                return true;
-            }
-
-            for (var i = 0; i < chosen.Length; i++)
-            {
-                foreach (var next in chosen[i] == silo ? holders[i] : [])
-                {
-                    if (cameBy.TryAdd(next, i))
-                    {
-                        reached.Enqueue(next);
-                    }
-                }
-            }
-        }
-
-        return false;
-    }
+    private static Dictionary<string, int> PlacesOf(IEnumerable<string> silos) =>
+        silos.Index().DistinctBy(static one => one.Item).ToDictionary(static one => one.Item, static one => one.Index);
 
     // Ordered like the group's first replicas, so that a silo keeps its share when its replica is replaced. Silos that
     // came later are at the end.
-    private static string[] HoldersOf(Catalog catalog, GroupPlacement placement)
+    private static List<string> HoldersOf(GroupPlacement placement, (Dictionary<string, int>? Places, int Length) first)
     {
-        var first = catalog.Families.FirstOrDefault(family => family.Name == placement.Group.Name)?.Silos ?? [];
-        var staying = placement.Staying().Select(replica => replica.Silo).Distinct(StringComparer.Ordinal);
-        return [.. staying.OrderBy(Rank).ThenBy(silo => silo, StringComparer.Ordinal)];
+        var staying = new List<string>(placement.Replicas.Length);
+        foreach (var replica in placement.Replicas)
+        {
+            if (!replica.IsLeaving && !staying.Contains(replica.Silo))
+            {
+                staying.Add(replica.Silo);
+            }
+        }
+
+        staying.Sort(
+            (left, right) =>
+                Rank(left) - Rank(right) is var order and not 0 ? order : string.CompareOrdinal(left, right)
+        );
+        return staying;
 
         int Rank(string silo) =>
-            first.IndexOf(silo) is var place and >= 0
+            first.Places is { } places && places.TryGetValue(silo, out var place)
                 ? (place - (placement.Group.Index % first.Length) + first.Length) % first.Length
                 : first.Length;
     }

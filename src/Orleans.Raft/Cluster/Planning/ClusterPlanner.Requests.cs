@@ -149,11 +149,14 @@ internal static partial class ClusterPlanner
     /// have. A family that survives two failures is of little use while its catalog survives one.
     /// </summary>
     public static int LargestFactor(Catalog catalog) =>
-        CatalogGroups
-            .Placements(catalog)
-            .Where(static placement => placement.Group != CatalogGroups.MetaId)
-            .GroupBy(static placement => placement.Group.Name, StringComparer.Ordinal)
-            .Select(static family => family.Min(static placement => placement.Staying().Count()))
+        catalog
+            .Families.Select(family =>
+                CatalogGroups
+                    .Samples(catalog, family)
+                    .Select(static one => one.Staying().Count())
+                    .DefaultIfEmpty()
+                    .Min()
+            )
             .DefaultIfEmpty()
             .Max();
 
