@@ -367,7 +367,10 @@ internal sealed partial class RaftSilo
             PeerRequest.QuestionOneofCase.Digest or PeerRequest.QuestionOneofCase.Evidence => await Audit.AnswerAsync(
                 request
             ),
-            PeerRequest.QuestionOneofCase.Catalog => new PeerAnswer { Catalog = Catalog.Answer(request.Catalog) },
+            PeerRequest.QuestionOneofCase.Catalog => new PeerAnswer
+            {
+                Catalog = Catalog.Answer(request.Catalog, request.TakesDelta),
+            },
             PeerRequest.QuestionOneofCase.Barrier or PeerRequest.QuestionOneofCase.Backup => await Backups.AnswerAsync(
                 request
             ),

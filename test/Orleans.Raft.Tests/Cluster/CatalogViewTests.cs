@@ -97,6 +97,25 @@ public sealed class CatalogViewTests : IClusterMembers, IPeers
     }
 
     [Fact]
+    public async Task After_a_delta_that_does_not_fit_the_whole_catalog_is_fetched_once()
+    {
+        var other = new CatalogView(Fakes.Silo("s2"), this, null!, new SiloProgress { HasCatalog = true });
+        var (known, group) = (Catalog(3), CatalogGroups.MetaId);
+        _catalog.Take(known with { Placements = known.Placements.Add(group, new(group, 9, [], [])) });
+        foreach (var (sent, isDelta, expected) in new[] { (4, true, 3), (4, false, 4), (5, true, 5) })
+        {
+            other.Follow(Catalog(sent));
+            _readyAnswer = new PeerAnswer { Catalog = other.Answer(_catalog.Current!.Version, isDelta) };
+            await _catalog.FetchAsync(Genesis);
+            Assert.Equal(isDelta, _calls[^1].Request.TakesDelta);
+            Assert.Equal(expected, _catalog.Current.Version);
+            Assert.Equal(sent == expected, _progress.HasCatalog);
+        }
+
+        Assert.Empty(_catalog.Current!.Placements);
+    }
+
+    [Fact]
     public void What_the_own_replica_knew_still_counts_when_it_is_removed()
     {
         _catalog.Take(Catalog(3));

@@ -24,6 +24,7 @@ internal sealed class CatalogView(
     // again, and a catalog that always takes longer than the timeout would never arrive. Keyed by name and address,
     // since a restarted silo knows nothing of the request to its former process.
     private readonly Dictionary<(string Silo, string Address), Task<PeerAnswer?>> _asked = [];
+    private readonly CatalogDeltas _deltas = new();
     private readonly Lock _gate = new();
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile Catalog? _own;
@@ -32,6 +33,9 @@ internal sealed class CatalogView(
 
     // The catalog is that of a damaged replica, and is kept only until another silo's has arrived.
     private volatile bool _isSuspect;
+
+    // A delta did not fit this silo's catalog, and no whole catalog has arrived since.
+    private volatile bool _needsWhole;
 
     /// <summary>The newest catalog that is known; null before there is one.</summary>
     public Catalog? Current => _own is { } own && own.Version >= (_fetched?.Version ?? -1) ? own : _fetched;
@@ -107,16 +111,26 @@ internal sealed class CatalogView(
         );
 
     /// <summary>The answer to a silo that has <paramref name="knownVersion"/> of the catalog.</summary>
-    public CatalogAnswer Answer(long knownVersion) =>
-        new()
+    public CatalogAnswer Answer(long knownVersion, bool takesDelta = false)
+    {
+        // Read before the catalog, which must be at least as new as this says.
+        var answer = new CatalogAnswer { IsComplete = progress.HasCatalog, KnownLevel = FeatureLevels.Known };
+        if (_isSuspect)
         {
-            Catalog =
-                !_isSuspect && Current is { } catalog && catalog.Version > knownVersion
-                    ? UnsafeByteOperations.UnsafeWrap(MetaCodec.Encode(catalog))
-                    : ByteString.Empty,
-            IsComplete = progress.HasCatalog && !_isSuspect,
-            KnownLevel = FeatureLevels.Known,
-        };
+            answer.IsComplete = false;
+        }
+        else if (Current is { } catalog && catalog.Version > knownVersion)
+        {
+            if (takesDelta)
+            {
+                (catalog, answer.DeltaChecksum) = _deltas.Make(catalog, knownVersion);
+            }
+
+            answer.Catalog = UnsafeByteOperations.UnsafeWrap(MetaCodec.Encode(catalog));
+        }
+
+        return answer;
+    }
 
     /// <summary>
     /// Fetches the catalog from one silo after the other, until a silo answers that has reached the control group. Asks
@@ -182,17 +196,39 @@ internal sealed class CatalogView(
                 return false;
             }
 
+            if (!answer.DeltaChecksum.IsEmpty)
+            {
+                return catalog.Version <= TrustedVersion || TryTakeDelta(catalog, answer.DeltaChecksum);
+            }
+
+            _needsWhole = false;
             Take(catalog);
         }
 
         return true;
     }
 
+    private bool TryTakeDelta(Catalog delta, ByteString checksum)
+    {
+        if (Current is { } known && _deltas.Apply(known, delta, checksum) is { } whole)
+        {
+            Take(whole);
+            return true;
+        }
+
+        _needsWhole = true;
+        return false;
+    }
+
     private async Task<PeerAnswer?> AskAsync(string name, string address)
     {
         if (!_asked.TryGetValue((name, address), out var call))
         {
-            var request = new PeerRequest { Catalog = TrustedVersion };
+            var request = new PeerRequest
+            {
+                Catalog = TrustedVersion,
+                TakesDelta = Current is not null && !_isSuspect && !_needsWhole,
+            };
             _asked.Add((name, address), call = peers.AskAtAsync(address, request, Timeout.InfiniteTimeSpan));
         }
 

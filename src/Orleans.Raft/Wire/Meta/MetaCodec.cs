@@ -34,6 +34,12 @@ internal static partial class MetaCodec
             Events = { value.Events.Select(ToSchema) },
         }.ToByteArray();
 
+    /// <summary>Encodes a placement.</summary>
+    public static byte[] Encode(GroupPlacement value) => ToSchema(value).ToByteArray();
+
+    /// <summary>Encodes an audit.</summary>
+    public static byte[] Encode(GroupAudit value) => ToSchema(value).ToByteArray();
+
     /// <summary>Encodes a silo's own record.</summary>
     public static byte[] Encode(MetaRecord value) =>
         new Schema.MetaRecord
