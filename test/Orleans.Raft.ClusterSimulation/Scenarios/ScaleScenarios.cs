@@ -1,9 +1,10 @@
 using Orleans.Configuration;
+using Orleans.Storage;
 
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
-/// Measures large clusters in three zones: their traffic while they are idle, and the repair of a lost silo and of a lost
+/// Measures large clusters: their traffic while they are idle, and the repair of a lost silo and of a lost
 /// zone. The groups are empty, so the times are those of planning and of changing members, without copying data.
 /// </summary>
 internal static class ScaleScenarios
@@ -12,21 +13,54 @@ internal static class ScaleScenarios
     private const int Providers = 4;
 
     [Scenario(Seeds = 0)]
-    public static Task Scale6(World world) => MeasureAsync(world, silos: 6);
+    public static Task Scale6(World world) => MeasureAsync(world, silos: 6, zones: 3);
 
     [Scenario(Seeds = 0)]
-    public static Task Scale25(World world) => MeasureAsync(world, silos: 25);
+    public static Task Scale25(World world) => MeasureAsync(world, silos: 25, zones: 5);
 
     [Scenario(Seeds = 0)]
-    public static Task Scale100(World world) => MeasureAsync(world, silos: 100);
+    public static Task Scale100(World world) => MeasureAsync(world, silos: 100, zones: 5);
 
-    private static async Task MeasureAsync(World world, int silos)
+    [Scenario(Seeds = 1)]
+    public static async Task HealthChecksOfALargeClusterAskOnlyWhenInDoubt(World world)
+    {
+        var cluster = new SimCluster(world, new Mix { Silos = 4, Groups = 1700 }, new SimSink(world))
+        {
+            AwaitsAllSilos = true,
+        };
+        await Health.AwaitAsync(cluster);
+        var (resting, asked) = (cluster.Active.First(static silo => !silo.Local.Opened.Catalog.IsFollowed), 0);
+        cluster.Asked += request => asked += request.IsBrief && request.Silo == resting.Name ? 1 : 0;
+        await world.WaitAsync(Seconds(2));
+        await resting.Process.CallAsync(() => resting.Local.Opened.Survey.JudgeAfterRoundAsync(default));
+        await CheckAsync(isWell: true);
+
+        cluster.Machines[0].Kill();
+        cluster.Membership.Set(cluster.Machines[0].Silo!, SiloStatus.Dead);
+        await CheckAsync(isWell: false);
+        await CheckAsync(isWell: false);
+
+        async Task CheckAsync(bool isWell)
+        {
+            asked = 0;
+            await world.WaitAsync(Seconds(1));
+            var health = await resting.Process.CallAsync(() => resting.Local.GetHealthWithClusterAsync(default));
+            if (health.Cluster.IsWell != isWell || (asked == 0) != isWell)
+            {
+                world.Fail(
+                    $"the check should find {(isWell ? "all well without asking" : "a lack by asking")}. After {asked} requests: {health.Describe()}"
+                );
+            }
+        }
+    }
+
+    private static async Task MeasureAsync(World world, int silos, int zones)
     {
         var groups = silos * GroupsPerSilo / Providers;
         var mix = new Mix
         {
             Silos = silos,
-            Zones = 3,
+            Zones = zones,
             Groups = groups,
             DeadAfter = Seconds(10),
         };
@@ -44,10 +78,15 @@ internal static class ScaleScenarios
                     ),
         };
         await MeasureAsync(cluster, $"{silos} silos create {groups * Providers} groups", () =>
-            AwaitWholeAsync(cluster)
+            world.UntilAsync("the groups are not created", Health.Limit, () =>
+                Show(cluster, Health.WhyNotWhole(cluster))
+            )
         );
+        await MeasureAsync(cluster, "replicas and leaders come to rest", () => AwaitRestAsync(cluster));
+        await MeasureAsync(cluster, "idle", () => world.WaitAsync(Seconds(35)));
+        await ReadEverywhereAsync(cluster);
         await world.WaitAsync(Seconds(10));
-        await MeasureAsync(cluster, "idle", () => world.WaitAsync(Seconds(30)));
+        await MeasureAsync(cluster, "idle after calls between all silos", () => world.WaitAsync(Seconds(10)));
         await MeasureAsync(cluster, "a silo is lost and repaired", () => LoseAsync(cluster, [cluster.Machines[^1]]));
         await MeasureAsync(cluster, "a zone is lost and repaired", () =>
             LoseAsync(cluster, [.. cluster.Present.Where(one => one.Zone == cluster.Machines[0].Zone)])
@@ -64,6 +103,38 @@ internal static class ScaleScenarios
         Console.WriteLine(string.Join('\n', traffic.Describe()));
     }
 
+    private static async Task AwaitRestAsync(SimCluster cluster)
+    {
+        await Health.AwaitAsync(cluster);
+        await cluster.World.UntilAsync("the leaders do not come to rest", Health.Limit, () =>
+            Show(
+                cluster,
+                LeaderPlan
+                    .Of(cluster.Catalog!)
+                    .Count(choice =>
+                        cluster[choice.Value].Silo!.Local.Opened.Groups.ReplicaOf(choice.Key) is not { IsLeader: true }
+                    )
+            )
+        );
+        await cluster.World.WaitAsync(Seconds(10));
+    }
+
+    // Opens the channels between silos that share no group. With so many keys, hardly any pair of silos is left out.
+    private static async Task ReadEverywhereAsync(SimCluster cluster)
+    {
+        foreach (var keys in Enumerable.Range(0, 3 * cluster.Machines.Count).Chunk(20))
+        {
+            await Task.WhenAll(
+                from silo in cluster.Active
+                let storage = silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage)
+                from key in keys
+                select silo.Process.CallAsync(() =>
+                    storage.ReadStateAsync("state", GrainId.Create(silo.Name, $"{key}"), new GrainState<int>())
+                )
+            );
+        }
+    }
+
     private static Task LoseAsync(SimCluster cluster, SimMachine[] lost)
     {
         foreach (var machine in lost)
@@ -73,36 +144,31 @@ internal static class ScaleScenarios
             cluster.Membership.Set(machine.Silo!, SiloStatus.Dead);
         }
 
-        return AwaitWholeAsync(cluster);
-    }
-
-    // Moves that only even out the load afterwards don't count.
-    private static Task AwaitWholeAsync(SimCluster cluster)
-    {
-        var (gone, shown) = (
-            cluster.Machines.Where(static one => one.IsGone).Select(static one => one.Name).ToHashSet(),
-            cluster.World.Now
-        );
-        return cluster.World.UntilAsync("the groups do not get their replicas", TimeSpan.FromHours(1), () =>
-        {
-            var obstacle =
-                gone.Count == 0 ? Health.WhyNotWhole(cluster)
-                : CatalogGroups
+        // Moves that only even out the load afterwards don't count.
+        var gone = lost.Select(static one => one.Name).ToHashSet();
+        return cluster.World.UntilAsync("the groups are not repaired", TimeSpan.FromHours(1), () =>
+            Show(
+                cluster,
+                CatalogGroups
                     .Placements(cluster.Catalog!)
                     .Count(one => one.Replicas.Any(replica => gone.Contains(replica.Silo)))
-                    is > 0
-                        and var left
-                    ? $"{left} groups are left"
-                : null;
-            if (cluster.World.Now - shown >= Seconds(10))
-            {
-                shown = cluster.World.Now;
-                Console.WriteLine(
-                    $"... at {shown.TotalSeconds:f0} s, after {Environment.CpuUsage.TotalTime.TotalSeconds:f0} s of processor time: {obstacle}"
-                );
-            }
+            )
+        );
+    }
 
-            return obstacle;
-        });
+    private static string? Show(SimCluster cluster, int left) =>
+        Show(cluster, left > 0 ? $"{left} groups are left" : null);
+
+    // A large run takes minutes, so it shows its progress.
+    private static string? Show(SimCluster cluster, string? obstacle)
+    {
+        if (obstacle is not null && cluster.World.Now.Seconds % 4 == 0)
+        {
+            Console.WriteLine(
+                $"... at {cluster.World.Now.TotalSeconds:f0} s, with {Environment.CpuUsage.TotalTime.TotalSeconds:f0} s of processor time and {Environment.WorkingSet / 1e9:f1} GB: {obstacle}"
+            );
+        }
+
+        return obstacle;
     }
 }

@@ -10,7 +10,8 @@ namespace Orleans.Raft.Cluster;
 /// A silo's own replicas say little about the cluster: a follower does not know that another follower is dead, and a
 /// worker has no replica at all. So each silo asks every holder and every silo with replicas for a brief report, every
 /// few seconds and when its health is checked, and compares the answers with the catalog. No leader or majority is
-/// involved, so the survey also works during the outages that it is to show.
+/// involved, so the survey also works during the outages that it is to show. In a large cluster, most silos ask less
+/// often while all is well (<see cref="SurveyPace"/>).
 /// </para>
 /// </summary>
 /// <param name="settings">This silo.</param>
@@ -45,6 +46,7 @@ internal sealed class CopySurvey(
     private volatile Observations _seen = Observations.None;
     private Task _round = Task.CompletedTask;
     private TimeSpan? _roundBegan;
+    private volatile Rest? _rest;
 
     // The catalog at the beginning of the last round that has ended.
     private volatile Catalog? _asked;
@@ -61,7 +63,7 @@ internal sealed class CopySurvey(
         RoundLoop.RunAsync(
             Interval,
             settings.Time,
-            token => JoinRoundAsync().WaitAsync(token),
+            token => JoinRoundUnlessRestingAsync().WaitAsync(token),
             exception =>
                 RoundLoop.LogFailed(settings.Logger, settings.Silo, "asking for the state of replicas", exception),
             stopping
@@ -70,10 +72,12 @@ internal sealed class CopySurvey(
     /// <summary>The findings by the last answers; none before the first round has ended.</summary>
     public CopyFindings Judge() => _asked is not null ? Compare() : CopyFindings.None;
 
-    /// <summary>The findings after a new round, or after a short wait for it.</summary>
+    /// <summary>The findings after a new round, or after a short wait for it. A silo that rests uses its last round.</summary>
     public async Task<CopyFindings> JudgeAnewAsync(CancellationToken cancellationToken)
     {
-        await JoinRoundAsync().CompletesWithinAsync(CheckWait, settings.Time, cancellationToken).ConfigureAwait(false);
+        await JoinRoundUnlessRestingAsync()
+            .CompletesWithinAsync(CheckWait, settings.Time, cancellationToken)
+            .ConfigureAwait(false);
         return Judge();
     }
 
@@ -101,10 +105,14 @@ internal sealed class CopySurvey(
 
     // A replica of the control group that has no leader after a restart may not have applied the entries that created
     // the silo's other replicas.
-    private IEnumerable<GroupPlacement> FindUnlisted(Catalog known) =>
-        groups
+    private IEnumerable<GroupPlacement> FindUnlisted(Catalog known)
+    {
+        var counts = known.Families.ToDictionary(static family => family.Name, static family => family.Count);
+        return groups
             .All.Select(static group => group.Descriptor)
-            .Where(group => known.PlacementOf(group.Id) is null)
+            .Where(group =>
+                group.Id.Index >= counts.GetValueOrDefault(group.Id.Name) && known.PlacementOf(group.Id) is null
+            )
             .OrderBy(static group => group.Id, RaftGroupId.Order)
             .Select(static group => new GroupPlacement(
                 group.Id,
@@ -119,6 +127,7 @@ internal sealed class CopySurvey(
                 ],
                 []
             ));
+    }
 
     // A silo that has not been asked yet may well run its replica. And silos that answer need a moment to create the
     // replicas of a new group.
@@ -133,6 +142,14 @@ internal sealed class CopySurvey(
         silo != settings.Silo && members.IsGone(silo)
             ? new PeerAnswer { Failure = "it is dead or has left the cluster" }
             : _answers.GetValueOrDefault(silo) ?? new PeerAnswer { Failure = "it has not answered yet" };
+
+    private Task JoinRoundUnlessRestingAsync() =>
+        _rest is { } rest
+        && settings.Clock.Now < rest.Until
+        && !rest.Occupied.Any(members.IsGone)
+        && SurveyPace.IsUnchanged(rest.Asked, catalog.Current!)
+            ? Task.CompletedTask
+            : JoinRoundAsync();
 
     private Task JoinRoundAsync()
     {
@@ -185,5 +202,14 @@ internal sealed class CopySurvey(
             .. unlisted.Select(static placement => placement.Group),
         ];
         _asked = known;
+        var rest = SurveyPace.RestAfter(found.Values.Sum(static silo => silo.Report?.Replicas.Count ?? 0));
+        var mayRest =
+            rest > TimeSpan.Zero
+            && !catalog.IsFollowed
+            && !occupied.Any(silo => found[silo].IsDown)
+            && Compare().IsWell;
+        _rest = mayRest ? new Rest(began + rest, known, occupied) : null;
     }
+
+    private sealed record Rest(TimeSpan Until, Catalog Asked, IReadOnlySet<string> Occupied);
 }
