@@ -18,6 +18,7 @@ internal static class FeatureScenarios
                 SplitPageBytes = 64,
                 DeletesOnClear = true,
                 StalledWritePercent = 100,
+                HasColdRows = world.Random.Percent(50),
                 DiskLatency = Millis(4),
                 AimedPercent = 50,
             }
