@@ -38,6 +38,16 @@ internal static class AutopilotScenarios
             away.ForEach(static one => one.Start());
         });
 
+    /// <summary>One of three silos is lost, and no other can take its replicas.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task LossWithoutSpare(World world) => RunAsync(world, Quiet, async cluster =>
+        {
+            cluster.Machines[0].Kill();
+            await AwaitStepAsync(cluster, StepKind.Death);
+            await world.WaitAsync(Seconds(10));
+            cluster.Machines[0].Start();
+        });
+
     /// <summary>A silo joins while another one is being restarted.</summary>
     [Scenario(Seeds = 1)]
     public static Task JoinDuringRestart(World world) =>
