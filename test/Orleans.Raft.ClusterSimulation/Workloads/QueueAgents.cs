@@ -4,7 +4,7 @@ namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
 /// Stands for Orleans' pulling agents. On the silo of a queue's leader, an agent delivers each entry until it
-/// succeeds, and stores checkpoints. The agent of a new leader begins at the last checkpoint, and so repeats deliveries.
+/// succeeds, and stores checkpoints. The agent of a new leader begins at the last checkpoint, and repeats deliveries.
 /// </summary>
 internal sealed class QueueAgents(SimCluster cluster, Func<string, long, Payment, Task<bool>> deliver)
 {
