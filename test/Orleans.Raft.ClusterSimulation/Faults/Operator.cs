@@ -44,9 +44,12 @@ internal sealed class Operator(SimCluster cluster)
         foreach (var machine in machines)
         {
             cluster.Note(Fault.LostMajority, machine.Name);
-            machine.IsGone = true;
             machine.Kill();
-            cluster.AddMachine().Start();
+            machine.Disk.Wipe();
+
+            // A group that has lost all its replicas is recovered on one of its silos, with an empty directory.
+            machine.IsGone = cluster.Mix.Factor >= 3;
+            (machine.IsGone ? cluster.AddMachine() : machine).Start();
         }
 
         await _world.UntilAsync("the groups are not recovered", Health.Limit, async () =>
