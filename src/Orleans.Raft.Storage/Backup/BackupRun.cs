@@ -60,10 +60,20 @@ internal sealed class BackupRun(
 
             if (showsFiles && !await IsListedAsync())
             {
-                throw new RaftException($"The backup '{plan.Name}' was deleted while it was being written.");
+                throw Deleted();
             }
 
             await BackupManifest.WriteAsync(sink, backup, BackupManifest.Complete, cancellationToken);
+
+            // A deletion may have been under way at that check (docs/safety.md#backup-turn).
+            foreach (var part in showsFiles ? backup.Parts : [])
+            {
+                if (!await sink.HasAsync(plan.Name, part.File, cancellationToken))
+                {
+                    throw Deleted();
+                }
+            }
+
             await sink.DeleteAsync(plan.Name, BackupManifest.Incomplete, cancellationToken);
             return plan.IsScheduled ? await sink.GetCompleteAsync(plan.Name, cancellationToken) : backup;
         }
@@ -74,6 +84,8 @@ internal sealed class BackupRun(
         }
 
         async Task<bool> IsListedAsync() => (await sink.FindAsync(plan.Name, cancellationToken))?.Id == plan.Id;
+
+        RaftException Deleted() => new($"The backup '{plan.Name}' was deleted while it was being written.");
     }
 
     private async Task<RaftBackup> PlanAsync(string name, bool isScheduled, CancellationToken cancellationToken)

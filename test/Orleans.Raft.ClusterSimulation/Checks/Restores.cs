@@ -7,13 +7,15 @@ internal sealed class Restores
 {
     private readonly SimCluster _source;
     private readonly World _world;
-    private readonly Dictionary<string, (TimeSpan Time, int Level)> _begun = [];
+    private readonly Dictionary<string, (TimeSpan Time, int Level, SimProcess Writer)> _begun = [];
+    private readonly HashSet<string> _overtaken = [];
     private readonly List<(string Name, SimSink Files, Moment Moment)> _complete = [];
 
     public Restores(SimCluster source)
     {
         (_source, _world) = (source, source.World);
         source.Sink.Stored += OnStored;
+        source.Sink.Deleted += OnDeleted;
     }
 
     public async Task CheckAsync(IWorkload[] workloads)
@@ -77,13 +79,29 @@ internal sealed class Restores
         }
     }
 
+    // RetentionWatch judges whether another silo may delete a backup. Its writer may still store the manifest then.
+    private void OnDeleted(string backup, string file)
+    {
+        if (_begun.GetValueOrDefault(backup).Writer != _world.Running)
+        {
+            _overtaken.Add(backup);
+        }
+    }
+
     private void OnStored(string backup, string file)
     {
         if (file == BackupManifest.Incomplete)
         {
-            _begun.TryAdd(backup, (_world.Now, _source[_world.Running.Name].Silo!.Local.Opened.Catalog.FeatureLevel));
+            _begun.TryAdd(
+                backup,
+                (_world.Now, _source[_world.Running.Name].Silo!.Local.Opened.Catalog.FeatureLevel, _world.Running)
+            );
         }
-        else if (file == BackupManifest.Complete && _begun.TryGetValue(backup, out var began))
+        else if (
+            file == BackupManifest.Complete
+            && _begun.TryGetValue(backup, out var began)
+            && !_overtaken.Contains(backup)
+        )
         {
             _complete.Add((backup, _source.Sink.CopyOf(backup), new Moment(backup, began.Time, _world.Now)));
         }

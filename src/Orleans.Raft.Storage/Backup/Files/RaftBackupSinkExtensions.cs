@@ -106,10 +106,12 @@ public static class RaftBackupSinkExtensions
         CancellationToken cancellationToken
     )
     {
+        // The manifest twice, because the writer may store it meanwhile (docs/safety.md#backup-turn).
         string[] files =
         [
             BackupManifest.Complete,
             .. backup.Parts.Select(part => part.File),
+            BackupManifest.Complete,
             BackupManifest.Incomplete,
         ];
         foreach (var file in files)
