@@ -36,6 +36,9 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
     public const int MaxHeld = 16;
 
     private readonly SortedDictionary<long, ChannelItem[]> _held = [];
+
+    // The latest batches before the next one that have not arrived.
+    private readonly List<long> _skipped = [];
     private StoreIdentity _peerIncarnation;
     private long? _peerIntroduced;
     private bool _isPeerCopy;
@@ -71,6 +74,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
 
             // Nothing held is lost for good: a break of the channel loses messages, and Raft repeats them.
             _held.Clear();
+            _skipped.Clear();
             (_peerIncarnation, _peerIntroduced) = (from, header.FromIntroduced);
             if (header.FromProcess != _peerProcess)
             {
@@ -102,6 +106,13 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
         {
             // A part of a snapshot, or only a receipt: no other batch waits for it.
             DeliverItems(batch.Items);
+            return;
+        }
+
+        // A command that was refused must not be proposed when it arrives again (docs/safety.md#refusals).
+        if (header.Sequence < _next && !_skipped.Remove(header.Sequence))
+        {
+            sink.Refused(peer, DropReason.Repeated, $"batch {header.Sequence} has arrived before, or is far too late");
             return;
         }
 
@@ -142,6 +153,12 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
                 return;
             }
 
+            for (var missing = Math.Max(_next, sequence - MaxHeld); missing < sequence; missing++)
+            {
+                _skipped.Add(missing);
+            }
+
+            _skipped.RemoveRange(0, Math.Max(0, _skipped.Count - MaxHeld));
             _held.Remove(sequence);
             _next = sequence + 1;
             DeliverItems(items);

@@ -2,7 +2,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// Carries batches to other silos, where <see cref="ChannelHub.Receive"/> takes them. Nothing comes back: a batch may
-/// be lost, late, or overtaken by later ones, and the channel finds that out by itself.
+/// be lost, late, repeated, or overtaken by later ones, and the channel finds that out by itself.
 /// </summary>
 internal interface IChannelTransport
 {

@@ -65,4 +65,7 @@ internal enum DropReason
 
     /// <summary>It comes from a replica in a restored copy of a directory.</summary>
     RestoredCopy,
+
+    /// <summary>Its batch has been delivered already.</summary>
+    Repeated,
 }

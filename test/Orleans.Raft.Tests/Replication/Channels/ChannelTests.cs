@@ -335,6 +335,26 @@ public sealed class ChannelTests
     }
 
     [Fact]
+    public void Each_batch_is_delivered_once_whether_it_is_in_order_held_or_late()
+    {
+        var (header, settings) = (
+            Channels.Settings(Channels.Here, "s1").Header,
+            Channels.Settings(Channels.There, "s2")
+        );
+        var receiver = new ChannelReceiver("s1", _receiver, _clock, settings with { BeatInterval = TimeSpan.Zero });
+        Assert.True(receiver.Admits(header));
+
+        Array.ForEach([1, 1, 4, 4], Receive);
+        receiver.OnTick();
+        Array.ForEach([4, 3, 3, 5, 2, 1, 2, 5], Receive);
+
+        Assert.Equal([1, 4, 3, 5, 2], _receiver.Delivered);
+
+        void Receive(int number) =>
+            receiver.Receive(new ChannelBatch(header with { Sequence = number }, [Channels.Frame(number).Item]));
+    }
+
+    [Fact]
     public void An_answer_meant_for_the_peers_former_life_never_leaves_once_its_new_life_is_known()
     {
         Connect();
