@@ -25,7 +25,7 @@ internal static class SiloServices
     {
         var (builder, machine) = (new Builder(), silo.Machine);
         machine.Mix.Configure(builder, machine);
-        machine.Cluster.AddMore?.Invoke(builder);
+        machine.Mix.ConfigureMore?.Invoke(builder);
         IServiceCollection services = new ServiceCollection();
         builder.Services.Where(IsSimulated).ToList().ForEach(services.Add);
         services.Configure<SiloOptions>(options => options.SiloName = silo.Name);

@@ -31,8 +31,6 @@ internal sealed class SimCluster
     /// <summary>Whether all silos count as listed in <c>Voters</c>, so that the first groups are spread over all of them.</summary>
     public bool AwaitsAllSilos { get; init; }
 
-    public Action<ISiloBuilder>? AddMore { get; init; }
-
     public SimNetwork Network { get; }
 
     public SimMembership Membership { get; }

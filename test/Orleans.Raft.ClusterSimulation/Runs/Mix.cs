@@ -114,7 +114,6 @@ internal sealed record Mix
     public void Configure(ISiloBuilder silo, SimMachine machine)
     {
         silo.AddRaft(raft => Configure(raft, machine));
-        ConfigureMore?.Invoke(silo);
         silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions storage) =>
         {
             (storage.Groups, storage.ReplicationFactor, storage.DeleteStateOnClear) = (Groups, Factor, DeletesOnClear);

@@ -63,11 +63,7 @@ internal static class ScaleScenarios
             Zones = zones,
             Groups = groups,
             DeadAfter = Seconds(10),
-        };
-        var cluster = new SimCluster(world, mix, new SimSink(world))
-        {
-            AwaitsAllSilos = true,
-            AddMore = silo =>
+            ConfigureMore = silo =>
                 Enumerable
                     .Range(2, Providers - 1)
                     .ToList()
@@ -77,6 +73,7 @@ internal static class ScaleScenarios
                         )
                     ),
         };
+        var cluster = new SimCluster(world, mix, new SimSink(world)) { AwaitsAllSilos = true };
         await MeasureAsync(cluster, $"{silos} silos create {groups * Providers} groups", () =>
             world.UntilAsync("the groups are not created", Health.Limit, () =>
                 Show(cluster, Health.WhyNotWhole(cluster))

@@ -29,7 +29,7 @@ internal sealed class Scene : IDisposable
 
         // Only the disks of a mix with this fault can be copied.
         var mix = new Mix { Silos = 0, Faults = Fault.RollBack };
-        Cluster = new SimCluster(world, mix, new SimSink(world)) { AddMore = ReplaceMix + configure };
+        Cluster = new SimCluster(world, mix with { ConfigureMore = ReplaceMix + configure }, new SimSink(world));
         while (Cluster.Machines.Count < count)
         {
             Cluster.AddMachine();
