@@ -13,6 +13,9 @@ internal sealed class GroupRegistry
     private const int SharedSlot = 64;
 
     private readonly ConcurrentDictionary<RaftGroupId, GroupRuntime> _groups = new();
+
+    // The groups that have had a replica here. In a large cluster they are few of all, and each tick goes through them.
+    private readonly ConcurrentDictionary<RaftGroupId, GroupRuntime> _held = new();
     private readonly TimeProvider _time;
     private readonly IGroupErrors _errors;
     private readonly TickSlot[] _slots;
@@ -35,7 +38,7 @@ internal sealed class GroupRegistry
     public IEnumerable<GroupRuntime> All => _groups.Select(static group => group.Value);
 
     /// <summary>The replicas of this silo.</summary>
-    public IEnumerable<Replica> Replicas => All.Select(static group => group.Replica).OfType<Replica>();
+    public IEnumerable<Replica> Replicas => _held.Select(static group => group.Value.Replica).OfType<Replica>();
 
     /// <summary>How many groups there are.</summary>
     public int Count => _groups.Count;
@@ -56,6 +59,7 @@ internal sealed class GroupRegistry
     /// <summary>Adds groups, those that are there already excepted, and wakes the callers that wait for one.</summary>
     public void Add(IEnumerable<GroupRuntime> groups)
     {
+        Action<GroupRuntime> hold = group => _held.TryAdd(group.Descriptor.Id, group);
         lock (_gate)
         {
             foreach (var group in groups)
@@ -63,6 +67,11 @@ internal sealed class GroupRegistry
                 if (_groups.TryAdd(group.Descriptor.Id, group))
                 {
                     SlotForNext().Add(group);
+                    group.ReplicaSet = hold;
+                    if (group.Replica is not null)
+                    {
+                        hold(group);
+                    }
                 }
             }
         }

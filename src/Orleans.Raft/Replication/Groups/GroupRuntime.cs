@@ -45,12 +45,16 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// <summary>The silo's client of the group.</summary>
     public GroupClient Client { get; }
 
+    /// <summary>Is called just before <see cref="Replica"/> changes.</summary>
+    public Action<GroupRuntime>? ReplicaSet { get; set; }
+
     /// <summary>The silo's replica; null where it holds none.</summary>
     public Replica? Replica
     {
         get => _replica;
         set
         {
+            ReplicaSet?.Invoke(this);
             _replica = value;
             NeedTicks();
         }
