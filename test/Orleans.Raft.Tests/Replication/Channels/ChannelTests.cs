@@ -351,7 +351,9 @@ public sealed class ChannelTests
         Assert.Equal([1, 4, 3, 5, 2], _receiver.Delivered);
 
         void Receive(int number) =>
-            receiver.Receive(new ChannelBatch(header with { Sequence = number }, [Channels.Frame(number).Item]));
+            receiver.Receive(
+                ChannelCodec.Read(ChannelCodec.Encode(header with { Sequence = number }, [Channels.Frame(number).Item]))
+            );
     }
 
     [Fact]
