@@ -25,9 +25,22 @@ internal static class Scenarios
             StringComparer.Ordinal
         );
 
-    /// <summary>The seed chooses everything.</summary>
+    /// <summary>
+    /// The seed chooses everything. Some seeds keep one feature busy, since a free mix is often too broken for that.
+    /// </summary>
     [Scenario(Seeds = 0)]
-    public static Task Mixed(World world) => new Story(world, Mix.Choose(world.Random)).RunAsync();
+    public static Task Mixed(World world) =>
+        world.Random.Next(20) switch
+        {
+            0 or 1 => FeatureScenarios.BusySplits(world),
+            2 or 3 => FeatureScenarios.BusyBackups(world),
+            4 or 5 => FeatureScenarios.BusyOutboxes(world),
+            6 or 7 => FeatureScenarios.BusyRelays(world),
+            8 => world.Random.Percent(50)
+                ? FeatureScenarios.FullCycle(world)
+                : FeatureScenarios.RecoveryFromBehind(world),
+            _ => new Story(world, Mix.Choose(world.Random)).RunAsync(),
+        };
 
     /// <summary>Three silos with about two calls per second for ten minutes, and a crash about every minute.</summary>
     [Scenario(Seeds = 0)]

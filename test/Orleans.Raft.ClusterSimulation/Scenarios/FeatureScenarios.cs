@@ -55,6 +55,23 @@ internal static class FeatureScenarios
             }
         ).RunAsync();
 
+    /// <summary>Events wait for a full queue while their groups split, change leaders and are backed up.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task BusyRelays(World world) =>
+        new Story(
+            world,
+            Short with
+            {
+                Groups = 1,
+                Queues = world.Random.OneOf(1, 2),
+                Faults = Fault.Split | Fault.Transfer | world.Random.OneOf(Fault.Backup, Fault.Crash),
+                Work = Work.Bank,
+                CallPause = Millis(400),
+                HasTinyQueues = true,
+                SplitPageBytes = 4 << 10,
+            }
+        ).RunAsync();
+
     /// <summary>Subscribers publish to their own queue, and use up the reserve of the outbox.</summary>
     [Scenario(Seeds = 1)]
     public static Task FullCycle(World world) =>
