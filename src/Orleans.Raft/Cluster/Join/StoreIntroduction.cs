@@ -205,7 +205,7 @@ internal sealed partial class StoreIntroduction(
     private string? WhyEarlierCopy(SiloBinding binding)
     {
         var (mine, introduced) = (store.Identity, record.Value.Introduced);
-        return binding.Store != mine.StoreId ? null
+        return binding.Store != mine.StoreId || binding.Process == settings.Process ? null
             : binding.OpenCounter > introduced && binding.FeatureLevel >= FeatureLevels.NotedIntroductions
                 ? $"it last introduced itself in opening {introduced}, and the cluster knows opening "
                     + $"{binding.OpenCounter}: an earlier copy of the directory was put back"
