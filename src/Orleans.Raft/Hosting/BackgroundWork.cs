@@ -12,7 +12,7 @@ internal sealed class BackgroundWork(TimeProvider time)
     /// <summary>Is canceled when the work has to end.</summary>
     public CancellationToken Stopping => _stopping.Token;
 
-    /// <summary>Runs the work from a stage on. It must handle its own failures.</summary>
+    /// <summary>Runs the work from a stage on. A failure that it does not handle is thrown by the stop.</summary>
     public void RunFrom(ISiloLifecycle lifecycle, string name, int stage, Func<Task> work) =>
         lifecycle.Subscribe(
             name,
@@ -29,5 +29,9 @@ internal sealed class BackgroundWork(TimeProvider time)
     {
         await _stopping.CancelAsync();
         await _running.CompletesWithinAsync(StopLimit, time, cancellationToken);
+        if (_running.IsFaulted)
+        {
+            await _running;
+        }
     }
 }
