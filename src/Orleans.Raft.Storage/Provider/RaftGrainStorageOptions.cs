@@ -98,6 +98,13 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
     public int MaxOutboxBytes { get; set; } = 8 << 20;
 
     /// <summary>
+    /// The indexes and expiries of this provider's states, declared with <see cref="RaftIndex"/>. Declare the same ones
+    /// on all silos. A new index is built in the background. A state may have 8, and one of them may be an expiry.
+    /// </summary>
+    /// <value>Empty by default. It cannot be set in configuration files.</value>
+    public IList<RaftIndex> Indexes { get; } = [];
+
+    /// <summary>
     /// Serializes states. It may be changed at any time: each state records its serializer and is read with that
     /// serializer, which must stay registered with the silo's services, under any key or none.
     /// </summary>

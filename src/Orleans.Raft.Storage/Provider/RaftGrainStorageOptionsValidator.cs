@@ -54,6 +54,18 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
 
         ValidateBacking();
         ValidateEvents();
+        ValidateIndexes();
+    }
+
+    private void ValidateIndexes()
+    {
+        var problem = options.Indexes.Contains(null!)
+            ? "an element is null. Static fields are initialized in the order of their declarations"
+            : DeclaredIndexes.Create(name, options, services).FindProblem();
+        if (problem is not null)
+        {
+            Refuse($"{nameof(options.Indexes)}: {problem}");
+        }
     }
 
     private void ValidateEvents()

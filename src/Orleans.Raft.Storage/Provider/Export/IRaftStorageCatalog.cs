@@ -3,7 +3,7 @@ using Orleans.Storage;
 namespace Orleans.Raft;
 
 /// <summary>
-/// Enumerates the states of a Raft grain storage provider. A keyed service under the provider's name:
+/// Enumerates and queries the states of a Raft grain storage provider. A keyed service under the provider's name:
 /// <c>services.GetRequiredKeyedService&lt;IRaftStorageCatalog&gt;("raft")</c>.
 /// </summary>
 /// <example>
@@ -55,6 +55,13 @@ public interface IRaftStorageCatalog
         RaftReadOptions options,
         CancellationToken cancellationToken
     );
+
+    /// <summary>Begins a query that finds states by their content, without activating their grains.</summary>
+    /// <typeparam name="TState">Type of the state, as the grain declares it.</typeparam>
+    /// <param name="index">One of <see cref="Configuration.RaftGrainStorageOptions.Indexes"/>.</param>
+    /// <exception cref="ArgumentException">This silo does not declare the index for this provider.</exception>
+    RaftQuery<TState> Query<TState>(RaftIndex<TState> index) =>
+        throw new NotSupportedException($"{GetType()} has no indexes.");
 
     /// <summary>
     /// Copies states from any other grain storage. The caller supplies the ids, because grain storages can't list them.

@@ -1,0 +1,80 @@
+using System.Collections.Immutable;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>An index or expiry in this silo's options, with its grain type resolved.</summary>
+internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
+{
+    public string Name { get; } = declaration.GivenName ?? $"expiry:{grainType}:{declaration.Target.StateName}";
+
+    public int Version => declaration.VersionNumber;
+
+    public GrainType GrainType => grainType;
+
+    public string StateName => declaration.Target.StateName;
+
+    public ImmutableArray<RaftIndexColumn> Columns => declaration.Columns;
+
+    /// <summary>The span of an expiry; null for an index. An expiry's term is the time to which it is added.</summary>
+    public TimeSpan? Lifetime => declaration.Lifetime;
+
+    /// <summary>
+    /// Whether this is an expiry that counts from the last write. Its selectors yield nothing: the writer supplies
+    /// <see cref="Term.OfInstant"/>.
+    /// </summary>
+    public bool CountsFromLastWrite => declaration.CountsFromLastWrite;
+
+    public RaftIndex Declaration => declaration;
+
+    /// <summary>The distinct terms of a state, in ascending order. A null state has none.</summary>
+    /// <exception cref="RaftException">A selector threw, or a limit of one index is exceeded. The caller checks
+    /// <see cref="IndexLimits.MaxEntries"/> for all indexes together.</exception>
+    public byte[][] TermsOf(GrainId grainId, object? state)
+    {
+        if (grainId.Key.AsSpan().Length is > IndexLimits.MaxGrainKeyBytes and var length)
+        {
+            throw Failed(
+                grainId,
+                $"The grain's key has {length} bytes, and may have {IndexLimits.MaxGrainKeyBytes}.",
+                cause: null
+            );
+        }
+
+        try
+        {
+            return state is null ? [] : declaration.TermsOf(state);
+        }
+        catch (Exception exception)
+        {
+            // Selectors are the application's code, and may throw anything.
+            throw Failed(grainId, $"{exception.GetType().Name}: {exception.Message}", exception);
+        }
+    }
+
+    /// <summary>The terms of a stored state.</summary>
+    /// <exception cref="RaftException">As for a state in memory, or the payload cannot be read.</exception>
+    public byte[][] TermsOf(RaftStateRecord record)
+    {
+        object? state;
+        try
+        {
+            state = declaration.StateOf(record);
+        }
+        catch (Exception exception)
+        {
+            // So are serializers.
+            var type = declaration.Target.StateType.Name;
+            throw Failed(record.GrainId, $"It cannot be read as {type}: {exception.Message}", exception);
+        }
+
+        return TermsOf(record.GrainId, state);
+    }
+
+    public override string ToString() => $"'{Name}' (version {Version})";
+
+    private RaftException Failed(GrainId grainId, string reason, Exception? cause)
+    {
+        var grain = grainId.ToString() is { Length: > 200 } text ? $"{text.AsSpan(0, 200)}…" : grainId.ToString();
+        return new RaftException($"Index {this} cannot take state '{StateName}' of grain {grain}. {reason}", cause);
+    }
+}

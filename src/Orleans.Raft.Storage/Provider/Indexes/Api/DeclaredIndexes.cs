@@ -1,0 +1,113 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Orleans.Metadata;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>The indexes and expiries that this silo declares for one provider.</summary>
+internal sealed class DeclaredIndexes
+{
+    private readonly string _provider;
+    private readonly Dictionary<(GrainType, string), ImmutableArray<DeclaredIndex>> _byState;
+
+    public DeclaredIndexes(string provider, IEnumerable<DeclaredIndex> indexes)
+    {
+        _provider = provider;
+        All = [.. indexes.OrderBy(index => index.Name, StringComparer.Ordinal).ThenBy(index => index.Version)];
+        _byState = All.GroupBy(index => (index.GrainType, index.StateName))
+            .ToDictionary(state => state.Key, state => state.ToImmutableArray());
+    }
+
+    /// <summary>Sorted by name and version.</summary>
+    public ImmutableArray<DeclaredIndex> All { get; }
+
+    public static DeclaredIndexes Create(string provider, RaftGrainStorageOptions options, IServiceProvider services) =>
+        new(
+            provider,
+            options
+                .Indexes.Distinct()
+                .Select(index => new DeclaredIndex(
+                    index,
+                    index.Target.GrainClass is { } grainClass ? TypeOf(grainClass, services) : index.Target.GrainType
+                ))
+        );
+
+    /// <summary>The indexes on one state, sorted by name and version.</summary>
+    public ImmutableArray<DeclaredIndex> Of(GrainType grainType, string stateName) =>
+        _byState.Count > 0 && _byState.TryGetValue((grainType, stateName), out var indexes) ? indexes : [];
+
+    public DeclaredIndex? Find(string name, int version) =>
+        All.FirstOrDefault(index => index.Version == version && index.Name == name);
+
+    /// <summary>Checks that the index that a query names is one of this silo's.</summary>
+    /// <exception cref="ArgumentException">It is not.</exception>
+    public void Require<TState>(RaftIndex<TState> index)
+    {
+        ArgumentNullException.ThrowIfNull(index);
+        var declared = Find(index.Name, index.VersionNumber);
+        if (declared is null)
+        {
+            throw new ArgumentException(
+                $"Raft grain storage '{_provider}' has no {index} on this silo. Add it to "
+                    + $"{nameof(RaftGrainStorageOptions)}.{nameof(RaftGrainStorageOptions.Indexes)}.",
+                nameof(index)
+            );
+        }
+
+        if (declared.Declaration.Target != index.Target || !RaftIndexColumn.AreAlike(declared.Columns, index.Columns))
+        {
+            throw new ArgumentException(
+                $"Raft grain storage '{_provider}' has index {declared} with another state or other columns. Query the "
+                    + "declaration that was added to the options.",
+                nameof(index)
+            );
+        }
+    }
+
+    /// <summary>Why the declarations cannot be used together; null if they can.</summary>
+    public string? FindProblem()
+    {
+        if (All.GroupBy(index => (index.Name, index.Version)).FirstOrDefault(same => same.Count() > 1) is { } twins)
+        {
+            return $"index {twins.First()} is declared twice";
+        }
+
+        foreach (var index in All)
+        {
+            var (target, siblings) = (index.Declaration.Target, Of(index.GrainType, index.StateName));
+            if (siblings.Length > IndexLimits.MaxIndexes)
+            {
+                return $"{target} has {siblings.Length} indexes, and may have {IndexLimits.MaxIndexes}";
+            }
+
+            if (siblings.Count(other => other.Lifetime is not null) > 1)
+            {
+                return $"{target} has more than one expiry";
+            }
+
+            if (target.ProviderName is { } provider && provider != _provider)
+            {
+                return $"index {index} is on {target}, which is kept in the provider '{provider}'. Add the index there";
+            }
+        }
+
+        return null;
+    }
+
+    // A generic class has one grain type for each set of type arguments.
+    private static GrainType TypeOf(Type grainClass, IServiceProvider services)
+    {
+        var resolver = services.GetRequiredService<GrainTypeResolver>();
+        if (!grainClass.IsConstructedGenericType)
+        {
+            return resolver.GetGrainType(grainClass);
+        }
+
+        var open = resolver.GetGrainType(grainClass.GetGenericTypeDefinition());
+        var converter = services.GetRequiredService<Serialization.TypeSystem.TypeConverter>();
+        return GenericGrainType.TryParse(open, out var generic)
+            ? generic.Construct(converter, grainClass.GenericTypeArguments).GrainType
+            : open;
+    }
+}

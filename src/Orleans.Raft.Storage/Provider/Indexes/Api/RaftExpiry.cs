@@ -1,0 +1,45 @@
+using Orleans.Raft.Storage.Provider;
+
+namespace Orleans.Raft;
+
+/// <summary>
+/// The declaration that states expire. Add it to <see cref="Configuration.RaftGrainStorageOptions.Indexes"/>. It is
+/// kept as an index on a time, under the name <c>expiry:GRAINTYPE:STATENAME</c>.
+/// </summary>
+public sealed class RaftExpiry : RaftIndex
+{
+    private readonly TimeSpan _span;
+    private readonly Func<object, DateTimeOffset?>? _selector;
+    private readonly Func<RaftStateRecord, object?> _read;
+
+    internal RaftExpiry(
+        IndexedState target,
+        int version,
+        RaftIndexColumn time,
+        TimeSpan span,
+        Func<object, DateTimeOffset?>? selector,
+        Func<RaftStateRecord, object?> read
+    )
+        : base(target, name: null, version, [time])
+    {
+        (_span, _selector, _read) = (span, selector, read);
+    }
+
+    internal override TimeSpan? Lifetime => _span;
+
+    internal override bool CountsFromLastWrite => _selector is null;
+
+    /// <summary>Sets the version, which is 1 by default. Raise it whenever you change what is selected.</summary>
+    /// <param name="version">1 or more.</param>
+    public RaftExpiry Version(int version)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(version, 1);
+        return new(Target, version, Columns[0], _span, _selector, _read);
+    }
+
+    // A member that was never set has the default value, and must not make its state two thousand years overdue.
+    internal override byte[][] TermsOf(object state) =>
+        _selector?.Invoke(state) is { UtcTicks: > 0 } time ? [Term.OfInstant(time)] : [];
+
+    internal override object? StateOf(RaftStateRecord record) => _read(record);
+}

@@ -1,0 +1,82 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Storage.Provider;
+
+namespace Orleans.Raft;
+
+/// <summary>
+/// The declaration of an index or of an expiry. Begin one with <see cref="For{TGrain, TState}"/>, and add it to
+/// <see cref="Configuration.RaftGrainStorageOptions.Indexes"/>. Declarations are immutable: each method returns a new
+/// one.
+/// </summary>
+/// <example>
+/// <code>
+/// using Orleans.Raft;
+///
+/// var byCustomer = RaftIndex.For&lt;OrderGrain, Order&gt;("order")
+///     .On("by-customer", order => order.Customer)
+///     .ThenByDescending(order => order.Placed);
+/// siloBuilder.AddRaftGrainStorage("raft", options => options.Indexes.Add(byCustomer));
+///
+/// public record Order(string Customer, DateTimeOffset Placed);
+///
+/// public class OrderGrain([PersistentState("order", "raft")] IPersistentState&lt;Order&gt; order) : Grain;
+/// </code>
+/// </example>
+public abstract class RaftIndex
+{
+    private protected RaftIndex(IndexedState target, string? name, int version, ImmutableArray<RaftIndexColumn> columns)
+    {
+        (Target, GivenName, VersionNumber, Columns) = (target, name, version, columns);
+    }
+
+    internal IndexedState Target { get; }
+
+    /// <summary>Null for an expiry, which is named after its state.</summary>
+    internal string? GivenName { get; }
+
+    internal int VersionNumber { get; }
+
+    internal ImmutableArray<RaftIndexColumn> Columns { get; }
+
+    /// <summary>The span of an expiry; null for an index.</summary>
+    internal virtual TimeSpan? Lifetime => null;
+
+    /// <summary>Whether this is an expiry that counts from the last write, and so has no selector.</summary>
+    internal virtual bool CountsFromLastWrite => false;
+
+    /// <summary>Begins a declaration for one state of a grain class.</summary>
+    /// <typeparam name="TGrain">The grain's class, not its interface. Classes that derive from it are not
+    /// included.</typeparam>
+    /// <typeparam name="TState">The type of the state, as the grain declares it.</typeparam>
+    /// <param name="stateName">The name of the state, as in the grain's <c>[PersistentState]</c>. The state of a
+    /// <see cref="Grain{TGrainState}"/> is named <c>state</c>.</param>
+    /// <exception cref="ArgumentException">The class is abstract or an interface, or it has no such state.</exception>
+    public static RaftIndexBuilder<TState> For<TGrain, TState>(string stateName)
+        where TGrain : IAddressable
+    {
+        ArgumentException.ThrowIfNullOrEmpty(stateName);
+        return new(IndexedState.OfClass(typeof(TGrain), stateName, typeof(TState)));
+    }
+
+    /// <summary>Begins a declaration for one state of a grain type, for code that cannot refer to the class.</summary>
+    /// <typeparam name="TState">The type of the state, as the grain declares it.</typeparam>
+    /// <param name="grainType">The type in the grains' ids.</param>
+    /// <param name="stateName">The name of the state, as in the grain's <c>[PersistentState]</c>.</param>
+    public static RaftIndexBuilder<TState> For<TState>(GrainType grainType, string stateName)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(stateName);
+        return grainType.IsDefault
+            ? throw new ArgumentException("The grain type is empty.", nameof(grainType))
+            : new(new IndexedState(null, grainType, stateName, typeof(TState)));
+    }
+
+    /// <inheritdoc/>
+    public override string ToString() =>
+        $"{(GivenName is null ? "expiry" : $"index '{GivenName}'")} (version {VersionNumber}) of {Target}";
+
+    /// <summary>Runs the selectors, and returns the distinct terms in ascending order.</summary>
+    internal abstract byte[][] TermsOf(object state);
+
+    /// <summary>Reads a stored state as the type that the selectors take.</summary>
+    internal abstract object? StateOf(RaftStateRecord record);
+}

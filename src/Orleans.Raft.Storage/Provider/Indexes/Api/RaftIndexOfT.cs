@@ -1,0 +1,115 @@
+using System.Collections;
+using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.Provider;
+
+namespace Orleans.Raft;
+
+/// <summary>
+/// The declaration of an index. Add it to <see cref="Configuration.RaftGrainStorageOptions.Indexes"/>, and pass it to
+/// <see cref="IRaftStorageCatalog.Query{TState}"/>. Entries are sorted by their columns, and then by the grain's key.
+/// </summary>
+/// <typeparam name="TState">The type of the state.</typeparam>
+public sealed class RaftIndex<TState> : RaftIndex
+{
+    // One for each column. That of a collection's column returns the collection.
+    private readonly ImmutableArray<Func<TState, object?>> _selectors;
+
+    internal RaftIndex(
+        IndexedState target,
+        string name,
+        int version,
+        ImmutableArray<RaftIndexColumn> columns,
+        ImmutableArray<Func<TState, object?>> selectors
+    )
+        : base(target, name, version, columns)
+    {
+        _selectors = selectors;
+    }
+
+    /// <summary>The index's name.</summary>
+    public string Name => GivenName!;
+
+    /// <summary>Adds a column in ascending order. An index may have 8 columns.</summary>
+    /// <typeparam name="TValue">One of the types that <see cref="RaftIndexBuilder{TState}.On"/> takes.</typeparam>
+    /// <param name="selector">Selects the column's value.</param>
+    /// <param name="column">The column's name in messages and tools. The compiler supplies it.</param>
+    /// <exception cref="ArgumentException">The type cannot be indexed, or the index cannot take another such
+    /// column.</exception>
+    public RaftIndex<TState> ThenBy<TValue>(
+        Func<TState, TValue> selector,
+        [CallerArgumentExpression(nameof(selector))] string? column = null
+    ) => With(RaftIndexColumn.Of(typeof(TValue), column, descending: false, each: false), selector);
+
+    /// <summary>Adds a column in descending order.</summary>
+    /// <inheritdoc cref="ThenBy" path="/*[not(self::summary)]"/>
+    public RaftIndex<TState> ThenByDescending<TValue>(
+        Func<TState, TValue> selector,
+        [CallerArgumentExpression(nameof(selector))] string? column = null
+    ) => With(RaftIndexColumn.Of(typeof(TValue), column, descending: true, each: false), selector);
+
+    /// <summary>
+    /// Adds a column with one entry for each distinct member of a collection. An index may have one such column.
+    /// </summary>
+    /// <inheritdoc cref="ThenBy" path="/*[not(self::summary)]"/>
+    public RaftIndex<TState> ThenByEach<TValue>(
+        Func<TState, IEnumerable<TValue>?> selector,
+        [CallerArgumentExpression(nameof(selector))] string? column = null
+    ) => With(RaftIndexColumn.Of(typeof(TValue), column, descending: false, each: true), selector);
+
+    /// <summary>
+    /// Sets the version, which is 1 by default. Raise it whenever you change the columns or what a selector returns.
+    /// Each version is built as a separate index.
+    /// </summary>
+    /// <param name="version">1 or more.</param>
+    public RaftIndex<TState> Version(int version)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(version, 1);
+        return new(Target, Name, version, Columns, _selectors);
+    }
+
+    internal override byte[][] TermsOf(object state)
+    {
+        var values = new object?[Columns.Length];
+        var each = -1;
+        for (var at = 0; at < values.Length; at++)
+        {
+            values[at] = _selectors[at]((TState)state);
+            each = Columns[at].IsCollection ? at : each;
+        }
+
+        if (each < 0)
+        {
+            return [Term.Encode(Columns, values)];
+        }
+
+        var terms = new SortedSet<byte[]>(Term.Order);
+        foreach (var member in (IEnumerable?)values[each] ?? Array.Empty<object>())
+        {
+            values[each] = member;
+            if (terms.Add(Term.Encode(Columns, values)) && terms.Count > IndexLimits.MaxEntries)
+            {
+                throw new ArgumentException(
+                    $"Column {Columns[each].Name} has more than {IndexLimits.MaxEntries} distinct members."
+                );
+            }
+        }
+
+        return [.. terms];
+    }
+
+    internal override object? StateOf(RaftStateRecord record) => record.GetState<TState>();
+
+    private RaftIndex<TState> With<TValue>(RaftIndexColumn column, Func<TState, TValue> selector)
+    {
+        ArgumentNullException.ThrowIfNull(selector);
+        if (Columns.Length == IndexLimits.MaxColumns)
+        {
+            throw new ArgumentException($"Index '{Name}' has {IndexLimits.MaxColumns} columns, and can have no more.");
+        }
+
+        return column.IsCollection && Columns.Any(other => other.IsCollection)
+            ? throw new ArgumentException($"Index '{Name}' has a column over a collection, and can have only one.")
+            : new(Target, Name, VersionNumber, Columns.Add(column), _selectors.Add(state => selector(state)));
+    }
+}

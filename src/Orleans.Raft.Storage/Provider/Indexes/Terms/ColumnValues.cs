@@ -1,0 +1,116 @@
+using System.Globalization;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Converts the values of selectors and queries to the one type that their column encodes. A number converts only if
+/// nothing is lost, so that a query never matches a value that merely rounds to the one it was given.
+/// </summary>
+internal static class ColumnValues
+{
+    /// <summary>Null if values of the type cannot be indexed.</summary>
+    public static ColumnType? KindOf(Type type) =>
+        Type.GetTypeCode(type) switch
+        {
+            TypeCode.String or TypeCode.Char => ColumnType.Text,
+            >= TypeCode.SByte and <= TypeCode.UInt64 => ColumnType.Integer,
+            TypeCode.Single => ColumnType.Single,
+            TypeCode.Double => ColumnType.Double,
+            TypeCode.Decimal => ColumnType.Decimal,
+            TypeCode.Boolean => ColumnType.Boolean,
+            TypeCode.DateTime => ColumnType.Instant,
+            _ when type == typeof(DateTimeOffset) => ColumnType.Instant,
+            _ when type == typeof(Guid) => ColumnType.Guid,
+            _ when type == typeof(DateOnly) => ColumnType.Date,
+            _ when type == typeof(TimeOnly) => ColumnType.Time,
+            _ when type == typeof(TimeSpan) => ColumnType.Duration,
+            _ => null,
+        };
+
+    /// <exception cref="ArgumentException">The value does not fit the column.</exception>
+    public static object Convert(RaftIndexColumn column, object value) =>
+        (column.Kind, value) switch
+        {
+            (_, double.NaN or float.NaN) => throw new ArgumentException(
+                $"Column {column.Name} cannot take NaN, which has no place in an order. Use null instead."
+            ),
+            (_, Enum)
+                when column.Kind != ColumnType.Integer || (column.EnumType ?? value.GetType()) != value.GetType() =>
+                null,
+
+            (ColumnType.Text, string)
+            or
+            (ColumnType.Single, float)
+            or
+            (ColumnType.Double, double)
+            or
+            (ColumnType.Decimal, decimal)
+            or
+            (ColumnType.Boolean, bool)
+            or
+            (ColumnType.Guid, Guid)
+            or
+            (ColumnType.Instant, DateTimeOffset)
+            or
+            (ColumnType.Date, DateOnly)
+            or
+            (ColumnType.Time, TimeOnly)
+            or (ColumnType.Duration, TimeSpan) => value,
+            (ColumnType.Text, char letter) => letter.ToString(),
+            (ColumnType.Instant, DateTime time) => InstantOf(time),
+            (ColumnType.Integer, _) => IntegerOf(value),
+            (ColumnType.Double, float number) => (double)number,
+            (ColumnType.Single, double number) when (float)number == number => (float)number,
+            (ColumnType.Single, _) when IntegerOf(value) is { } whole && (Int128)(float)whole == whole => (float)whole,
+            (ColumnType.Double, _) when IntegerOf(value) is { } whole && (Int128)(double)whole == whole =>
+                (double)whole,
+            (ColumnType.Decimal, _) when IntegerOf(value) is { } whole => (decimal)whole,
+            _ => (object?)null,
+        }
+        ?? throw new ArgumentException(
+            $"Column {column.Name} takes {column.EnumType?.Name ?? TypeNameOf(column.Kind)}, and was given a value of "
+                + $"type {value.GetType().Name}."
+        );
+
+    /// <summary>The value of an integer or an enum; null for anything else.</summary>
+    public static Int128? IntegerOf(object value) =>
+        value switch
+        {
+            Int128 whole when whole >= long.MinValue && whole <= ulong.MaxValue => whole,
+            IConvertible number => number.GetTypeCode() switch
+            {
+                TypeCode.UInt64 => number.ToUInt64(CultureInfo.InvariantCulture),
+                >= TypeCode.SByte and <= TypeCode.Int64 => (Int128)number.ToInt64(CultureInfo.InvariantCulture),
+                _ => (Int128?)null,
+            },
+            _ => null,
+        };
+
+    /// <summary>
+    /// The instant of a UTC time. Any other kind depends on the silo's time zone, except for the two extreme values,
+    /// which stand for "not set" and "never".
+    /// </summary>
+    public static DateTimeOffset InstantOf(DateTime time) =>
+        time.Kind == DateTimeKind.Utc || time == DateTime.MinValue || time == DateTime.MaxValue
+            ? new DateTimeOffset(time.Ticks, TimeSpan.Zero)
+            : throw new ArgumentException(
+                $"The DateTime {time:s} has the kind {time.Kind}, and must be UTC, because silos can have different "
+                    + "time zones. Use DateTimeKind.Utc, a DateTimeOffset or a DateOnly."
+            );
+
+    private static string TypeNameOf(ColumnType kind) =>
+        kind switch
+        {
+            ColumnType.Text => "a string",
+            ColumnType.Integer => "an integer",
+            ColumnType.Single => "a float",
+            ColumnType.Double => "a double",
+            ColumnType.Decimal => "a decimal",
+            ColumnType.Boolean => "a bool",
+            ColumnType.Guid => "a Guid",
+            ColumnType.Instant => "a DateTimeOffset or a DateTime",
+            ColumnType.Date => "a DateOnly",
+            ColumnType.Time => "a TimeOnly",
+            _ => "a TimeSpan",
+        };
+}

@@ -1,0 +1,127 @@
+using System.Collections.Immutable;
+using System.Text;
+using Orleans.Raft.Storage.Provider;
+
+namespace Orleans.Raft;
+
+/// <summary>A column of an index.</summary>
+public sealed class RaftIndexColumn
+{
+    private const int MaxNameLength = 60;
+    private const int MaxEnumMembers = 256;
+    private const byte Descending = 1;
+    private const byte Collection = 2;
+
+    private readonly byte _flags;
+
+    private RaftIndexColumn(string name, ColumnType kind, byte flags, ImmutableArray<(string, Int128)> members)
+    {
+        (Name, Kind, _flags, Members) = (name, kind, flags, members);
+    }
+
+    /// <summary>The column's name, which is taken from the source text of its selector.</summary>
+    public string Name { get; }
+
+    /// <summary>
+    /// What the column holds: <c>text</c>, <c>integer</c>, <c>enum</c>, <c>single</c>, <c>double</c>, <c>decimal</c>,
+    /// <c>boolean</c>, <c>guid</c>, <c>instant</c>, <c>date</c>, <c>time</c> or <c>duration</c>.
+    /// </summary>
+    public string Type => Members.IsEmpty ? Kind.ToString().ToLowerInvariant() : "enum";
+
+    /// <summary>Whether greater values come first.</summary>
+    public bool IsDescending => (_flags & Descending) != 0;
+
+    /// <summary>Whether the column has an entry for each member of a collection.</summary>
+    public bool IsCollection => (_flags & Collection) != 0;
+
+    internal ColumnType Kind { get; }
+
+    /// <summary>The names of an enum's values, so that operators can type them. Terms hold only the numbers.</summary>
+    internal ImmutableArray<(string Name, Int128 Value)> Members { get; }
+
+    /// <summary>The enum that the selector returns. It is not stored.</summary>
+    internal Type? EnumType { get; private init; }
+
+    /// <inheritdoc/>
+    public override string ToString() =>
+        $"{(IsCollection ? "each of " : "")}{Name} ({Type}{(IsDescending ? ", descending" : "")})";
+
+    /// <summary>The column for a selector, from its result type and its source text.</summary>
+    /// <exception cref="ArgumentException">The type cannot be indexed.</exception>
+    internal static RaftIndexColumn Of(Type type, string? selector, bool descending, bool each)
+    {
+        type = Nullable.GetUnderlyingType(type) ?? type;
+        var name = NameOf(selector);
+        var kind = ColumnValues.KindOf(type)
+            ?? throw new ArgumentException(
+                $"Column {name} has the type {type.Name}, which cannot be indexed. Select a string, number, boolean, "
+                    + "enum, Guid, date or time. For the members of a collection, use OnEach or ThenByEach."
+            );
+        var members = (type.IsEnum ? Enum.GetNames(type) : [])
+            .Take(MaxEnumMembers)
+            .Select(member => (member, ColumnValues.IntegerOf(Enum.Parse(type, member))!.Value));
+        var flags = (byte)((descending ? Descending : 0) | (each ? Collection : 0));
+        return new RaftIndexColumn(name, kind, flags, [.. members]) { EnumType = type.IsEnum ? type : null };
+    }
+
+    /// <summary>Whether two lists of columns encode values in the same way. Names do not count.</summary>
+    internal static bool AreAlike(IReadOnlyList<RaftIndexColumn> some, IReadOnlyList<RaftIndexColumn> others) =>
+        some.Count == others.Count
+        && some.Zip(others).All(pair => pair.First.Kind == pair.Second.Kind && pair.First._flags == pair.Second._flags);
+
+    /// <summary>The columns as a definition stores them.</summary>
+    internal static byte[] Encode(IReadOnlyList<RaftIndexColumn> columns)
+    {
+        using var bytes = new MemoryStream();
+        using var writer = new BinaryWriter(bytes, Encoding.UTF8);
+        writer.Write((byte)columns.Count);
+        foreach (var column in columns)
+        {
+            writer.Write((byte)column.Kind);
+            writer.Write(column._flags);
+            writer.Write(column.Name);
+            writer.Write((ushort)column.Members.Length);
+            foreach (var (name, value) in column.Members)
+            {
+                writer.Write(name);
+                writer.Write(value < 0);
+                writer.Write((ulong)Int128.Abs(value));
+            }
+        }
+
+        return bytes.ToArray();
+    }
+
+    /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
+    internal static ImmutableArray<RaftIndexColumn> Decode(ReadOnlySpan<byte> bytes)
+    {
+        using var reader = new BinaryReader(new MemoryStream(bytes.ToArray()), Encoding.UTF8);
+        var columns = new RaftIndexColumn[reader.ReadByte()];
+        for (var at = 0; at < columns.Length; at++)
+        {
+            var (kind, flags, name) = ((ColumnType)reader.ReadByte(), reader.ReadByte(), reader.ReadString());
+            var members = new (string, Int128)[reader.ReadUInt16()];
+            for (var member = 0; member < members.Length; member++)
+            {
+                members[member] = (reader.ReadString(), (reader.ReadBoolean() ? -1 : 1) * (Int128)reader.ReadUInt64());
+            }
+
+            columns[at] = new RaftIndexColumn(name, kind, flags, [.. members]);
+        }
+
+        return [.. columns];
+    }
+
+    // "order => order.Customer" becomes "Customer".
+    private static string NameOf(string? selector)
+    {
+        var name = string.Join(' ', (selector ?? "").Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries));
+        if (name.Split("=>", 2, StringSplitOptions.TrimEntries) is [var parameter, var body])
+        {
+            var owner = parameter.Split(' ')[^1].Trim('(', ')') + ".";
+            name = body.StartsWith(owner, StringComparison.Ordinal) ? body[owner.Length..] : body;
+        }
+
+        return name.Length == 0 ? "value" : string.Concat(name.EnumerateRunes().Take(MaxNameLength));
+    }
+}
