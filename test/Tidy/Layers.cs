@@ -110,7 +110,7 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
             "SingleActivation",
             "src/Orleans.Raft.Storage/SingleActivation/",
             "Orleans.Raft.Storage.SingleActivation",
-            ["Core", "Abstractions", "Replication", "Clustering", Hosts]
+            ["Core", "Abstractions", "Replication", "Hosting", "Clustering", Hosts]
         ),
         new(
             "Admin",

@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using Orleans.Concurrency;
+using Orleans.Raft.Hosting;
 using Orleans.Runtime;
 using Orleans.Serialization.Invocation;
 
@@ -32,8 +33,8 @@ internal static class OrleansInternals
     /// <summary>The name of the placement strategy of stateless workers.</summary>
     public const string StatelessWorkers = "StatelessWorkerPlacement";
 
-    private const string Activations = "Orleans.Runtime.ActivationDirectory";
-    private const string FindActivation = "FindTarget";
+    private const string Activations = LocalActivations.TypeName;
+    private const string FindActivation = LocalActivations.MethodName;
     private const string Timer = "Orleans.Runtime.GrainTimer";
     private const string TestedVersion = "10.4.2";
 
@@ -71,13 +72,9 @@ internal static class OrleansInternals
 
     /// <summary>Finds the activation to which the silo delivers a grain's calls. No public API does.</summary>
     /// <exception cref="OrleansConfigurationException">This release of Orleans differs.</exception>
-    public static Func<GrainId, IGrainContext?> ActivationLookup(IServiceProvider services)
-    {
-        var type = Runtime.GetType(Activations);
-        return LookupOf(type) is { } method && services.GetService(type!) is { } activations
-            ? method.CreateDelegate<Func<GrainId, IGrainContext?>>(activations)
-            : throw Unsupported($"the silo has no service {Activations} with the method {FindActivation}");
-    }
+    public static Func<GrainId, IGrainContext?> ActivationLookup(IServiceProvider services) =>
+        LocalActivations.LookupOf(services)
+        ?? throw Unsupported($"the silo has no service {Activations} with the method {FindActivation}");
 
     private static IEnumerable<string> FindDifferences(Func<string, Type?> find)
     {
@@ -95,7 +92,7 @@ internal static class OrleansInternals
             }
         }
 
-        if (LookupOf(find(Activations)) is null)
+        if (LocalActivations.MethodOf(find(Activations)) is null)
         {
             yield return $"{Activations} lacks IGrainContext {FindActivation}(GrainId)";
         }
@@ -110,12 +107,6 @@ internal static class OrleansInternals
             yield return $"the placement of stateless workers is not called {StatelessWorkers}";
         }
     }
-
-    private static MethodInfo? LookupOf(Type? activations) =>
-        activations?.GetMethod(FindActivation, [typeof(GrainId)]) is { IsStatic: false } method
-        && method.ReturnType == typeof(IGrainContext)
-            ? method
-            : null;
 
     // Orleans writes this request class by hand, so the name that filters see need not be that of a type.
     private static bool IsTick(Type type) =>
