@@ -73,6 +73,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSerializers(provider, name));
         services.AddOutboxes();
+        services.AddExpiry();
         services.AddRaftGroups(name);
         services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));
         return services.AddGrainStorage(name, RaftGrainStorageFactory.Create);

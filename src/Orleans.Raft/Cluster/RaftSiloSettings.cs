@@ -32,6 +32,9 @@ internal sealed record RaftSiloSettings
     /// <summary>Answers for the silo's backup service; null on a silo that stores nothing that is backed up.</summary>
     public Func<BackupRequest, Task<BackupAnswer>>? BackupService { get; init; }
 
+    /// <summary>Answers for the expiry of grain states; null on a silo that has no Raft grain storage.</summary>
+    public Func<ExpiryRequest, Task<ExpiryAnswer>>? ExpiryService { get; init; }
+
     /// <summary>Silos that hold the control group's first replicas; empty for this silo only.</summary>
     public IReadOnlyList<string> InitialSilos { get; init; } = [];
 

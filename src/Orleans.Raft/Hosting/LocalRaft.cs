@@ -128,6 +128,10 @@ internal sealed partial class LocalRaft : IAsyncDisposable
     public void AnswerBackupsWith(Func<BackupRequest, Task<BackupAnswer>> service) =>
         _settings = _settings with { BackupService = service };
 
+    /// <summary>Names what answers for the expiry of states. Call it before the start.</summary>
+    public void AnswerExpiryWith(Func<ExpiryRequest, Task<ExpiryAnswer>> service) =>
+        _settings = _settings with { ExpiryService = service };
+
     /// <summary>The endpoint answers from now on. The replicas run beside it, and have no channels yet.</summary>
     public void StartOn(IReplicaScheduler endpoint)
     {
