@@ -16,9 +16,6 @@ internal sealed class PendingGeneration
 
     // An emptied instance, reused as the next _recent.
     private PendingRows? _spare;
-
-    // The copy that views share until the next change: while a replica waits for room, each of its reads opens one.
-    private PendingRows? _captured;
     private bool _isRemoved;
 
     /// <summary>
@@ -38,7 +35,6 @@ internal sealed class PendingGeneration
                 (_recent, _spare) = (_spare ?? new PendingRows(), null);
             }
 
-            _captured = null;
             return _recent.Add(batch);
         }
     }
@@ -55,7 +51,6 @@ internal sealed class PendingGeneration
 
             // The replacement inherits the byte count, which the overlay subtracts once it is written.
             _recent = new PendingRows { HidesStored = true, Bytes = _recent?.Bytes ?? 0 };
-            _captured = null;
             return 0;
         }
     }
@@ -114,21 +109,21 @@ internal sealed class PendingGeneration
         lock (_gate)
         {
             _spare = _written?.TryClear() is true ? _written : null;
-            (_written, _taken, _captured) = (_taken, null, null);
+            (_written, _taken) = (_taken, null);
         }
     }
 
     /// <summary>
     /// The changes as they are now, and the database at the same moment: together they are the generation.
     /// </summary>
-    public PendingRows Capture(RocksDb database, out Snapshot snapshot)
+    public PendingView Capture(RocksDb database, out Snapshot snapshot)
     {
         lock (_gate)
         {
             // The snapshot may or may not include the rows being written; the captured changes override them either
             // way.
             snapshot = database.CreateSnapshot();
-            return _captured ??= PendingRows.Merge(_taken, _recent);
+            return new PendingView(_gate, _taken, _recent);
         }
     }
 }

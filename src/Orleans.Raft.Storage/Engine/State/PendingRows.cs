@@ -3,20 +3,26 @@ using System.Runtime.InteropServices;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>Changed rows of one generation, each once, with the last value that it got.</summary>
+/// <remarks>
+/// A row is normally overwritten in place. A <see cref="PendingView"/> must still see the value of its own moment, so
+/// each row notes the moment at which it was changed, and opening a view begins the next moment. A change of a row that
+/// an open view can see keeps the former version, and links to it.
+/// </remarks>
 internal sealed class PendingRows
 {
     // What a row takes beside its bytes, roughly.
     private const int Overhead = 100;
 
-    private readonly RowArena _arena;
+    private readonly RowArena _arena = new();
     private readonly Dictionary<ArenaSlice, PendingRow> _rows;
     private readonly Dictionary<ArenaSlice, PendingRow>.AlternateLookup<ReadOnlySpan<byte>> _byKey;
+    private readonly List<PendingRow> _replaced = [];
+    private int _moment;
+    private int _views;
 
-    /// <summary>Makes room for so many rows and bytes; more may follow.</summary>
-    public PendingRows(int rows = 0, int bytes = 0)
+    public PendingRows()
     {
-        _arena = new RowArena(bytes);
-        _rows = new Dictionary<ArenaSlice, PendingRow>(rows, _arena);
+        _rows = new Dictionary<ArenaSlice, PendingRow>(_arena);
         _byKey = _rows.GetAlternateLookup<ReadOnlySpan<byte>>();
     }
 
@@ -35,6 +41,9 @@ internal sealed class PendingRows
     /// <summary>True if there is neither a row nor an applied record.</summary>
     public bool IsEmpty => _rows.Count == 0 && Applied is null;
 
+    /// <summary>The keys of the changed rows, and perhaps others.</summary>
+    public ArenaKeys Keys => _arena.Keys;
+
     /// <summary>Adds a batch's changes and returns their size in bytes.</summary>
     public long Add(StateBatch batch)
     {
@@ -42,17 +51,23 @@ internal sealed class PendingRows
         foreach (var (key, value) in batch.Changes)
         {
             bytes += key.Length + (value?.Length ?? 0) + Overhead;
-            ref var row = ref CollectionsMarshal.GetValueRefOrAddDefault(_byKey, key, out _);
+            ref var row = ref CollectionsMarshal.GetValueRefOrAddDefault(_byKey, key, out var exists);
+            var former = row;
+            if (exists && _views > 0 && former.Moment < _moment)
+            {
+                _replaced.Add(former);
+                former = former with { Value = null, Replaced = _replaced.Count };
+            }
+
             if (value is not null)
             {
-                row = new PendingRow(_arena.Put(value, row.Value), batch.IsWrittenOnce(key));
+                row = new(_arena.Put(value, former.Value), batch.IsWrittenOnce(key), _moment, former.Replaced);
                 continue;
             }
 
-            var former = row;
-            row = default;
             _arena.Release(former.Value);
-            if (former.IsNew)
+            row = former with { Value = null, Moment = _moment };
+            if (former.IsNew && (_views == 0 || former.Replaced == 0))
             {
                 // The row was created and deleted between two database writes, so the database never sees it.
                 _byKey.Remove(key);
@@ -75,92 +90,68 @@ internal sealed class PendingRows
         return isHere || HidesStored;
     }
 
-    /// <summary>Shows each changed row.</summary>
+    /// <summary>True if the row had been changed at the moment of an open view.</summary>
+    /// <param name="moment">What <see cref="OpenView"/> has returned.</param>
+    /// <param name="key">Its key.</param>
+    /// <param name="value">Its value then; null if it was deleted.</param>
+    public bool TryGetAt(int moment, ReadOnlySpan<byte> key, out byte[]? value)
+    {
+        var isHere = _byKey.TryGetValue(key, out var row);
+        while (isHere && row.Moment > moment)
+        {
+            (isHere, row) = row.Replaced == 0 ? (false, default) : (true, _replaced[row.Replaced - 1]);
+        }
+
+        value = row.Value is { } slice ? _arena.ToArray(slice, mayShare: false) : null;
+        return isHere;
+    }
+
+    /// <summary>Keeps the rows as they are now until <see cref="CloseView"/>, and returns their moment.</summary>
+    public int OpenView()
+    {
+        _views++;
+        return _moment++;
+    }
+
+    /// <summary>Ends one <see cref="OpenView"/>.</summary>
+    public void CloseView() => _views--;
+
+    /// <summary>Shows each row that the database must change.</summary>
     public void ForEach(RowVisitor visit)
     {
         foreach (var (key, row) in _rows)
         {
-            visit(_arena.Key(key), row.Value is { } value ? _arena.Value(value).Span : default, row.Value is null);
+            if (row.Value is { } value)
+            {
+                visit(_arena.Key(key), _arena.Value(value).Span, isDeleted: false);
+            }
+            else if (!row.IsNew)
+            {
+                visit(_arena.Key(key), default, isDeleted: true);
+            }
         }
     }
 
-    /// <summary>Rows in the order of their keys, in which the changed ones replace those that are stored.</summary>
-    public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, IEnumerable<StateRow> stored)
-    {
-        var added = new Queue<(byte[] Key, ArenaSlice Value)>(
-            _rows
-                .Where(row => row.Value.Value is not null && IsInRange(_arena.Key(row.Key)))
-                .Select(row => (Key: _arena.Key(row.Key).ToArray(), Value: row.Value.Value!.Value))
-                .OrderBy(static row => row.Key, KeyComparer.Instance)
-        );
-        foreach (var row in HidesStored ? [] : stored)
-        {
-            while (added.TryPeek(out var next) && KeyComparer.Instance.Compare(next.Key, row.Key) < 0)
-            {
-                yield return Copy(added.Dequeue());
-            }
-
-            if (!_byKey.ContainsKey(row.Key))
-            {
-                yield return row;
-            }
-        }
-
-        foreach (var row in added)
-        {
-            yield return Copy(row);
-        }
-
-        bool IsInRange(ReadOnlySpan<byte> key) =>
-            key.SequenceCompareTo(from.Span) >= 0 && (to.IsEmpty || key.SequenceCompareTo(to.Span) < 0);
-
-        StateRow Copy((byte[] Key, ArenaSlice Value) row) => new(row.Key, _arena.ToArray(row.Value, mayShare: false));
-    }
-
-    /// <summary>Drops all changes. False if this object should not be reused.</summary>
+    /// <summary>Drops all changes, unless a view needs them. False if this object must not be reused.</summary>
     public bool TryClear()
     {
+        if (_views > 0)
+        {
+            return false;
+        }
+
         _rows.Clear();
-        (Applied, Bytes) = (null, 0);
+        _replaced.Clear();
+        (Applied, Bytes, _moment) = (null, 0, 0);
         return _arena.TryClear() && !HidesStored;
     }
 
-    /// <summary>Merges earlier and later changes into a copy that is never changed afterwards.</summary>
-    public static PendingRows Merge(PendingRows? earlier, PendingRows? later)
-    {
-        var stored = later is { HidesStored: true } ? null : earlier;
-        PendingRows[] parts = [.. new[] { later, stored }.OfType<PendingRows>()];
-        var merged = new PendingRows(
-            parts.Sum(static part => part._rows.Count),
-            parts.Sum(static part => part._arena.Length)
-        )
-        {
-            HidesStored = parts.Any(static part => part.HidesStored),
-            Applied = later?.Applied ?? stored?.Applied,
-        };
-        foreach (var part in parts)
-        {
-            foreach (var (key, row) in part._rows)
-            {
-                ref var copy = ref CollectionsMarshal.GetValueRefOrAddDefault(
-                    merged._byKey,
-                    part._arena.Key(key),
-                    out var isReplaced
-                );
-                if (!isReplaced && row.Value is { } value)
-                {
-                    copy = row with { Value = merged._arena.Put(part._arena, value) };
-                }
-            }
-        }
-
-        return merged;
-    }
-
-    /// <summary>A changed row.</summary>
+    /// <summary>A version of a changed row.</summary>
     /// <param name="Value">Its value; null if it is deleted.</param>
     /// <param name="IsNew">True if the database has never had a row of this key.</param>
-    private readonly record struct PendingRow(ArenaSlice? Value, bool IsNew);
+    /// <param name="Moment">Views of this moment and later ones see it.</param>
+    /// <param name="Replaced">The position of the version before it among the replaced ones, from 1; 0 for none.</param>
+    private readonly record struct PendingRow(ArenaSlice? Value, bool IsNew, int Moment, int Replaced);
 }
 
 /// <summary>Looks at a changed row.</summary>

@@ -23,18 +23,18 @@ internal sealed partial class RocksStateStore
         long generation,
         Snapshot snapshot,
         ReadOptions options,
-        PendingRows? pending,
+        PendingView? pending,
         UseGate.Use held
     ) : IStateView
     {
         private int _isDisposed;
 
-        public AppliedState Applied { get; } = pending?.VisibleApplied ?? store.ReadApplied(generation, options);
+        public AppliedState Applied { get; } = pending?.Applied ?? store.ReadApplied(generation, options);
 
         public byte[]? Get(ReadOnlySpan<byte> key)
         {
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            return pending is not null && pending.TryGet(key, mayShare: false, out var value)
+            return pending is not null && pending.TryGet(key, out var value)
                 ? value
                 : store.Get(generation, key, options);
         }
@@ -94,6 +94,8 @@ internal sealed partial class RocksStateStore
         {
             if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
             {
+                pending?.Dispose();
+
                 // The snapshot must be released before the database closes; the other order crashes the process.
                 snapshot.Dispose();
                 held.Dispose();

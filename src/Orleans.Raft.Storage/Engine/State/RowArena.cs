@@ -9,7 +9,7 @@ internal readonly record struct ArenaSlice(int Start, int Length);
 /// Stores many keys and values in one reusable array. As separate arrays they would survive garbage collections and
 /// double the pauses. Also serves as the comparer for the keys that it holds.
 /// </summary>
-internal sealed class RowArena(int capacity)
+internal sealed class RowArena
     : IEqualityComparer<ArenaSlice>,
         IAlternateEqualityComparer<ReadOnlySpan<byte>, ArenaSlice>
 {
@@ -21,10 +21,16 @@ internal sealed class RowArena(int capacity)
     private const int MaxKept = 8 << 20;
 
     private readonly List<byte[]?> _large = [];
-    private byte[] _bytes = new byte[capacity];
+    private byte[] _bytes = [];
+    private ArenaSlice[] _keys = [];
+    private int _keyCount;
+    private KeyOrder? _order;
 
     /// <summary>Bytes in use, without the large values.</summary>
     public int Length { get; private set; }
+
+    /// <summary>The keys that have been stored so far.</summary>
+    public ArenaKeys Keys => new(_bytes, _keys.AsMemory(0, _keyCount), _order ??= new KeyOrder());
 
     /// <summary>The bytes of a key.</summary>
     public ReadOnlySpan<byte> Key(ArenaSlice key) => _bytes.AsSpan(key.Start, key.Length);
@@ -55,12 +61,8 @@ internal sealed class RowArena(int capacity)
             return place with { Length = value.Length };
         }
 
-        return Create(value);
+        return Append(value);
     }
-
-    /// <summary>Stores a value of another arena.</summary>
-    public ArenaSlice Put(RowArena from, ArenaSlice value) =>
-        value.Length >= LargeValue ? Put(from._large[value.Start]!, null) : Create(from.Value(value).Span);
 
     /// <summary>A value is not needed any more.</summary>
     public void Release(ArenaSlice? value)
@@ -78,22 +80,19 @@ internal sealed class RowArena(int capacity)
     {
         var isWorthKeeping = _bytes.Length <= Math.Clamp(4L * Length, AlwaysKept, MaxKept);
         _large.Clear();
-        Length = 0;
+        (Length, _keyCount, _order) = (0, 0, null);
         return isWorthKeeping;
     }
 
-    /// <summary>Copies bytes behind all others.</summary>
+    /// <summary>Stores a key.</summary>
     public ArenaSlice Create(ReadOnlySpan<byte> alternate)
     {
-        var slice = new ArenaSlice(Length, alternate.Length);
-        if (alternate.Length > _bytes.Length - Length)
+        if (_keyCount == _keys.Length)
         {
-            Array.Resize(ref _bytes, Math.Max(Length + alternate.Length, (int)Math.Min(2L * Length, Array.MaxLength)));
+            Array.Resize(ref _keys, Math.Max(4, 2 * _keyCount));
         }
 
-        alternate.CopyTo(_bytes.AsSpan(Length));
-        Length += alternate.Length;
-        return slice;
+        return _keys[_keyCount++] = Append(alternate);
     }
 
     /// <inheritdoc/>
@@ -107,4 +106,17 @@ internal sealed class RowArena(int capacity)
 
     /// <inheritdoc/>
     public int GetHashCode(ReadOnlySpan<byte> alternate) => KeyComparer.Instance.GetHashCode(alternate);
+
+    private ArenaSlice Append(ReadOnlySpan<byte> bytes)
+    {
+        var slice = new ArenaSlice(Length, bytes.Length);
+        if (bytes.Length > _bytes.Length - Length)
+        {
+            Array.Resize(ref _bytes, Math.Max(Length + bytes.Length, (int)Math.Min(2L * Length, Array.MaxLength)));
+        }
+
+        bytes.CopyTo(_bytes.AsSpan(Length));
+        Length += bytes.Length;
+        return slice;
+    }
 }

@@ -5,7 +5,7 @@ using Xunit;
 namespace Orleans.Raft.Storage.Tests.Faults;
 
 /// <summary>Rows in memory that is overwritten in place and used again.</summary>
-public sealed class PendingRowsTests
+public sealed class PendingRowsTests : IDisposable
 {
     private const int Keys = 12;
     private const byte WrittenOnce = 0xFF;
@@ -13,24 +13,32 @@ public sealed class PendingRowsTests
     private static readonly int[] Lengths = [0, 1, 7, 300, RowArena.LargeValue - 1, RowArena.LargeValue, 40_000];
 
     private readonly MemoryStateStore _store = new();
+    private readonly TemporaryDirectory _directory = new();
+    private readonly RocksDb _database;
+
+    public PendingRowsTests() => _database = RocksDb.Open(new DbOptions().SetCreateIfMissing(), _directory.Path);
 
     public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 8)];
 
+    public void Dispose()
+    {
+        _database.Dispose();
+        _directory.Dispose();
+    }
+
     [Theory]
     [MemberData(nameof(Seeds))]
-    public void Reads_copies_and_the_database_show_the_last_value_of_each_row(int seed)
+    public void Reads_views_and_the_database_show_the_last_value_of_each_row(int seed)
     {
         var random = new Random(seed);
         var pending = new PendingGeneration();
         var (model, database) = (new Dictionary<byte, byte[]>(), new Dictionary<byte, byte[]>());
         var given = new List<(byte[] Array, byte[] Expected)>();
-        var copies = new List<(PendingRows Copy, StateRow[] Expected)>();
+        var views = new List<(PendingView View, StateRow[] Stored, StateRow[] Expected)>();
         for (var round = 0; round < 60; round++)
         {
             Change(atLeast: 1);
             var taken = pending.TryTake()!;
-            var copy = PendingRows.Merge(taken, null);
-            copies.Add((copy, [.. taken.Scan(default, default, [])]));
             Change(atLeast: 0);
             Store(taken, database);
             pending.OnWritten();
@@ -38,9 +46,6 @@ public sealed class PendingRowsTests
         }
 
         Assert.All(given, static value => Assert.True(value.Array.AsSpan().SequenceEqual(value.Expected)));
-        Assert.All(copies, static copy =>
-            Assert.Equal(Text(copy.Expected), Text(copy.Copy.Scan(default, default, [])))
-        );
 
         void Change(int atLeast)
         {
@@ -59,6 +64,21 @@ public sealed class PendingRowsTests
 
         void Check()
         {
+            if (random.Next(4) == 0)
+            {
+                views.Add((Capture(pending), RowsOf(database), RowsOf(model)));
+            }
+
+            foreach (var open in views.ToArray())
+            {
+                CheckView(open.View, open.Stored, open.Expected, random);
+                if (random.Next(4) == 0)
+                {
+                    open.View.Dispose();
+                    views.Remove(open);
+                }
+            }
+
             for (byte key = 0; key < Keys; key++)
             {
                 var found = pending.TryGet([key], mayShare: true, out var value)
@@ -75,17 +95,18 @@ public sealed class PendingRowsTests
     }
 
     [Fact]
-    public void A_copy_of_earlier_and_later_changes_has_the_later_ones_and_their_deletions()
+    public void A_view_keeps_a_row_that_the_database_never_gets()
     {
-        var (earlier, later) = (new PendingRows(), new PendingRows());
-        earlier.Add(Batch((1, [10]), (2, [20]), (3, [30]), (4, null)));
-        later.Add(Batch((2, [21, 22]), (3, null), (4, [41])));
+        var pending = new PendingGeneration();
+        pending.Add(Batch((WrittenOnce, [1])));
+        using var before = Capture(pending);
+        pending.Add(Batch((WrittenOnce, null)));
+        pending.Add(Batch((WrittenOnce, null)));
+        using var after = Capture(pending);
 
-        var merged = PendingRows.Merge(earlier, later);
-        later.Add(Batch((2, [0, 0])));
-
-        StateRow[] stored = [new([3], [3]), new([5], [50])];
-        Assert.Equal(["01=0A", "02=1516", "04=29", "05=32"], Text(merged.Scan(default, default, stored)));
+        Assert.Equal(["FF=01"], Text(before.Scan(default, default, [])));
+        Assert.Empty(after.Scan(default, default, []));
+        pending.TryTake()!.ForEach(static (_, _, _) => Assert.Fail("The database has nothing to change."));
     }
 
     [Fact]
@@ -134,31 +155,71 @@ public sealed class PendingRowsTests
         Assert.False(rows.TryClear());
     }
 
-    // While a replica waits for room in the store, each of its reads opens a view.
     [Fact]
-    public void Views_between_two_changes_copy_the_rows_once()
+    public void Scans_between_writes_do_not_copy_the_waiting_rows()
     {
-        using var directory = new TemporaryDirectory();
-        using var database = RocksDb.Open(new DbOptions().SetCreateIfMissing(), directory.Path);
         var pending = new PendingGeneration();
-        pending.Add(Batch([.. Enumerable.Range(0, 200).Select(static key => ((byte)key, (byte[]?)new byte[20_000]))]));
-        Capture(pending, database);
-
-        var before = GC.GetAllocatedBytesForCurrentThread();
-        for (var views = 0; views < 20; views++)
+        var batch = new StateBatch(_store, 1);
+        for (var row = 0; row < 20_000; row++)
         {
-            Capture(pending, database);
+            batch.Put(BitConverter.GetBytes(row), new byte[200]);
         }
 
-        // One copy has 4,000,000 bytes.
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 100_000);
+        pending.Add(batch);
+        WriteAndScan(0);
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        for (byte key = 1; key <= 50; key++)
+        {
+            WriteAndScan(key);
+        }
+
+        // One copy of the rows has 4,000,000 bytes, and one of only their places 160,000.
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 150_000);
+
+        void WriteAndScan(byte key)
+        {
+            pending.Add(Batch((key, [key])));
+            using var view = Capture(pending);
+            Assert.Equal([key], view.Scan(new[] { key }, default, []).First().Value);
+        }
+    }
+
+    [Fact]
+    public async Task Scans_on_other_threads_see_whole_batches()
+    {
+        var pending = new PendingGeneration();
+        var writing = Task.Run(() =>
+        {
+            for (var round = 0; round < 20_000; round++)
+            {
+                var value = BitConverter.GetBytes(round);
+                pending.Add(Batch((0, value), ((byte)(1 + (round % 200)), []), (250, value)));
+                if (round % 500 == 0)
+                {
+                    pending.TryTake();
+                    pending.OnWritten();
+                }
+            }
+        });
+
+        await Task.WhenAll(writing, Task.Run(Scan), Task.Run(Scan));
+
+        void Scan()
+        {
+            while (!writing.IsCompleted)
+            {
+                using var view = Capture(pending);
+                StateRow[] rows = [.. view.Scan(default, default, [])];
+                Assert.Equal(rows.FirstOrDefault().Value, rows.LastOrDefault().Value);
+                Assert.Equal(Text(rows).Distinct().Order(StringComparer.Ordinal), Text(rows));
+            }
+        }
     }
 
     [Fact]
     public void A_view_has_the_rows_that_waited_when_it_was_opened()
     {
-        using var directory = new TemporaryDirectory();
-        using var database = RocksDb.Open(new DbOptions().SetCreateIfMissing(), directory.Path);
         var pending = new PendingGeneration();
         (Action Step, string Expected)[] steps =
         [
@@ -170,11 +231,11 @@ public sealed class PendingRowsTests
             (() => pending.Delete(), ""),
         ];
 
-        var views = new List<PendingRows>();
+        var views = new List<PendingView>();
         foreach (var (step, _) in steps)
         {
             step();
-            views.Add(Capture(pending, database));
+            views.Add(Capture(pending));
         }
 
         Assert.Equal(
@@ -183,11 +244,28 @@ public sealed class PendingRowsTests
         );
     }
 
-    private static PendingRows Capture(PendingGeneration pending, RocksDb database)
+    private PendingView Capture(PendingGeneration pending)
     {
-        var rows = pending.Capture(database, out var snapshot);
+        var view = pending.Capture(_database, out var snapshot);
         snapshot.Dispose();
-        return rows;
+        return view;
+    }
+
+    private static StateRow[] RowsOf(Dictionary<byte, byte[]> rows) =>
+        [.. rows.OrderBy(static row => row.Key).Select(static row => new StateRow([row.Key], row.Value))];
+
+    private static void CheckView(PendingView view, StateRow[] stored, StateRow[] expected, Random random)
+    {
+        var from = (byte)random.Next(Keys);
+        var to = (byte)random.Next(from + 1, Keys + 1);
+        Assert.Equal(Text(InRange(expected)), Text(view.Scan(new[] { from }, new[] { to }, InRange(stored))));
+        var found = view.TryGet([from], out var value) ? value : ValueIn(stored);
+        Assert.Equal(ValueIn(expected) is null, found is null);
+        Assert.True(found.AsSpan().SequenceEqual(ValueIn(expected)));
+
+        IEnumerable<StateRow> InRange(StateRow[] rows) => rows.Where(row => row.Key[0] >= from && row.Key[0] < to);
+
+        byte[]? ValueIn(StateRow[] rows) => rows.FirstOrDefault(row => row.Key[0] == from).Value;
     }
 
     private static void Store(PendingRows rows, Dictionary<byte, byte[]> database)
