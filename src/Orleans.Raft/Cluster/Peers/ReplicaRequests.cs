@@ -37,10 +37,15 @@ internal sealed class ReplicaRequests(
                 },
                 PeerRequest.QuestionOneofCase.Mark => new PeerAnswer { Outcome = await MarkAsync(request.Mark) },
                 PeerRequest.QuestionOneofCase.Checksum => await ChecksumAsync(request.Checksum),
-                PeerRequest.QuestionOneofCase.Clock => new PeerAnswer { ClockTicks = settings.Time.GetUtcNow().UtcTicks },
+                PeerRequest.QuestionOneofCase.Clock => new PeerAnswer
+                {
+                    ClockTicks = settings.Time.GetUtcNow().UtcTicks,
+                },
                 PeerRequest.QuestionOneofCase.Expiry => new PeerAnswer
                 {
-                    Expiry = settings.ExpiryService is { } service ? await Task.Run(() => service(request.Expiry)) : new(),
+                    Expiry = settings.ExpiryService is { } service
+                        ? await Task.Run(() => service(request.Expiry))
+                        : new(),
                 },
                 _ => new PeerAnswer { Failure = $"{settings.Silo} does not support requests of this kind" },
             };

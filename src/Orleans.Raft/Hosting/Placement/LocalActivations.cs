@@ -23,8 +23,7 @@ internal sealed class LocalActivations(IServiceProvider services) : ILocalActiva
     public const string MethodName = "FindTarget";
 
     private Func<GrainId, IGrainContext?> Find =>
-        field ??=
-            LookupOf(services)
+        field ??= LookupOf(services)
             ?? throw new OrleansConfigurationException(
                 "Expiry cannot tell which grains are active, because this release of Orleans has no service "
                     + $"{TypeName} with the method {MethodName}. Use a release of Orleans.Raft that supports it."

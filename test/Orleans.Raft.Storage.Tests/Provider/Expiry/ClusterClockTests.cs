@@ -113,7 +113,9 @@ public sealed class ClusterClockTests
         ClockPoll Poll()
         {
             _polls++;
-            var answers = errors.Select(days => Task.FromResult<DateTimeOffset?>(days == Silent ? null : _now.AddDays(days)));
+            var answers = errors.Select(days =>
+                Task.FromResult<DateTimeOffset?>(days == Silent ? null : _now.AddDays(days))
+            );
             return new ClockPoll([.. answers], (errors.Length / 2) + 1);
         }
     }
