@@ -64,8 +64,11 @@ internal static class FeatureLevels
     /// <summary>Queues give back the room behind an event that cannot be delivered, and can skip or park it.</summary>
     public const int StuckEvents = 9;
 
+    /// <summary>Groups of grain states keep indexes: writes carry terms, and builders have commands of their own.</summary>
+    public const int Indexes = 10;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = StuckEvents;
+    public const int Known = Indexes;
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

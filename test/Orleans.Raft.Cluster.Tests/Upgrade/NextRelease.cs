@@ -27,16 +27,16 @@ internal sealed class NextRelease : IDisposable
     private static readonly (string File, string Old, string New)[] Changes =
     [
         ("Orleans.Raft/Wire/FeatureLevels.cs", "const int Known = ", "const int Known = 1 + "),
-        ("Orleans.Raft.Storage/Provider/Format/CommandParts.cs", "FirstNeeded = 128;", "FirstNeeded = 129;"),
+        ("Orleans.Raft.Storage/Provider/Format/CommandParts.cs", "FirstNeeded = 128;", "FirstNeeded = 201;"),
         (
             "Orleans.Raft.Storage/Provider/Format/GrainCommand.cs",
             "var bytes = new byte[size];",
-            "byte[] part = Groups == 0 && GroupRouter.IsNext ? [128, 0, 0] : []; var bytes = new byte[size + part.Length];"
+            "byte[] part = Groups == 0 && GroupRouter.IsNext ? [200, 0, 0] : []; var bytes = new byte[size + part.Length];"
         ),
         (
             "Orleans.Raft.Storage/Provider/Format/GrainCommand.cs",
-            "writer.UInt16(Groups);",
-            "writer.UInt16(Groups == 0 ? (ushort)part.Length : Groups);"
+            "checked((ushort)parts)",
+            "checked((ushort)(parts + part.Length))"
         ),
         (
             "Orleans.Raft.Storage/Provider/Format/GrainCommand.cs",

@@ -8,6 +8,11 @@ internal sealed partial class BackedStateMachine
     /// <inheritdoc/>
     public async ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReplicaPlace place, ReadOnlyMemory<byte> query)
     {
+        if (IndexRead.TryDecode(query, out var read))
+        {
+            return (await ReadIndexAsync(place, read).ConfigureAwait(false)).Encode();
+        }
+
         if (!GrainQuery.TryDecode(query, out var decoded))
         {
             return _machine.Query(place.Rows, query);

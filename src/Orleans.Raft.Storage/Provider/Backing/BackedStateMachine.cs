@@ -31,7 +31,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// a rebuild too. A <see cref="ReplicaPlace"/> names the generation of rows that a snapshot replaces; it is part of each
 /// key in the storage, so late writes for an old generation can't damage the new one.
 /// </para>
-/// <para>This file applies commands. The class's other files read, rebuild and export.</para>
+/// <para>This file applies commands. The class's other files read, query indexes, rebuild and export.</para>
 /// </remarks>
 internal sealed partial class BackedStateMachine(
     GroupOrigin origin,
@@ -42,13 +42,14 @@ internal sealed partial class BackedStateMachine(
     ILogger logger,
     bool keepsPayloads = false,
     int largest = int.MaxValue,
-    OutboxSignal? signal = null
+    OutboxSignal? signal = null,
+    string serviceId = ""
 ) : IProjectedStateMachine, IKeyedStateMachine, IScanningStateMachine
 {
     /// <summary>Maximum number of parallel storage calls for one batch, page or search.</summary>
     private const int Parallelism = 16;
 
-    private readonly GrainStateMachine _machine = new(origin, signal: signal);
+    private readonly GrainStateMachine _machine = new(origin, serviceId, signal);
     private readonly RaftGroupId _group = origin.Id;
 
     // If the storage loses rows with any silo, the engine keeps the payloads too; otherwise losing one silo would take
@@ -141,7 +142,9 @@ internal sealed partial class BackedStateMachine(
     /// <inheritdoc/>
     public async Task ProjectAsync(ReplicaPlace place, IReadOnlyList<DecidedRow> rows)
     {
+        // A row that comes without its payload has only got new terms from the builder of an index.
         var decided = rows.Where(row => RecordRow.IsRecord(row.Key))
+            .Where(row => row.Value is null || !RecordRow.LacksPayload(row.Value))
             .ToDictionary(
                 row => row.Key,
                 row => row.Value is null ? (GrainRecord?)null : RecordRow.Decode(row.Value),

@@ -46,7 +46,8 @@ internal static class BackingFactory
             logger,
             keepsPayloads: BackingRegistration.IsInMemory(services, backing),
             options.MaxBackedStateSize ?? int.MaxValue,
-            signal
+            signal,
+            serviceId
         );
     }
 }

@@ -4,29 +4,41 @@ namespace Orleans.Raft.Storage.Provider;
 /// Extensions that later releases may add to a command. Each part is number (1), length (2, little-endian) and content.
 /// A release skips unknown parts numbered up to 127, so nothing that a group stores or answers may depend on them.
 /// Parts from <see cref="FirstNeeded"/> on change the verdict: a replica that doesn't know such a part must stop, or
-/// its state would diverge. Such a part needs a feature level, which ensures that every replica knows it. This release
-/// defines no parts yet.
+/// its state would diverge. Such a part needs a feature level, which ensures that every replica knows it.
 /// </summary>
 internal static class CommandParts
 {
     /// <summary>The lowest number of a part that a replica must not skip.</summary>
     public const byte FirstNeeded = 128;
 
-    /// <summary>Whether the bytes are a well-formed sequence of parts.</summary>
+    /// <summary>The bytes before a part's content.</summary>
+    public const int HeaderSize = 1 + sizeof(ushort);
+
+    /// <summary>The part for <see cref="GrainCommand.Terms"/>.</summary>
+    public const byte Terms = 128;
+
+    /// <summary>The part for <see cref="GrainCommand.KeepsTerms"/>, which has no content.</summary>
+    public const byte KeepTerms = 129;
+
+    /// <summary>Adds parts to their command; false if the bytes are not a well-formed sequence of parts.</summary>
     /// <exception cref="NotSupportedException">A required part is unknown to this release.</exception>
-    public static bool AreWhole(ReadOnlyMemory<byte> parts)
+    public static bool TryRead(ReadOnlyMemory<byte> parts, ref GrainCommand command)
     {
         var reader = new ByteReader(parts);
         while (!reader.IsAtEnd)
         {
             var number = reader.Byte();
-            reader.Bytes(reader.UInt16());
-            if (reader.IsBroken)
+            var content = reader.Bytes(reader.UInt16());
+            if (reader.IsBroken || (number == Terms && !StateTerms.AreWellFormed(content)))
             {
                 return false;
             }
 
-            if (number >= FirstNeeded)
+            if (number is Terms or KeepTerms)
+            {
+                command = number == Terms ? command with { Terms = content } : command with { KeepsTerms = true };
+            }
+            else if (number >= FirstNeeded)
             {
                 throw new NotSupportedException(
                     $"The command has part {number}, without which it can't be decided, and this release does not know "

@@ -29,8 +29,8 @@ internal enum GrainVerdict : byte
 
 /// <summary>
 /// The answer to a command or to a query for one record. Format 1, little-endian: format byte, verdict byte, flags byte
-/// (bit 0 a record follows, bit 1 it exists), number of groups (2, 0 while it is not fixed), then of the record version
-/// (20), operation (16), and for a read checksum (8) and payload.
+/// (bit 0 a record follows, bit 1 it exists, bit 2 it has terms), number of groups (2, 0 while it is not fixed), then of the record version
+/// (20), operation (16), and for a read checksum (8), terms (4 + n, if any) and payload.
 /// </summary>
 /// <param name="Verdict">What was decided.</param>
 /// <param name="Groups">Number of groups of the provider, as the answering group knows it.</param>
@@ -39,6 +39,7 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
 {
     private const byte RecordFlag = 1;
     private const byte ExistsFlag = 2;
+    private const byte TermsFlag = 4;
     private const int HeaderSize = 3 + sizeof(ushort);
 
     /// <summary>Encodes the answer.</summary>
@@ -46,11 +47,14 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
     {
         var withPayload = Verdict is GrainVerdict.Read;
         var payloadSize = withPayload && Record is { } read ? sizeof(ulong) + read.Payload.Length : 0;
+        var terms = withPayload ? Record?.Terms ?? default : default;
+        payloadSize += terms.IsEmpty ? 0 : sizeof(int) + terms.Length;
         var bytes = new byte[HeaderSize + (Record is null ? 0 : RecordVersion.Size + OperationId.Size) + payloadSize];
         var writer = new ByteWriter(bytes);
         writer.Byte(GrainCommand.Format);
         writer.Byte((byte)Verdict);
-        writer.Byte((byte)(Record is null ? 0 : RecordFlag | (Record.Value.Exists ? ExistsFlag : 0)));
+        var flags = Record is null ? 0 : RecordFlag | (Record.Value.Exists ? ExistsFlag : 0);
+        writer.Byte((byte)(terms.IsEmpty ? flags : flags | TermsFlag));
         writer.UInt16(Groups);
         if (Record is { } record)
         {
@@ -59,6 +63,11 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
             if (withPayload)
             {
                 writer.UInt64(record.Checksum);
+                if (!terms.IsEmpty)
+                {
+                    writer.Bytes(terms.Span);
+                }
+
                 writer.Rest(record.Payload.Span);
             }
         }
@@ -79,8 +88,13 @@ internal readonly record struct GrainAnswer(GrainVerdict Verdict, ushort Groups,
         if ((flags & RecordFlag) != 0)
         {
             var (version, operation) = (reader.Version(), reader.Operation());
-            var (checksum, payload) = verdict is GrainVerdict.Read ? (reader.UInt64(), reader.Rest()) : default;
-            record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, payload);
+            var checksum = verdict is GrainVerdict.Read ? reader.UInt64() : 0;
+            var terms = (flags & TermsFlag) != 0 ? reader.Bytes() : default;
+            var payload = verdict is GrainVerdict.Read ? reader.Rest() : default;
+            record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, payload)
+            {
+                Terms = terms,
+            };
         }
 
         if (

@@ -71,6 +71,15 @@ internal readonly record struct GrainCommand(
     )
         : this(kind, at.Slot, at.Groups, operation, expectation, at.Key, checksum, payload) { }
 
+    /// <summary>
+    /// The payload's <see cref="StateTerms"/> in the indexes that the writer knows, from
+    /// <see cref="Wire.FeatureLevels.Indexes"/> on.
+    /// </summary>
+    public ReadOnlyMemory<byte> Terms { get; init; }
+
+    /// <summary>Whether the payload is that of the record which it replaces, so that its terms stay. From the same level on.</summary>
+    public bool KeepsTerms { get; init; }
+
     /// <summary>XXH64 of a payload.</summary>
     public static ulong ChecksumOf(ReadOnlySpan<byte> payload) => XxHash64.HashToUInt64(payload);
 
@@ -86,18 +95,21 @@ internal readonly record struct GrainCommand(
     public byte[] Encode()
     {
         var operations = Expectation.Operations;
+        var parts = KeepsTerms || !Terms.IsEmpty ? CommandParts.HeaderSize + Terms.Length : 0;
+        var hasParts = Groups == 0 || parts > 0;
         var size =
             FixedSize
+            + parts
             + (Expectation.Version is null ? 0 : RecordVersion.Size)
             + (operations.Length * OperationId.Size)
             + Key.Length
             + (Kind is GrainCommandKind.Write ? sizeof(ulong) + Payload.Length : 0);
         var bytes = new byte[size];
         var writer = new ByteWriter(bytes);
-        writer.Byte(Groups == 0 ? FormatWithParts : Format);
+        writer.Byte(hasParts ? FormatWithParts : Format);
         writer.Byte((byte)Kind);
         writer.UInt16(Slot);
-        writer.UInt16(Groups);
+        writer.UInt16(hasParts ? checked((ushort)parts) : Groups);
         writer.Operation(Operation);
         writer.Byte(
             (byte)(
@@ -117,6 +129,13 @@ internal readonly record struct GrainCommand(
         }
 
         writer.Bytes(Key.Span);
+        if (parts > 0)
+        {
+            writer.Byte(KeepsTerms ? CommandParts.KeepTerms : CommandParts.Terms);
+            writer.UInt16((ushort)Terms.Length);
+            writer.Rest(Terms.Span);
+        }
+
         if (Kind is GrainCommandKind.Write)
         {
             writer.UInt64(Checksum);
@@ -150,7 +169,7 @@ internal readonly record struct GrainCommand(
         var payload = isWrite ? reader.Rest() : default;
         command = new GrainCommand(kind, slot, groups, operation, expectation, key, checksum, payload);
         return reader.IsAtEnd
-            && (format == FormatWithParts ? CommandParts.AreWhole(parts) : format == Format && groups > 0)
+            && (format == FormatWithParts ? CommandParts.TryRead(parts, ref command) : format == Format && groups > 0)
             && kind is >= GrainCommandKind.Write and <= GrainCommandKind.Delete
             && slot < SlotMap.Count
             && groups <= SlotMap.Count

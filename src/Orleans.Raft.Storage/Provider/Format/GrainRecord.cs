@@ -17,6 +17,9 @@ internal readonly record struct GrainRecord(
     ReadOnlyMemory<byte> Payload
 )
 {
+    /// <summary>The state's <see cref="StateTerms"/>; empty if no index covers it.</summary>
+    public ReadOnlyMemory<byte> Terms { get; init; }
+
     /// <summary>True if the state exists and this record holds its payload, with a matching checksum.</summary>
     public bool IsComplete => Exists && GrainCommand.ChecksumOf(Payload.Span) == Checksum;
 

@@ -6,11 +6,13 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>
 /// Rows of a group in the silo's state store. Key: a byte for the kind of row, then for a record its
 /// <see cref="RecordKey"/>. A record's row, format 1, little-endian: format byte, flags byte (bit 0 exists, bit 1 the
-/// payload is here), version (20), operation (16), checksum (8), payload.
+/// payload is here), version (20), operation (16), checksum (8), payload. Format 2 is for a state that is indexed, and has
+/// its <see cref="StateTerms"/> (4 + n) before the payload.
 /// </summary>
 internal static class RecordRow
 {
     private const byte RecordPrefix = 1;
+    private const byte FormatWithTerms = 2;
     private const byte ExistsFlag = 1;
     private const byte PayloadFlag = 2;
     private const int HeaderSize = 2 + RecordVersion.Size + OperationId.Size + sizeof(ulong);
@@ -46,13 +48,19 @@ internal static class RecordRow
     /// <summary>Encodes a record, with its payload or without.</summary>
     public static byte[] Encode(in GrainRecord record, bool withPayload = true)
     {
-        var bytes = new byte[HeaderSize + (withPayload ? record.Payload.Length : 0)];
+        var terms = record.Terms.IsEmpty ? 0 : sizeof(int) + record.Terms.Length;
+        var bytes = new byte[HeaderSize + terms + (withPayload ? record.Payload.Length : 0)];
         var writer = new ByteWriter(bytes);
-        writer.Byte(GrainCommand.Format);
+        writer.Byte(terms == 0 ? GrainCommand.Format : FormatWithTerms);
         writer.Byte((byte)((record.Exists ? ExistsFlag : 0) | (withPayload ? PayloadFlag : 0)));
         writer.Version(record.Version);
         writer.Operation(record.Operation);
         writer.UInt64(record.Checksum);
+        if (terms > 0)
+        {
+            writer.Bytes(record.Terms.Span);
+        }
+
         if (withPayload)
         {
             writer.Rest(record.Payload.Span);
@@ -67,18 +75,17 @@ internal static class RecordRow
     {
         var reader = new ByteReader(bytes);
         var (format, flags) = (reader.Byte(), reader.Byte());
-        var record = new GrainRecord(
-            reader.Version(),
-            reader.Operation(),
-            (flags & ExistsFlag) != 0,
-            reader.UInt64(),
-            reader.Rest()
-        );
-        return format == GrainCommand.Format && reader.IsAtEnd
+        var (version, operation, checksum) = (reader.Version(), reader.Operation(), reader.UInt64());
+        var terms = format == FormatWithTerms ? reader.Bytes() : default;
+        var record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, reader.Rest())
+        {
+            Terms = terms,
+        };
+        return format is GrainCommand.Format or FormatWithTerms && reader.IsAtEnd
             ? record
             : throw new NotSupportedException(
-                $"A record's row has {bytes.Length} bytes and format {format}; this release reads format "
-                    + $"{GrainCommand.Format}. Upgrade this silo."
+                $"A record's row has {bytes.Length} bytes and format {format}; this release reads formats "
+                    + $"up to {FormatWithTerms}. Upgrade this silo."
             );
     }
 }

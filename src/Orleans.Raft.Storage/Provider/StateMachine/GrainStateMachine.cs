@@ -16,6 +16,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     : ISlotMachine
 {
     private readonly StoredFacts _facts = new(origin);
+    private readonly IndexRows _indexes = new();
 
     /// <inheritdoc/>
     public StoredFacts Facts => _facts;
@@ -31,6 +32,11 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         if (OutboxMessage.TryDecode(command, out var message))
         {
             return Decide(rows, position, message).Encode();
+        }
+
+        if (IndexCommand.Is(command))
+        {
+            return new IndexBuild(_indexes, Layout).Apply(rows, _facts.Of(rows), command).Encode();
         }
 
         if (command.IsEmpty || command.Span[0] > GrainCommand.FormatWithParts)
@@ -60,18 +66,24 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
                 GrainQueryKind.List => List(rows, decoded),
                 GrainQueryKind.Export => Export(rows, decoded),
             }
+        : IndexRead.TryDecode(query, out var read) ? IndexReads.Answer(this, rows, read)
         : OutboxMessage.TryDecode(query, out var message) && Outbox.Query(rows, message) is { } page ? page.Encode()
         : new GrainAnswer(GrainVerdict.Malformed, _facts.First.Groups, null).Encode();
 
     /// <inheritdoc/>
     public byte[]? RowOf(ReadOnlyMemory<byte> command) =>
-        GrainCommand.KeyOf(OutboxWrite.Unwrap(command)) is { IsEmpty: false } key ? RecordRow.KeyOf(key.Span) : null;
+        !IndexCommand.Is(command) && GrainCommand.KeyOf(OutboxWrite.Unwrap(command)) is { IsEmpty: false } key
+            ? RecordRow.KeyOf(key.Span)
+            : null;
+
+    /// <inheritdoc/>
+    public void ForgetSharedRows(IScannedRows rows) => IndexRows.Forget(rows);
 
     /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
-        GrainQuery.TryDecode(query, out var decoded) && decoded.Kind is GrainQueryKind.Get
-            ? QueryReach.Row
-            : QueryReach.Page;
+        GrainQuery.TryDecode(query, out var decoded) && decoded.Kind is GrainQueryKind.Get ? QueryReach.Row
+        : IndexRead.TryDecode(query, out var read) ? IndexReads.ReachOf(read)
+        : QueryReach.Page;
 
     /// <inheritdoc/>
     public byte[] RowOfQuery(ReadOnlyMemory<byte> query) =>
@@ -126,7 +138,8 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         }
 
         var key = RecordRow.KeyOf(command.Key.Span);
-        GrainRecord? stored = rows.Get(key) is { } row ? RecordRow.Decode(row) : null;
+        var row = rows.Get(key);
+        GrainRecord? stored = row is null ? null : RecordRow.Decode(row);
         if (!command.Expectation.Holds(stored))
         {
             return new GrainAnswer(GrainVerdict.Conflict, facts.Groups, stored);
@@ -137,9 +150,10 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             return new GrainAnswer(GrainVerdict.OutboxFull, facts.Groups, null);
         }
 
+        var terms = _indexes.Apply(rows, facts, command, stored?.Terms ?? default);
         if (command.Kind is GrainCommandKind.Delete)
         {
-            rows.Delete(key);
+            rows.Delete(key, row?.Length ?? 0);
             return new GrainAnswer(GrainVerdict.Cleared, facts.Groups, null);
         }
 
@@ -149,7 +163,10 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             Exists: command.Kind is GrainCommandKind.Write,
             command.Checksum,
             command.Payload
-        );
+        )
+        {
+            Terms = terms,
+        };
         rows.Put(key, RecordRow.Encode(written));
         return new GrainAnswer(written.Exists ? GrainVerdict.Written : GrainVerdict.Cleared, facts.Groups, written);
     }

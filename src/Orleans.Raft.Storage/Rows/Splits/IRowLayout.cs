@@ -10,6 +10,12 @@ internal interface ISlotMachine : IScanningStateMachine, IViewingStateMachine, I
 
     /// <summary>Where its rows belong.</summary>
     IRowLayout Layout { get; }
+
+    /// <summary>
+    /// The target of a split has a copy that is incomplete, or of a history that was lost. Deletes the shared rows that
+    /// vouch for other rows.
+    /// </summary>
+    void ForgetSharedRows(IScannedRows rows) { }
 }
 
 /// <summary>Tells the slot of a row from its key. The keys 0 and 255 and all that begin with them are the layer's own.</summary>

@@ -137,6 +137,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
             case (Kind.Put, SplitStage.Receiving or SplitStage.Clearing) when command.Page is { } page:
                 return Put(rows, progress, page);
             case (Kind.Reset, SplitStage.Receiving or SplitStage.Clearing):
+                machine.ForgetSharedRows(rows);
                 return new SplitProgress { Stage = SplitStage.Clearing, History = command.History };
             case (Kind.Reclaim, SplitStage.Clearing) when command.Page is { } page:
                 Reclaim(rows, facts, page);
@@ -199,6 +200,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
                 return null;
             }
 
+            machine.ForgetSharedRows(rows);
             TakeOver(rows);
         }
 

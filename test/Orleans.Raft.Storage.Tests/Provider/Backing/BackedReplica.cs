@@ -105,6 +105,15 @@ internal sealed class BackedReplica
         return answer;
     }
 
+    public async Task SendAsync(IndexCommand command)
+    {
+        _state.Apply(new CommandPosition(1, ++_index, 0), command.Encode());
+        await _state.CommitAsync(new EntryId(1, _index), Alone);
+    }
+
+    public async Task<IndexPage> ReadAsync(IndexRead read) =>
+        IndexPage.Decode(Group, await _state.QueryAsync(read.Encode()));
+
     public async Task<string?> ReadAsync(int key)
     {
         var answer = GrainAnswer.Decode(Group, await _state.QueryAsync(GrainQuery.Get(0, 1, Key(key)).Encode()));

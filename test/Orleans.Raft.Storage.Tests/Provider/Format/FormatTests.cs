@@ -83,11 +83,11 @@ public sealed class FormatTests
     public void A_replica_stops_at_a_part_without_which_a_command_cannot_be_decided()
     {
         var clear = new GrainCommand(GrainCommandKind.Clear, 0, 0, Operation, Expectation.Absent, Key, 0, default);
-        byte[] bytes = [.. clear.Encode(), CommandParts.FirstNeeded, 1, 0, 7];
+        byte[] bytes = [.. clear.Encode(), CommandParts.KeepTerms + 1, 1, 0, 7];
         bytes[4] = 4;
         var machine = new LocalGroup(LocalGroup.Single);
         var error = Assert.Throws<NotSupportedException>(() => machine.Apply(new CommandPosition(1, 1, 0), bytes));
-        Assert.Contains("part 128", error.Message, StringComparison.Ordinal);
+        Assert.Contains("part 130", error.Message, StringComparison.Ordinal);
         Assert.Contains("Upgrade", error.Message, StringComparison.Ordinal);
     }
 

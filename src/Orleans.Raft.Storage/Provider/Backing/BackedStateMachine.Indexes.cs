@@ -1,0 +1,85 @@
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <content>Queries for indexes: entries and records come from the engine, and then the payloads from the storage.</content>
+internal sealed partial class BackedStateMachine
+{
+    private async Task<IndexPage> ReadIndexAsync(ReplicaPlace place, IndexRead read)
+    {
+        var (page, index) = place.Rows.AtOneMoment(now =>
+        {
+            var (facts, layout) = (_machine.Facts.Of(now), _machine.Layout);
+            var definition = IndexReads.Read(now, facts, layout, new IndexRead(IndexReadKind.Definition, read.Index));
+            return (IndexReads.Read(now, facts, layout, read), definition.Index);
+        });
+        if (page.Verdict is not IndexVerdict.Done || index is null)
+        {
+            return page;
+        }
+
+        var (pending, morePending) = await FillAsync(place, index, page.Pending, IndexPage.MaxPendingBytes, false)
+            .ConfigureAwait(false);
+        if (!morePending.IsEmpty)
+        {
+            return new IndexPage(IndexVerdict.TooManyPending, page.Slots) { Indexes = [index] };
+        }
+
+        if (!read.Wants(IndexReadFlags.Payloads))
+        {
+            return page with { Pending = pending };
+        }
+
+        var areStates = read.Kind is IndexReadKind.States;
+        var (records, next) = await FillAsync(place, index, page.Records, read.MaxBytes, areStates)
+            .ConfigureAwait(false);
+        return page with { Pending = pending, Records = records, Next = next.IsEmpty ? page.Next : next };
+    }
+
+    // Returns the records that fit, and the position of the first that does not. A state that was written meanwhile comes
+    // in its newer version, which the entry may no longer match.
+    private async Task<(List<IndexedRecord> Records, ReadOnlyMemory<byte> Next)> FillAsync(
+        ReplicaPlace place,
+        StoredIndex index,
+        IReadOnlyList<IndexedRecord> records,
+        int maxBytes,
+        bool areStates
+    )
+    {
+        var (filled, bytes) = (new List<IndexedRecord>(), 0L);
+        foreach (var some in records.Chunk(Parallelism))
+        {
+            var found = await Task.WhenAll(some.Select(FindAsync)).ConfigureAwait(false);
+            foreach (var (listed, now) in some.Zip(found))
+            {
+                if (bytes >= maxBytes)
+                {
+                    return (filled, listed.Position);
+                }
+
+                if (now is { Exists: true } record)
+                {
+                    var isSame = record.Version == listed.Record.Version;
+                    filled.Add(
+                        isSame
+                            ? listed with
+                            {
+                                Record = listed.Record with { Payload = record.Payload },
+                            }
+                            : new IndexedRecord(listed.Position, record, IsUnconfirmed: !areStates)
+                    );
+                    bytes += record.Payload.Length;
+                }
+            }
+        }
+
+        return (filled, default);
+
+        Task<GrainRecord?> FindAsync(IndexedRecord one) =>
+            FillAsync(
+                place,
+                index.RowOf((areStates ? one.Position : IndexKeys.GrainKeyOf(one.Position)).Span),
+                one.Record
+            );
+    }
+}

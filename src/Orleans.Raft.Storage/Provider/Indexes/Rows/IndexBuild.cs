@@ -1,0 +1,229 @@
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Applies the commands that build and remove a group's indexes (docs/safety.md#index-builds).</summary>
+/// <remarks>
+/// <para>
+/// A build first deletes any entries that are left, and then walks through the states in the order of their keys. A
+/// builder reads the states at the cursor, computes their terms, and sends them with the versions that it has read.
+/// </para>
+/// <para>
+/// The group does not trust that the command is complete or recent. It scans the same range itself, and takes terms only
+/// for the version that it has. Any other state in the range becomes pending. So builders may overlap, stop anywhere,
+/// and read from a replica that lags. No command here changes a state's version.
+/// </para>
+/// </remarks>
+/// <param name="indexes">The group's definitions and entries.</param>
+/// <param name="layout">Tells the slot of a state.</param>
+internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
+{
+    /// <summary>The most states that one command walks through. Replicas must agree on it, so it must never change.</summary>
+    public const int MaxWalked = 512;
+
+    // The most entries that one command clears, which must never change either.
+    private const int MaxCleared = 1024;
+
+    /// <summary>Applies a command.</summary>
+    /// <exception cref="NotSupportedException">Only a later release knows it.</exception>
+    public IndexPage Apply(IScannedRows rows, GroupFacts facts, ReadOnlyMemory<byte> bytes)
+    {
+        if (IndexCommand.TryDecode(bytes) is not { } command)
+        {
+            return new IndexPage(IndexVerdict.Malformed);
+        }
+
+        if (!Enum.IsDefined(command.Kind))
+        {
+            throw new NotSupportedException(
+                $"The command for an index has kind {(byte)command.Kind}, which only a later release knows. Upgrade "
+                    + "this silo."
+            );
+        }
+
+        if (facts.Slots is not [var owned])
+        {
+            return new IndexPage(IndexVerdict.NotOwned);
+        }
+
+        var index = indexes.Find(rows, facts, command.Index);
+        if (command.Kind is IndexCommandKind.Define or IndexCommandKind.Drop)
+        {
+            if (StoredIndex.TryDecode(command.Body) is not { } defined || defined.Id != command.Index)
+            {
+                return new IndexPage(IndexVerdict.Malformed);
+            }
+
+            index = (index ?? defined.Begin(IndexStage.Clearing, owned)) with { Columns = defined.Columns };
+            indexes.Store(rows, index);
+        }
+
+        if (index is not null)
+        {
+            Change(rows, index, owned, command);
+        }
+
+        return new IndexPage(IndexVerdict.Done, owned)
+        {
+            Indexes = indexes.Find(rows, facts, command.Index) is { } now ? [now] : [],
+        };
+    }
+
+    private void Change(IScannedRows rows, StoredIndex index, SlotRange owned, IndexCommand command)
+    {
+        switch (command.Kind, index.Stage)
+        {
+            case (IndexCommandKind.Rebuild, not IndexStage.Dropping):
+                indexes.Store(rows, index.Begin(IndexStage.Clearing, owned));
+                break;
+            case (IndexCommandKind.Drop, not IndexStage.Dropping):
+                indexes.Store(rows, index.Begin(IndexStage.Dropping, owned));
+                break;
+            case (IndexCommandKind.Define, IndexStage.Clearing):
+            case (IndexCommandKind.Clear, IndexStage.Clearing or IndexStage.Dropping):
+                Clear(rows, index, owned);
+                break;
+            case (IndexCommandKind.Walk, IndexStage.Building)
+                when command.Range.From.Span.SequenceEqual(index.Cursor.Span):
+                Walk(rows, index, owned, command);
+                break;
+            case (IndexCommandKind.Resolve, IndexStage.Building or IndexStage.Ready):
+                Resolve(rows, index, owned, command.States);
+                break;
+            case (IndexCommandKind.Settle, IndexStage.Ready) when !index.IsResolved:
+                Settle(rows, index);
+                break;
+            default:
+                // Another builder was faster, or an operator has stepped in. The answer says where the index is now.
+                break;
+        }
+    }
+
+    private void Clear(IScannedRows rows, StoredIndex index, SlotRange owned)
+    {
+        var (from, to) = (IndexKeys.At(index.Id, index.Cursor.Span), IndexKeys.At(index.Id, IndexKeys.All.To.Span));
+        var entries = rows.Scan(from, to, MaxCleared, long.MaxValue);
+
+        // The target of a split may not have copied the other slots yet.
+        foreach (var entry in entries.Where(entry => owned.Contains(layout.SlotOf(entry.Key))))
+        {
+            rows.Delete(entry);
+        }
+
+        if (entries.Count == MaxCleared)
+        {
+            var next = IndexKeys.After(entries[^1].Key.AsSpan(IndexKeys.HeaderSize));
+            indexes.Store(rows, index with { Cursor = next, Covered = owned });
+        }
+        else if (index.Stage is IndexStage.Dropping)
+        {
+            indexes.Remove(rows, index.Id);
+        }
+        else
+        {
+            indexes.Store(rows, index.Begin(IndexStage.Building, owned));
+        }
+    }
+
+    private void Walk(IScannedRows rows, StoredIndex index, SlotRange owned, IndexCommand command)
+    {
+        var next = command.Range.To;
+        if (!next.IsEmpty && next.Span.SequenceCompareTo(index.Cursor.Span) <= 0)
+        {
+            return;
+        }
+
+        var computed = new Dictionary<byte[], ComputedTerms>(KeyComparer.Instance);
+        foreach (var state in command.States)
+        {
+            computed[index.RowOf(state.GrainKey.Span)] = state;
+        }
+
+        var end = next.IsEmpty ? KeyRange.OfPrefix(index.RowOf([])).To : index.RowOf(next.Span);
+        var (seen, walked) = (0, 0);
+        foreach (var row in IndexRows.Scan(rows, new(index.RowOf(index.Cursor.Span), end), MaxWalked))
+        {
+            var (record, slot) = (RecordRow.Decode(row.Value), layout.SlotOf(row.Key));
+            if (record.Exists && owned.Contains(slot))
+            {
+                var isCurrent = computed.TryGetValue(row.Key, out var state) && state.Version == record.Version;
+                Index(rows, index, row, (ushort)slot, isCurrent ? state.Terms : TermList.Waiting);
+                walked++;
+            }
+
+            if (++seen == MaxWalked)
+            {
+                next = IndexKeys.After(index.GrainKeyOf(row.Key).Span);
+                break;
+            }
+        }
+
+        var stage = next.IsEmpty ? IndexStage.Ready : IndexStage.Building;
+        indexes.Store(
+            rows,
+            index with
+            {
+                Stage = stage,
+                Cursor = next.ToArray(),
+                Covered = owned,
+                Walked = index.Walked + walked,
+            }
+        );
+    }
+
+    private void Resolve(IScannedRows rows, StoredIndex index, SlotRange owned, IReadOnlyList<ComputedTerms> states)
+    {
+        foreach (var state in states)
+        {
+            var key = index.RowOf(state.GrainKey.Span);
+            if (
+                layout.SlotOf(key) is var slot
+                && owned.Contains(slot)
+                && rows.Get(key) is { } row
+                && RecordRow.Decode(row) is var record
+                && record.Version == state.Version
+                && StateTerms.Find(record.Terms, index.Id) is { } terms
+                && (terms.IsPending || index.IsOfWriteTime)
+            )
+            {
+                Index(rows, index, new StateRow(key, row), (ushort)slot, state.Terms);
+            }
+        }
+    }
+
+    // The entries of slots that were given up count too, because the target of that split may get this definition.
+    private void Settle(IScannedRows rows, StoredIndex index)
+    {
+        var (from, to) = IndexKeys.Pending;
+        if (rows.Scan(IndexKeys.At(index.Id, from.Span), IndexKeys.At(index.Id, to.Span), 1, long.MaxValue) is [])
+        {
+            indexes.Store(rows, index with { IsResolved = true });
+        }
+    }
+
+    private static ReadOnlySpan<byte> FirstOf(TermList terms) =>
+        terms.GetEnumerator() is var all && all.MoveNext() ? all.Current.Span : [];
+
+    // The record may list terms from before the index was cleared, so all entries are added, and not only new ones.
+    private void Index(IScannedRows rows, StoredIndex index, StateRow row, ushort slot, TermList terms)
+    {
+        var (record, state) = (RecordRow.Decode(row.Value), new EntryOwner(index.GrainKeyOf(row.Key), slot));
+        var before = StateTerms.Find(record.Terms, index.Id);
+        if (index.IsOfWriteTime && before is { IsPending: false } written)
+        {
+            // Neither time is before the write, so the earlier one is nearer to it.
+            var isEarlier = !terms.IsPending && FirstOf(terms).SequenceCompareTo(FirstOf(written)) < 0;
+            terms = isEarlier ? terms : written;
+        }
+
+        if (before?.Is(terms) is not true)
+        {
+            IndexRows.Delete(rows, index, state, before ?? default, except: terms);
+            var changed = record with { Terms = StateTerms.With(record.Terms, index.Id, terms) };
+            rows.Put(row.Key, RecordRow.Encode(changed, withPayload: !RecordRow.LacksPayload(row.Value)));
+        }
+
+        indexes.Add(rows, index, state, terms);
+    }
+}

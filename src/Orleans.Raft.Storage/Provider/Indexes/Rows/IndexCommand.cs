@@ -1,0 +1,92 @@
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What an <see cref="IndexCommand"/> does. Each may be repeated or arrive late.</summary>
+internal enum IndexCommandKind : byte
+{
+    /// <summary>Adds the index that its body defines. If the group has it, only the names of its columns change.</summary>
+    Define = 1,
+
+    /// <summary>Starts the build again.</summary>
+    Rebuild = 2,
+
+    /// <summary>Begins to remove the index that its body defines, of which a split may have left only entries.</summary>
+    Drop = 3,
+
+    /// <summary>Deletes the next entries of an index that is being cleared or dropped.</summary>
+    Clear = 4,
+
+    /// <summary>Gives entries to the states of a range of grain keys, which must begin at the cursor.</summary>
+    Walk = 5,
+
+    /// <summary>Gives entries to pending states, or an earlier time to states in an index on the time of their write.</summary>
+    Resolve = 6,
+
+    /// <summary>Notes that no state is pending, if that is so.</summary>
+    Settle = 7,
+}
+
+/// <summary>The terms that a builder has computed from one version of a state.</summary>
+internal readonly record struct ComputedTerms(ReadOnlyMemory<byte> GrainKey, RecordVersion Version, TermList Terms)
+{
+    /// <summary>The bytes that they take in a command.</summary>
+    public int Size => (2 * sizeof(int)) + GrainKey.Length + RecordVersion.Size + Terms.Bytes.Length;
+}
+
+/// <summary>
+/// A command for an index, from <see cref="Wire.FeatureLevels.Indexes"/> on. Its answer is an <see cref="IndexPage"/>.
+/// Little-endian: format byte, kind byte, index (8), body (4 + n), range (4 + n twice), and of each state the grain's key
+/// (4 + n), the version (20) and the terms (4 + n).
+/// </summary>
+internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnlyMemory<byte> Body = default)
+{
+    /// <summary>The first byte, at which the replicas of earlier releases stop.</summary>
+    public const byte Format = 91;
+
+    /// <summary>The grain keys of a walk; an empty end goes on to the last state.</summary>
+    public KeyRange Range { get; init; }
+
+    public IReadOnlyList<ComputedTerms> States { get; init; } = [];
+
+    /// <summary>Whether bytes claim to be such a command.</summary>
+    public static bool Is(ReadOnlyMemory<byte> bytes) => bytes.Span is [Format, ..];
+
+    /// <summary>Decodes a command; null if it is malformed.</summary>
+    public static IndexCommand? TryDecode(ReadOnlyMemory<byte> bytes)
+    {
+        var (reader, states) = (new ByteReader(bytes[1..]), new List<ComputedTerms>());
+        var command = new IndexCommand((IndexCommandKind)reader.Byte(), reader.UInt64(), reader.Bytes())
+        {
+            Range = new KeyRange(reader.Bytes(), reader.Bytes()),
+            States = states,
+        };
+        while (!reader.IsBroken && !reader.IsAtEnd)
+        {
+            states.Add(new ComputedTerms(reader.Bytes(), reader.Version(), new TermList(reader.Bytes())));
+        }
+
+        return reader.IsAtEnd && states.TrueForAll(static state => state.Terms.IsWellFormed) ? command : null;
+    }
+
+    public byte[] Encode()
+    {
+        var size = 2 + sizeof(ulong) + (3 * sizeof(int)) + Body.Length + Range.From.Length + Range.To.Length;
+        var bytes = new byte[size + States.Sum(static state => state.Size)];
+        var writer = new ByteWriter(bytes);
+        writer.Byte(Format);
+        writer.Byte((byte)Kind);
+        writer.UInt64(Index);
+        writer.Bytes(Body.Span);
+        writer.Bytes(Range.From.Span);
+        writer.Bytes(Range.To.Span);
+        foreach (var (grainKey, version, terms) in States)
+        {
+            writer.Bytes(grainKey.Span);
+            writer.Version(version);
+            writer.Bytes(terms.Bytes.Span);
+        }
+
+        return bytes;
+    }
+}

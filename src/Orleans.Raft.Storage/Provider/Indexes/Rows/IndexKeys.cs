@@ -1,0 +1,87 @@
+using System.Buffers.Binary;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// The keys of the rows of indexes, which must never change. Numbers are big-endian. An entry's key is a prefix byte, the
+/// index's id (8) and a <b>position</b>: the term, the grain's key, a zero, the length of that key (2) and the state's
+/// slot (2). So entries sort by term and then by grain, and the positions of all groups form one order.
+/// </summary>
+internal static class IndexKeys
+{
+    /// <summary>The bytes before an entry's position.</summary>
+    public const int HeaderSize = 1 + sizeof(ulong);
+
+    private const byte EntryPrefix = 91;
+    private const byte DefinitionPrefix = 92;
+    private const int TrailerSize = 1 + (2 * sizeof(ushort));
+
+    /// <summary>The definitions of all indexes.</summary>
+    public static KeyRange Definitions { get; } = KeyRange.OfPrefix([DefinitionPrefix]);
+
+    /// <summary>The positions of all entries.</summary>
+    public static KeyRange All { get; } = Between(TermKind.Waiting, TermKind.Value);
+
+    /// <summary>The positions of the states whose values the index lacks.</summary>
+    public static KeyRange Pending { get; } = Between(TermKind.Waiting, TermKind.Failed);
+
+    /// <summary>The positions of the terms of some kinds, both included.</summary>
+    public static KeyRange Between(TermKind first, TermKind last) =>
+        new(new[] { (byte)first }, new[] { (byte)(last + 1) });
+
+    /// <summary>The key of a <see cref="StoredIndex"/>.</summary>
+    public static byte[] DefinitionOf(ulong index) => Create(DefinitionPrefix, index, []);
+
+    /// <summary>The key at a position, or at a bound of positions.</summary>
+    public static byte[] At(ulong index, ReadOnlySpan<byte> position) => Create(EntryPrefix, index, position);
+
+    /// <summary>The key of an entry.</summary>
+    public static byte[] EntryOf(ulong index, ReadOnlySpan<byte> term, ReadOnlySpan<byte> grainKey, ushort slot)
+    {
+        var key = new byte[HeaderSize + term.Length + grainKey.Length + TrailerSize];
+        key[0] = EntryPrefix;
+        BinaryPrimitives.WriteUInt64BigEndian(key.AsSpan(1), index);
+        term.CopyTo(key.AsSpan(HeaderSize));
+        grainKey.CopyTo(key.AsSpan(HeaderSize + term.Length));
+        BinaryPrimitives.WriteUInt16BigEndian(key.AsSpan(^(2 * sizeof(ushort))), (ushort)grainKey.Length);
+        BinaryPrimitives.WriteUInt16BigEndian(key.AsSpan(^sizeof(ushort)), slot);
+        return key;
+    }
+
+    /// <summary>The position that a state would have with another term.</summary>
+    public static byte[] WithTerm(ReadOnlyMemory<byte> position, ReadOnlySpan<byte> term) =>
+        [.. term, .. position.Span[TermOf(position).Length..]];
+
+    /// <summary>The first bytes that sort after a position or a key.</summary>
+    public static byte[] After(ReadOnlySpan<byte> position) => [.. position, 0];
+
+    /// <summary>The term in a position.</summary>
+    public static ReadOnlyMemory<byte> TermOf(ReadOnlyMemory<byte> position) =>
+        position[..^(TrailerSize + GrainKeyLengthOf(position.Span))];
+
+    /// <summary>The grain's key in a position.</summary>
+    public static ReadOnlyMemory<byte> GrainKeyOf(ReadOnlyMemory<byte> position) =>
+        position[^(TrailerSize + GrainKeyLengthOf(position.Span))..^TrailerSize];
+
+    /// <summary>Where a row belongs in a split; null if it is no row of an index.</summary>
+    public static int? SlotOf(ReadOnlySpan<byte> key) =>
+        key switch
+        {
+            [DefinitionPrefix, ..] => IRowLayout.Shared,
+            [EntryPrefix, ..] => BinaryPrimitives.ReadUInt16BigEndian(key[^sizeof(ushort)..]),
+            _ => null,
+        };
+
+    private static int GrainKeyLengthOf(ReadOnlySpan<byte> position) =>
+        BinaryPrimitives.ReadUInt16BigEndian(position[^(2 * sizeof(ushort))..]);
+
+    private static byte[] Create(byte prefix, ulong index, ReadOnlySpan<byte> rest)
+    {
+        var key = new byte[HeaderSize + rest.Length];
+        key[0] = prefix;
+        BinaryPrimitives.WriteUInt64BigEndian(key.AsSpan(1), index);
+        rest.CopyTo(key.AsSpan(HeaderSize));
+        return key;
+    }
+}

@@ -1,0 +1,101 @@
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What an <see cref="IndexRead"/> asks for.</summary>
+internal enum IndexReadKind : byte
+{
+    /// <summary>The definitions of all indexes.</summary>
+    Definitions = 1,
+
+    /// <summary>The definition of one index.</summary>
+    Definition = 2,
+
+    /// <summary>The entries in a range of positions, each with its state's record.</summary>
+    Entries = 3,
+
+    /// <summary>The number of entries in a range of positions.</summary>
+    Count = 4,
+
+    /// <summary>The records of the index's states from a grain's key on, whatever their entries are.</summary>
+    States = 5,
+}
+
+/// <summary>What an <see cref="IndexRead"/> needs beside its rows.</summary>
+[Flags]
+internal enum IndexReadFlags : byte
+{
+    None = 0,
+
+    /// <summary>The payloads of the records.</summary>
+    Payloads = 1,
+
+    /// <summary>The index must be ready, and the page also has all pending states, with their payloads.</summary>
+    Complete = 2,
+
+    /// <summary>Of the pending states, those that a builder has failed on are left out.</summary>
+    SkipFailed = 4,
+
+    /// <summary>Whether each state has the entries that its record names.</summary>
+    CheckEntries = 8,
+}
+
+/// <summary>
+/// A query for the rows of an index, from <see cref="Wire.FeatureLevels.Indexes"/> on. Its answer is an
+/// <see cref="IndexPage"/>. Little-endian: format byte, kind byte, index (8), range (4 + n twice), most rows (4), most
+/// bytes (4), flags byte.
+/// </summary>
+/// <param name="Kind">What it reads.</param>
+/// <param name="Index">The index's id.</param>
+/// <param name="Range">Positions, or for <see cref="IndexReadKind.States"/> the first grain key.</param>
+/// <param name="MaxRows">The most entries of a page, or the most states that it looks at.</param>
+/// <param name="MaxBytes">The page ends with the payload that reaches this size.</param>
+/// <param name="Flags">What else it needs.</param>
+internal readonly record struct IndexRead(
+    IndexReadKind Kind,
+    ulong Index = 0,
+    KeyRange Range = default,
+    int MaxRows = 1,
+    int MaxBytes = RaftStorageCatalog.PageBytes,
+    IndexReadFlags Flags = IndexReadFlags.None
+)
+{
+    private const byte Format = 92;
+
+    /// <summary>Decodes a query; false if the bytes are none.</summary>
+    public static bool TryDecode(ReadOnlyMemory<byte> bytes, out IndexRead read)
+    {
+        if (bytes.Span is not [Format, ..])
+        {
+            read = default;
+            return false;
+        }
+
+        var reader = new ByteReader(bytes[1..]);
+        var (kind, index) = ((IndexReadKind)reader.Byte(), reader.UInt64());
+        var range = new KeyRange(reader.Bytes(), reader.Bytes());
+        read = new IndexRead(kind, index, range, reader.Int32(), reader.Int32(), (IndexReadFlags)reader.Byte());
+        return reader.IsAtEnd && Enum.IsDefined(kind) && read is { MaxRows: > 0, MaxBytes: > 0 };
+    }
+
+    /// <summary>Whether it needs something.</summary>
+    public bool Wants(IndexReadFlags flag) => (Flags & flag) != 0;
+
+    /// <summary>The same query from another position or grain key on.</summary>
+    public IndexRead From(ReadOnlyMemory<byte> next) => this with { Range = Range with { From = next } };
+
+    public byte[] Encode()
+    {
+        var bytes = new byte[3 + sizeof(ulong) + (4 * sizeof(int)) + Range.From.Length + Range.To.Length];
+        var writer = new ByteWriter(bytes);
+        writer.Byte(Format);
+        writer.Byte((byte)Kind);
+        writer.UInt64(Index);
+        writer.Bytes(Range.From.Span);
+        writer.Bytes(Range.To.Span);
+        writer.Int32(MaxRows);
+        writer.Int32(MaxBytes);
+        writer.Byte((byte)Flags);
+        return bytes;
+    }
+}

@@ -1,0 +1,183 @@
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>The indexes of one group, as writes change them (docs/safety.md#indexes).</summary>
+/// <remarks>
+/// <para>
+/// An index finds states by values that a selector takes from them. Replicas can't run selectors, because they don't
+/// know the states' types, and silos of two deployments may differ. So the writer encodes the values as <b>terms</b>,
+/// whose bytes sort as the values do, and sends them with the state. The group keeps one row for each term of each of
+/// its own states, an <b>entry</b>. A query scans a range of entries in every group.
+/// </para>
+/// <para>
+/// The state's record lists its terms, so that the next write knows which entries to delete. A write reads that record
+/// anyway for its ETag, and so it reads no row for the indexes, and changes none if its terms are the same.
+/// </para>
+/// <para>
+/// A writer that does not know an index, such as a silo of an earlier deployment or an import, sends no terms for it.
+/// The state then gets a term that only says so, and is <b>pending</b>. Queries fetch the pending states and run the
+/// selector themselves, until a builder has sent their terms (<see cref="IndexBuild"/>).
+/// </para>
+/// </remarks>
+internal sealed class IndexRows
+{
+    private const int ScannedDefinitions = 64;
+
+    private static readonly byte[] Marker = [1];
+
+    // The definitions as of the commands so far. A snapshot or a split replaces rows without this class, and then also
+    // the generation or the facts.
+    private (long Generation, GroupFacts? Facts) _loadedFor;
+    private StoredIndex[] _indexes = [];
+
+    /// <summary>Deletes all definitions, so that builders start again.</summary>
+    public static void Forget(IScannedRows rows)
+    {
+        foreach (var row in Scan(rows, IndexKeys.Definitions, ScannedDefinitions))
+        {
+            rows.Delete(row);
+        }
+    }
+
+    /// <summary>All rows of a range, read in parts.</summary>
+    public static IEnumerable<StateRow> Scan(IScannedRows rows, KeyRange range, int partRows)
+    {
+        var from = range.From;
+        while (rows.Scan(from, range.To, partRows, RaftStorageCatalog.PageBytes) is [.., var last] part)
+        {
+            foreach (var row in part)
+            {
+                yield return row;
+            }
+
+            from = IndexKeys.After(last.Key);
+        }
+    }
+
+    /// <summary>Whether a write of a record may change entries, for which it needs the record's former terms.</summary>
+    public bool Covers(IScannedRows rows, GroupFacts facts, ReadOnlySpan<byte> recordKey)
+    {
+        foreach (var index in Of(rows, facts))
+        {
+            if (index.IsMaintained && index.Covers(recordKey))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Changes the entries for a write or clear that is accepted, and returns the terms of its record.</summary>
+    /// <param name="rows">The group's rows.</param>
+    /// <param name="facts">The group's facts, by which it owns the command's slot.</param>
+    /// <param name="command">The command.</param>
+    /// <param name="before">The terms of the record that it replaces.</param>
+    public ReadOnlyMemory<byte> Apply(
+        IScannedRows rows,
+        GroupFacts facts,
+        in GrainCommand command,
+        ReadOnlyMemory<byte> before
+    )
+    {
+        var isWrite = command.Kind is GrainCommandKind.Write;
+        var terms =
+            !isWrite ? default
+            : command.KeepsTerms ? before
+            : command.Terms;
+        var isCovered = false;
+        foreach (var index in Of(rows, facts))
+        {
+            if (!index.IsMaintained || !index.Covers(command.Key.Span))
+            {
+                continue;
+            }
+
+            var list = StateTerms.Find(terms, index.Id);
+            if (list is null && isWrite)
+            {
+                list = TermList.Waiting;
+                terms = StateTerms.With(terms, index.Id, TermList.Waiting);
+            }
+
+            var state = new EntryOwner(command.Key[index.States.Length..], command.Slot);
+            var (old, now) = (StateTerms.Find(before, index.Id) ?? default, list ?? default);
+            if (!old.Is(now))
+            {
+                Delete(rows, index, state, old, except: now);
+                Add(rows, index, state, now, except: old);
+            }
+
+            isCovered = true;
+        }
+
+        return isCovered ? terms : default;
+    }
+
+    /// <summary>Deletes the entries of a state's terms.</summary>
+    public static void Delete(IScannedRows rows, StoredIndex index, EntryOwner state, TermList terms, TermList except)
+    {
+        foreach (var term in terms)
+        {
+            if (!except.Contains(term.Span))
+            {
+                rows.Delete(IndexKeys.EntryOf(index.Id, term.Span, state.GrainKey.Span, state.Slot), Marker.Length);
+            }
+        }
+    }
+
+    /// <summary>Adds the entries of a state's terms.</summary>
+    public void Add(IScannedRows rows, StoredIndex index, EntryOwner state, TermList terms, TermList except = default)
+    {
+        foreach (var term in terms)
+        {
+            if (!except.Contains(term.Span))
+            {
+                rows.Put(IndexKeys.EntryOf(index.Id, term.Span, state.GrainKey.Span, state.Slot), Marker);
+            }
+        }
+
+        if (terms.IsPending && index.IsResolved)
+        {
+            Store(rows, index with { IsResolved = false });
+        }
+    }
+
+    /// <summary>A definition as of the commands so far; null if the group has none.</summary>
+    public StoredIndex? Find(IScannedRows rows, GroupFacts facts, ulong id) =>
+        Array.Find(Of(rows, facts), index => index.Id == id);
+
+    /// <summary>Stores a definition. The definitions must have been loaded by this command.</summary>
+    public void Store(IScannedRows rows, StoredIndex index)
+    {
+        rows.Put(IndexKeys.DefinitionOf(index.Id), index.Encode());
+        _indexes = [.. _indexes.Where(other => other.Id != index.Id).Append(index).OrderBy(static one => one.Id)];
+    }
+
+    /// <summary>Deletes a definition.</summary>
+    public void Remove(IScannedRows rows, ulong id)
+    {
+        rows.Delete(IndexKeys.DefinitionOf(id));
+        _indexes = Array.FindAll(_indexes, other => other.Id != id);
+    }
+
+    // In the order of their ids on every replica, because the order of a record's terms follows from it.
+    private StoredIndex[] Of(IScannedRows rows, GroupFacts facts)
+    {
+        if (_loadedFor.Generation != rows.Generation || !ReferenceEquals(_loadedFor.Facts, facts))
+        {
+            _indexes = Load(rows, facts.Slots[0]);
+            _loadedFor = (rows.Generation, facts);
+        }
+
+        return _indexes;
+    }
+
+    private static StoredIndex[] Load(IScannedRows rows, SlotRange owned) =>
+        [.. Scan(rows, IndexKeys.Definitions, ScannedDefinitions).Select(row => StoredIndex.Decode(row.Value, owned))];
+}
+
+/// <summary>The state to which entries belong.</summary>
+internal readonly record struct EntryOwner(ReadOnlyMemory<byte> GrainKey, ushort Slot);

@@ -1,0 +1,78 @@
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Provider;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Provider;
+
+/// <summary>Indexes of states whose payloads are in another storage.</summary>
+public sealed class BackedIndexTests
+{
+    private static readonly StoredIndex Index = new(BackedReplica.Key(0)[..^1], "by-text", 1, []);
+
+    private static readonly IndexRead All = new(
+        IndexReadKind.Entries,
+        Index.Id,
+        IndexKeys.Between(TermKind.Value, TermKind.Value),
+        MaxRows: 10,
+        Flags: IndexReadFlags.Complete | IndexReadFlags.Payloads
+    );
+
+    private readonly FakeBacking _backing = new();
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_build_leaves_the_payloads_alone_and_queries_fetch_them(bool keepsPayloads)
+    {
+        var replica = await BuildAsync(keepsPayloads, "c", "a", "b");
+        Assert.Equal(3, _backing.Changes.Count);
+        Assert.Equal("c", await replica.ReadAsync(0));
+        Assert.Equal(["a", "b", "c"], TextsOf((await replica.ReadAsync(All)).Records));
+
+        await replica.WriteAsync(3, Expectation.Absent, "pending");
+        var first = await replica.ReadAsync(All with { MaxBytes = 1 });
+        Assert.Equal(["a"], TextsOf(first.Records));
+        Assert.Equal(["pending"], TextsOf(first.Pending));
+        Assert.Equal(["b", "c"], TextsOf((await replica.ReadAsync(All.From(first.Next))).Records));
+    }
+
+    [Fact]
+    public async Task A_state_that_changes_while_its_payload_is_fetched_does_not_count_as_a_match()
+    {
+        var replica = await BuildAsync(keepsPayloads: false, "old");
+        var version = (await replica.ReadAsync(All)).Records[0].Record.Version;
+        var (asked, written) = (new TaskCompletionSource(), new TaskCompletionSource());
+        _backing.ReadGate = _ => asked.TrySetResult() ? written.Task : Task.CompletedTask;
+        var reading = replica.ReadAsync(All);
+        await asked.Task;
+        await replica.WriteAsync(0, Expectation.Exactly(version), "new");
+        written.SetResult();
+        var found = Assert.Single((await reading).Records);
+        Assert.Equal(("new", true), (BackedReplica.Text(found.Record), found.IsUnconfirmed));
+    }
+
+    private static IEnumerable<string> TextsOf(IEnumerable<IndexedRecord> records) =>
+        records.Select(static one => BackedReplica.Text(one.Record));
+
+    // Each text is its own term.
+    private async Task<BackedReplica> BuildAsync(bool keepsPayloads, params string[] texts)
+    {
+        var replica = new BackedReplica(_backing, new MemoryStateStore(), keepsPayloads);
+        foreach (var (key, text) in texts.Index())
+        {
+            await replica.WriteAsync(key, Expectation.Absent, text);
+        }
+
+        await replica.SendAsync(new IndexCommand(IndexCommandKind.Define, Index.Id, Index.Encode()));
+        var page = await replica.ReadAsync(
+            new IndexRead(IndexReadKind.States, Index.Id, MaxRows: 10, Flags: IndexReadFlags.Payloads)
+        );
+        var states = page.Records.Select(static one => new ComputedTerms(
+            one.Position,
+            one.Record.Version,
+            TermList.Of([one.Record.Payload.ToArray()])
+        ));
+        await replica.SendAsync(new IndexCommand(IndexCommandKind.Walk, Index.Id) { States = [.. states] });
+        return replica;
+    }
+}

@@ -1,0 +1,93 @@
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Provider;
+
+/// <summary>The bytes of indexes in logs and rows, which later releases must read.</summary>
+public sealed class IndexFormatTests
+{
+    private const string TermsHex = "0700000000000000" + "0500" + "030002AABB";
+
+    private static readonly byte[] Terms = StateTerms.With(
+        default,
+        7,
+        TermList.Of([
+            [0xAA, 0xBB],
+        ])
+    );
+
+    [Fact]
+    public void Keys_and_terms_have_their_bytes()
+    {
+        Assert.Equal(TermsHex, Convert.ToHexString(Terms));
+        Assert.Equal("5C0000000000000007", Convert.ToHexString(IndexKeys.DefinitionOf(7)));
+        Assert.Equal(
+            "5B0000000000000007" + "02AA" + "6B" + "00" + "0001" + "0123",
+            Convert.ToHexString(IndexKeys.EntryOf(7, [2, 0xAA], "k"u8, 0x123))
+        );
+    }
+
+    [Fact]
+    public void A_record_keeps_its_terms_with_and_without_its_payload()
+    {
+        var record = new GrainRecord(default, default, Exists: true, 0, "p"u8.ToArray()) { Terms = Terms };
+        Assert.Equal($"0203{new string('0', 88)}0F000000{TermsHex}70", Convert.ToHexString(RecordRow.Encode(record)));
+        Assert.Equal(Terms, RecordRow.Decode(RecordRow.Encode(record, withPayload: false)).Terms.ToArray());
+    }
+
+    [Fact]
+    public void A_definition_has_its_bytes_and_its_id()
+    {
+        var index = new StoredIndex([1], "n", 2, [3]) { Columns = new byte[] { 4 } }.Begin(
+            IndexStage.Building,
+            new(5, 6)
+        );
+        const string Hex =
+            "0100020200000005000600" + "0000000000000000" + "0100000001010000006E0100000003010000000400000000";
+        Assert.Equal(Hex, Convert.ToHexString(index.Encode()));
+        Assert.Equal(Hex, Convert.ToHexString(StoredIndex.TryDecode(index.Encode())!.Encode()));
+        Assert.Equal(
+            System.IO.Hashing.XxHash64.HashToUInt64(Convert.FromHexString("0100000001010000006E0200000003")),
+            index.Id
+        );
+    }
+
+    [Fact]
+    public void A_write_has_its_terms_as_a_part_and_is_malformed_if_they_are_cut()
+    {
+        var write = new GrainCommand(
+            GrainCommandKind.Write,
+            0,
+            1,
+            default,
+            Expectation.Absent,
+            new byte[] { 9 },
+            GrainCommand.ChecksumOf([]),
+            default
+        );
+        var bytes = (write with { Terms = Terms }).Encode();
+        Assert.Contains($"09800F00{TermsHex}", Convert.ToHexString(bytes), StringComparison.Ordinal);
+        Assert.True(GrainCommand.TryDecode(bytes, out var read));
+        Assert.Equal(Terms, read.Terms.ToArray());
+        for (var length = 1; length < Terms.Length; length++)
+        {
+            Assert.False(GrainCommand.TryDecode((write with { Terms = Terms.AsMemory(0, length) }).Encode(), out _));
+        }
+    }
+
+    [Fact]
+    public void A_builders_command_has_its_bytes()
+    {
+        var walk = new IndexCommand(IndexCommandKind.Walk, 7)
+        {
+            Range = new KeyRange("a"u8.ToArray(), default),
+            States = [new("b"u8.ToArray(), default, TermList.Failed)],
+        };
+        Assert.Equal(
+            $"5B050700000000000000000000000100000061000000000100000062{new string('0', 40)}03000000010001",
+            Convert.ToHexString(walk.Encode())
+        );
+        Assert.Null(IndexCommand.TryDecode(walk.Encode().AsMemory(..^1)));
+    }
+}
