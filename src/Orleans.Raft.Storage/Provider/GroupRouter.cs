@@ -21,6 +21,9 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     private readonly IFamilyCatalog _catalog = SuppliedGroups.Adapt(factory);
     private volatile Family? _family;
 
+    /// <summary>Whether all replicas know the parts of a command that concern indexes.</summary>
+    public bool TakesTerms => _catalog.FeatureLevel >= FeatureLevels.Indexes;
+
     /// <summary>The groups that own the provider's slots.</summary>
     public async ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
         (_family ?? await AskAsync(cancellationToken)).Owners;

@@ -35,6 +35,9 @@ internal sealed partial class RaftGrainStorage(
     /// <summary>Keeps grains away during a restore; null where there is no catalog.</summary>
     public BackupLedger? Ledger { get; init; }
 
+    /// <summary>The indexes whose terms its writes carry.</summary>
+    public LocalIndexes? Indexes { get; init; }
+
     /// <summary>Has the events that commit with its states.</summary>
     public ProviderOutbox Outbox => outbox;
 
@@ -205,6 +208,8 @@ internal sealed partial class RaftGrainStorage(
     {
         var id = new StateId(stateName, grainId);
         var events = outbox.BeginWrite(grainId, stateName, taken);
+        var indexes = Indexes?.Of(grainId.Type, stateName);
+        var terms = indexes is null ? default : LocalIndexes.TermsOf(indexes, grainId, Selectable(id, grainState));
         BinaryData data;
         StateSerializer writer;
         try
@@ -234,12 +239,23 @@ internal sealed partial class RaftGrainStorage(
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
         Ledger?.RequireOpen();
         var command = GrainCommand.Write(location, OperationIds.Next(writer.Mark), expectation, payload);
+        if (indexes is not null && router.TakesTerms)
+        {
+            command = command with { Terms = await Indexes!.WithWriteTimeAsync(indexes, terms, cancellationToken) };
+        }
+
         await (events?.PrepareAsync(command, cancellationToken) ?? default);
         var answer = await DecideAsync(command, location, id, grainState, events, cancellationToken);
         RequireVerdict(answer is { Verdict: GrainVerdict.Written, Record: not null }, answer, location, id);
         grainState.ETag = answer.Record?.Version.ToString();
         grainState.RecordExists = true;
     }
+
+    // What selectors get: the state, or a record from which they can read it.
+    private object? Selectable<T>(StateId id, IGrainState<T> grainState) =>
+        grainState is GrainState<SerializedState> { State: { } bytes }
+            ? new RaftStateRecord(id.Grain, id.Name, bytes.Mark, bytes.Payload.ToMemory(), "", serializers)
+            : grainState.State;
 
     private async Task ClearAsync<T>(
         string stateName,
@@ -328,7 +344,10 @@ internal sealed partial class RaftGrainStorage(
                 found is { } present ? Expectation.Exactly(present.Version) : Expectation.Absent,
                 found?.Checksum ?? 0,
                 found?.Payload ?? default
-            );
+            )
+            {
+                KeepsTerms = router.TakesTerms,
+            };
             GrainAnswer answer;
             try
             {

@@ -21,6 +21,7 @@ internal static class RaftGrainStorageFactory
         return new RaftGrainStorage(name, options, router, serializers, activators, outbox, logger)
         {
             Ledger = BackupLedger.Of(services),
+            Indexes = services.GetKeyedService<LocalIndexes>(name),
         };
     }
 
@@ -30,7 +31,17 @@ internal static class RaftGrainStorageFactory
         var (options, router, serializers) = PartsOf(services, name);
         var texts = new GrainIdTexts(services.GetService<IClusterManifestProvider>());
         var time = services.GetRequiredService<TimeProvider>();
-        return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time);
+        var declared = services.GetRequiredKeyedService<LocalIndexes>(name).Declared;
+        var reader = services.GetRequiredKeyedService<IIndexReader>(name);
+        return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time, declared, reader);
+    }
+
+    /// <summary>Creates what reaches the groups for the provider's indexes.</summary>
+    public static IndexGroups CreateIndexGroups(IServiceProvider services, string name)
+    {
+        var (_, router, serializers) = PartsOf(services, name);
+        var catalog = SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>());
+        return new IndexGroups(name, router, new StateRecords(router, serializers), catalog);
     }
 
     /// <summary>Creates what reads the states in the provider's change feed.</summary>

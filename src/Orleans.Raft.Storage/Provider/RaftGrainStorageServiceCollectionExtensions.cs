@@ -75,6 +75,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddOutboxes();
         services.AddExpiry();
         services.AddRaftGroups(name);
+        services.AddIndexes(name);
         services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));
         return services.AddGrainStorage(name, RaftGrainStorageFactory.Create);
     }

@@ -6,20 +6,31 @@ using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Lists, exports and imports the states of one provider.</summary>
+/// <summary>Lists, queries, exports and imports the states of one provider.</summary>
 internal sealed class RaftStorageCatalog(
     string provider,
     GroupRouter router,
     StateSerializers serializers,
     GrainIdTexts texts,
     int maxStateSize,
-    TimeProvider time
+    TimeProvider time,
+    DeclaredIndexes declared,
+    IIndexReader reader
 ) : IRaftStorageCatalog
 {
     /// <summary>
     /// Page size in bytes. Small, because a listing holds a page of every group, and each page is one message.
     /// </summary>
     internal const int PageBytes = 256 * 1024;
+
+    private readonly StateRecords _records = new(router, serializers);
+
+    /// <inheritdoc/>
+    public RaftQuery<TState> Query<TState>(RaftIndex<TState> index)
+    {
+        declared.Require(index);
+        return new RaftQuery<TState>(reader, index);
+    }
 
     /// <inheritdoc/>
     public async IAsyncEnumerable<RaftStateRecord> ReadAllAsync(
@@ -30,7 +41,7 @@ internal sealed class RaftStorageCatalog(
         var listing = GrainPage.ListingOf(await router.OwnersAsync(cancellationToken), PageBytes, options);
         await foreach (var (group, item) in listing.ReadAsync(SlotMap.All, default, cancellationToken))
         {
-            if (await ToRecordAsync(group, item, options, cancellationToken) is { } record)
+            if (await _records.ToRecordAsync(group, item, options, cancellationToken) is { } record)
             {
                 yield return record;
             }
@@ -92,7 +103,12 @@ internal sealed class RaftStorageCatalog(
     {
         var location = await router.LocateAsync(grainId, stateName, cancellationToken);
         return await router.ReadAsync(location, options, cancellationToken) is { Exists: true } record
-            ? await ToRecordAsync(location.Group.Id, new KeyedRecord(location.Key, record), options, cancellationToken)
+            ? await _records.ToRecordAsync(
+                location.Group.Id,
+                new KeyedRecord(location.Key, record),
+                options,
+                cancellationToken
+            )
             : null;
     }
 
@@ -196,51 +212,14 @@ internal sealed class RaftStorageCatalog(
         var records = new List<RaftStateRecord>(page.Page.Records.Count);
         foreach (var item in page.Page.Records)
         {
-            if (await ToRecordAsync(group, item, RaftReadOptions.Linearizable, cancellationToken) is { } record)
+            if (
+                await _records.ToRecordAsync(group, item, RaftReadOptions.Linearizable, cancellationToken) is { } record
+            )
             {
                 records.Add(record);
             }
         }
 
         return records;
-    }
-
-    // Null for a family note, which is not a grain's state.
-    private async ValueTask<RaftStateRecord?> ToRecordAsync(
-        RaftGroupId group,
-        KeyedRecord item,
-        RaftReadOptions options,
-        CancellationToken cancellationToken
-    )
-    {
-        var (key, record) = item;
-        if (!RecordKey.TryParse(key.Span, out var grainId, out var stateName))
-        {
-            throw new RaftException(
-                $"Group {group}: key {Convert.ToHexString(key.Span)}, version {record.Version}, is not in a known "
-                    + "format."
-            );
-        }
-
-        if (FamilyNotes.IsNote(grainId))
-        {
-            return null;
-        }
-
-        if (record.Damage is { } damage)
-        {
-            throw new RaftException(
-                $"Group {group}: state '{stateName}' of grain {grainId}, version {record.Version}: {damage}."
-            );
-        }
-
-        var mark = record.Operation.Serializer;
-        if (mark.IsNone)
-        {
-            var location = await router.LocateAsync(grainId, stateName, cancellationToken);
-            mark = (await serializers.OfUnmarkedAsync(location, record.Payload, options, cancellationToken)).Mark;
-        }
-
-        return new RaftStateRecord(grainId, stateName, mark, record.Payload, record.Version.ToString(), serializers);
     }
 }

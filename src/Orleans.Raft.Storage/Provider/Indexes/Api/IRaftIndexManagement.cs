@@ -32,12 +32,14 @@ public interface IRaftIndexManagement
     /// <exception cref="RaftException">A group could not answer. Call it again.</exception>
     Task RebuildAsync(string name, int version, CancellationToken cancellationToken = default);
 
-    /// <summary>Removes an index and its entries. Remove its declaration from all silos first.</summary>
+    /// <summary>Removes an index and its entries. Remove its declaration from all silos first: a silo that
+    /// declares an index builds it whenever it is missing.</summary>
     /// <param name="name">The index's name.</param>
     /// <param name="version">Its version.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="ArgumentException">There is no such index.</exception>
-    /// <exception cref="InvalidOperationException">A silo still declares the index.</exception>
+    /// <exception cref="InvalidOperationException">This silo declares the index, or another one has begun to build it
+    /// again.</exception>
     /// <exception cref="RaftException">A group could not answer. Call it again.</exception>
     Task DropAsync(string name, int version, CancellationToken cancellationToken = default);
 }

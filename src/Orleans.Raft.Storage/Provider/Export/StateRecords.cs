@@ -1,0 +1,47 @@
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Turns the records of a provider's groups into the states that listings, exports and queries return.</summary>
+internal sealed class StateRecords(GroupRouter router, StateSerializers serializers)
+{
+    /// <summary>Null for a family note, which is not a grain's state.</summary>
+    /// <exception cref="RaftException">The record is damaged, or its serializer could not be found out.</exception>
+    public async ValueTask<RaftStateRecord?> ToRecordAsync(
+        RaftGroupId group,
+        KeyedRecord item,
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    )
+    {
+        var (key, record) = item;
+        if (!RecordKey.TryParse(key.Span, out var grainId, out var stateName))
+        {
+            throw new RaftException(
+                $"Group {group}: key {Convert.ToHexString(key.Span)}, version {record.Version}, is not in a known "
+                    + "format."
+            );
+        }
+
+        if (FamilyNotes.IsNote(grainId))
+        {
+            return null;
+        }
+
+        if (record.Damage is { } damage)
+        {
+            throw new RaftException(
+                $"Group {group}: state '{stateName}' of grain {grainId}, version {record.Version}: {damage}."
+            );
+        }
+
+        var mark = record.Operation.Serializer;
+        if (mark.IsNone)
+        {
+            var location = await router.LocateAsync(grainId, stateName, cancellationToken);
+            mark = (await serializers.OfUnmarkedAsync(location, record.Payload, options, cancellationToken)).Mark;
+        }
+
+        return new RaftStateRecord(grainId, stateName, mark, record.Payload, record.Version.ToString(), serializers);
+    }
+}

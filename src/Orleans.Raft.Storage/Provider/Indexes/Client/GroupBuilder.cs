@@ -1,0 +1,243 @@
+using System.Runtime.CompilerServices;
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Whose the work on an index in a group is.</summary>
+internal enum BuilderTurn
+{
+    /// <summary>There is none.</summary>
+    None,
+
+    /// <summary>Another silo may be doing it, or more may come soon.</summary>
+    Watch,
+
+    /// <summary>This silo's.</summary>
+    Own,
+}
+
+/// <summary>A step that a <see cref="GroupBuilder"/> has made.</summary>
+/// <param name="Page">The group's last answer.</param>
+/// <param name="HasMore">Whether it was one of a series, between which callers should get their turn.</param>
+/// <param name="Failure">Why a state got no entries, for the first such state.</param>
+internal readonly record struct BuilderStep(IndexPage Page, bool HasMore = false, RaftException? Failure = null);
+
+/// <summary>
+/// This silo's work on one index in one group. The leader's silo does what it finds at once. Any other silo steps in when
+/// the work has not moved for a while, which has a random length so that one silo is first. Nothing depends on that
+/// choice: the group checks each command (<see cref="IndexBuild"/>), and keeps all progress.
+/// </summary>
+internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, LocalIndex index, IRaftGroup group)
+{
+    private const int StepStates = IndexBuild.MaxWalked / 2;
+    private const int StepBytes = 128 << 10;
+
+    // The group's other indexes get their turn after so many steps.
+    private const int MaxSteps = 32;
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+
+    // While silos without the index write, there is new work just after each end.
+    private static readonly TimeSpan StaysInCharge = TimeSpan.FromSeconds(3);
+
+    // A selector that has failed is tried again at the start of each process, and then at this interval.
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMinutes(10);
+
+    private static readonly KeyRange Waiting = IndexKeys.Between(TermKind.Waiting, TermKind.Waiting);
+    private static readonly KeyRange Failed = IndexKeys.Between(TermKind.Failed, TermKind.Failed);
+
+    private readonly TimeProvider _time = groups.Budget.Time;
+
+    // The work as it was last seen, and until when it is left to others.
+    private (byte[] Work, Deadline Until)? _seen;
+    private Deadline? _inCharge;
+    private Deadline? _nextRetry;
+    private bool _hasDefined;
+
+    // Where the passes over the waiting and the failed states continue.
+    private ReadOnlyMemory<byte> _waiting = Waiting.From;
+    private ReadOnlyMemory<byte> _failed = Failed.From;
+
+    public LocalIndex Index => index;
+
+    private bool IsRetryDue => _nextRetry is not { HasPassed: false };
+
+    /// <summary>Looks for work, without waking the group.</summary>
+    /// <param name="peek">Reads from a replica, which may lag.</param>
+    /// <param name="isLeader">Whether this silo leads the group.</param>
+    public async Task<BuilderTurn> LookAsync(Func<IndexRead, Task<IndexPage>> peek, bool isLeader)
+    {
+        var isInCharge = _inCharge is { HasPassed: false };
+        if (await FindWorkAsync(peek) is not { } work)
+        {
+            _seen = null;
+            return isInCharge ? BuilderTurn.Watch : BuilderTurn.None;
+        }
+
+        if (_seen is not { } seen || !seen.Work.AsSpan().SequenceEqual(work))
+        {
+            var patience = Patience * (1 + Platform.Current.Random.NextDouble());
+            _seen = seen = (work, Deadline.After(patience, _time));
+        }
+
+        return isLeader || isInCharge || seen.Until.HasPassed ? BuilderTurn.Own : BuilderTurn.Watch;
+    }
+
+    /// <summary>Makes some steps, each when the caller asks for it.</summary>
+    public async IAsyncEnumerable<BuilderStep> WorkAsync([EnumeratorCancellation] CancellationToken stopping)
+    {
+        var page = await IndexGroups.ReadAsync(group, new IndexRead(IndexReadKind.Definition, index.Id), stopping);
+        for (var steps = 0; steps < MaxSteps && page.Verdict is not IndexVerdict.NotOwned; steps++)
+        {
+            var step = page.Index switch
+            {
+                var stored when NeedsDefinition(stored) => await DefineAsync(stopping),
+                { Stage: IndexStage.Building } building => await WalkAsync(building.Cursor, stopping),
+                { Stage: IndexStage.Ready, IsResolved: false } => await ResolveAsync(stopping),
+                { Stage: IndexStage.Ready } => new BuilderStep(page),
+                _ => new BuilderStep(
+                    await ProposeAsync(new(IndexCommandKind.Clear, index.Id), stopping),
+                    HasMore: true
+                ),
+            };
+            var isDone = !step.HasMore && page.Index is { Stage: IndexStage.Ready };
+            (page, _inCharge) = (step.Page, Deadline.After(StaysInCharge, _time));
+            yield return step;
+            if (isDone)
+            {
+                yield break;
+            }
+        }
+    }
+
+    // Bytes that change as the work moves; null if there is none.
+    private async Task<byte[]?> FindWorkAsync(Func<IndexRead, Task<IndexPage>> peek)
+    {
+        var page = await peek(new IndexRead(IndexReadKind.Definition, index.Id));
+        if (page.Verdict is IndexVerdict.NotOwned)
+        {
+            return null;
+        }
+
+        if (NeedsDefinition(page.Index) || page.Index is not { Stage: IndexStage.Ready } ready)
+        {
+            return page.Index?.Encode() ?? [];
+        }
+
+        return ready.IsResolved
+            ? null
+            : (await peek(new IndexRead(IndexReadKind.Entries, index.Id, IndexKeys.Pending))).Records switch
+            {
+                [{ Position.Span: [(byte)TermKind.Failed, ..] }] when !IsRetryDue => null,
+                [var first] => first.Position.ToArray(),
+                _ => [],
+            };
+    }
+
+    // Two deployments may name the columns differently, so each process sends its names only once.
+    private bool NeedsDefinition(StoredIndex? stored) =>
+        stored is null || (!_hasDefined && !stored.Columns.Span.SequenceEqual(index.Stored.Columns.Span));
+
+    private async Task<BuilderStep> DefineAsync(CancellationToken stopping)
+    {
+        var page = await ProposeAsync(new(IndexCommandKind.Define, index.Id, index.Stored.Encode()), stopping);
+        _hasDefined = true;
+        return new BuilderStep(page);
+    }
+
+    private async Task<BuilderStep> WalkAsync(ReadOnlyMemory<byte> cursor, CancellationToken stopping)
+    {
+        var page = await ReadAsync(IndexReadKind.States, new KeyRange(cursor, default), stopping);
+        if (page.Index is not { Stage: IndexStage.Building } now || !now.Cursor.Span.SequenceEqual(cursor.Span))
+        {
+            return new BuilderStep(page, HasMore: true);
+        }
+
+        var (states, next, failure) = await ComputeAsync(page, static grainKey => grainKey, stopping);
+        var walk = new IndexCommand(IndexCommandKind.Walk, index.Id) { Range = new(cursor, next), States = states };
+        return new BuilderStep(await ProposeAsync(walk, stopping), HasMore: !next.IsEmpty, failure);
+    }
+
+    private async Task<BuilderStep> ResolveAsync(CancellationToken stopping)
+    {
+        (var step, _waiting) = await ResolveAsync(Waiting with { From = _waiting }, stopping);
+        _waiting = _waiting.IsEmpty ? Waiting.From : _waiting;
+        if (step.HasMore)
+        {
+            return step;
+        }
+
+        if (IsRetryDue)
+        {
+            (var retry, _failed) = await ResolveAsync(Failed with { From = _failed }, stopping);
+            if (retry.HasMore)
+            {
+                return retry with { Failure = step.Failure };
+            }
+
+            (_failed, _nextRetry) = (Failed.From, Deadline.After(RetryInterval, _time));
+        }
+
+        return step with
+        {
+            Page = await ProposeAsync(new(IndexCommandKind.Settle, index.Id), stopping),
+        };
+    }
+
+    private async Task<(BuilderStep Step, ReadOnlyMemory<byte> Next)> ResolveAsync(
+        KeyRange range,
+        CancellationToken stopping
+    )
+    {
+        var page = await ReadAsync(IndexReadKind.Entries, range, stopping);
+        var (states, next, failure) = await ComputeAsync(page, IndexKeys.GrainKeyOf, stopping);
+        if (states.Count > 0 || !next.IsEmpty)
+        {
+            page = await ProposeAsync(new(IndexCommandKind.Resolve, index.Id) { States = states }, stopping);
+        }
+
+        return (new BuilderStep(page, HasMore: !next.IsEmpty, failure), next);
+    }
+
+    // The terms of as many of a page's states as fit into a command, and the position of the first other one.
+    private async Task<(List<ComputedTerms>, ReadOnlyMemory<byte> Next, RaftException?)> ComputeAsync(
+        IndexPage page,
+        Func<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> grainKeyOf,
+        CancellationToken stopping
+    )
+    {
+        // Taken after the read, so it is not before the write of any of these states.
+        TermList? now = index.Stored.IsOfWriteTime ? await indexes.WriteTimeAsync(stopping) : null;
+        var (states, bytes, first) = (new List<ComputedTerms>(), 0, (RaftException?)null);
+        foreach (var (position, record, _) in page.Records)
+        {
+            if (bytes >= StepBytes)
+            {
+                return (states, position, first);
+            }
+
+            var grainKey = grainKeyOf(position);
+            var (terms, failure) =
+                now is { } time ? (time, null)
+                : record.Damage is { } damage
+                    ? (
+                        TermList.Failed,
+                        new RaftException($"Grain {IndexGroups.GrainOf(index.Stored, grainKey.Span)}: {damage}.")
+                    )
+                : index.Evaluate(await groups.StateOfAsync(group.Id, index.Stored, grainKey, record, stopping));
+            states.Add(new ComputedTerms(grainKey, record.Version, terms));
+            (bytes, first) = (bytes + states[^1].Size, first ?? failure);
+        }
+
+        return (states, page.Next, first);
+    }
+
+    private Task<IndexPage> ReadAsync(IndexReadKind kind, KeyRange range, CancellationToken stopping)
+    {
+        var flags = index.Stored.IsOfWriteTime ? IndexReadFlags.None : IndexReadFlags.Payloads;
+        return IndexGroups.ReadAsync(group, new IndexRead(kind, index.Id, range, StepStates, Flags: flags), stopping);
+    }
+
+    private Task<IndexPage> ProposeAsync(IndexCommand command, CancellationToken stopping) =>
+        IndexGroups.ProposeAsync(group, command, stopping);
+}

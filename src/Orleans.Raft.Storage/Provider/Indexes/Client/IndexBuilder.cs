@@ -1,0 +1,201 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Builds the indexes that this silo declares, and gives pending states their entries.</summary>
+/// <remarks>
+/// <para>
+/// Only a silo with the selectors can do this, and that need not be the silo of a group's leader. So each such silo looks
+/// at the groups of which it has a replica. It reads the local rows, so an idle group keeps sleeping. It also looks at any
+/// other group until it has once found no work there, and again when one of its queries finds some.
+/// </para>
+/// <para>
+/// A <see cref="GroupBuilder"/> decides whether the work is this silo's, and does it in steps. After a step, it pauses
+/// for as long as that has taken, times the number of groups that the silo works on. So a build has about one request
+/// under way for each silo, and slows down when callers keep the groups busy.
+/// </para>
+/// </remarks>
+internal sealed partial class IndexBuilder(IndexGroups groups, LocalIndexes indexes, LocalRaft raft, ILogger logger)
+    : ILifecycleParticipant<ISiloLifecycle>
+{
+    private const int MaxWorking = 16;
+
+    private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(2);
+
+    private readonly BackgroundWork _work = new(raft.Time);
+    private readonly SortedDictionary<int, Visited> _visited = [];
+    private readonly ConcurrentDictionary<int, bool> _watched = new();
+    private volatile TaskCompletionSource _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private int _working;
+
+    /// <inheritdoc/>
+    public void Participate(ISiloLifecycle observer) =>
+        _work.RunFrom(observer, $"{nameof(IndexBuilder)} {groups.Provider}", ServiceLifecycleStage.Active, RunAsync);
+
+    /// <summary>Looks at a group soon, also if this silo has no replica of it.</summary>
+    public void Watch(RaftGroupId group)
+    {
+        _watched[group.Index] = true;
+        _wake.TrySetResult();
+    }
+
+    private async Task RunAsync()
+    {
+        _wake.TrySetResult();
+        await RoundLoop.RunAsync(
+            WaitAsync,
+            RoundAsync,
+            exception => LogFailed(exception, groups.Provider),
+            _work.Stopping
+        );
+        await Task.WhenAll(_visited.Values.Select(static one => one.Visit));
+    }
+
+    private async ValueTask<bool> WaitAsync(CancellationToken stopping)
+    {
+        await Task.Delay(BusyInterval, raft.Time, stopping);
+        if (await _wake.Task.CompletesWithinAsync(IdleInterval - BusyInterval, raft.Time, stopping))
+        {
+            _wake = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        }
+
+        return true;
+    }
+
+    // Visits run beside the rounds, so that a group without a majority holds up no other.
+    private async Task RoundAsync(CancellationToken stopping)
+    {
+        if (!groups.KnowIndexes)
+        {
+            return;
+        }
+
+        try
+        {
+            foreach (var (group, _) in (await groups.OwnersAsync(stopping)).PartsOf(SlotMap.All))
+            {
+                if (!_visited.TryGetValue(group.Id.Index, out var visited))
+                {
+                    visited = new Visited([
+                        .. indexes.All.Select(index => new GroupBuilder(groups, indexes, index, group)),
+                    ]);
+                    _visited[group.Id.Index] = visited;
+                    _watched[group.Id.Index] = true;
+                }
+
+                var replica = raft.TryFind(group.Id, out var runtime) ? runtime.Replica : null;
+                if (visited.Visit.IsCompleted && (_watched.TryRemove(group.Id.Index, out _) || replica is not null))
+                {
+                    visited.Visit = VisitAsync(group, replica, visited.Builders, stopping);
+                }
+            }
+        }
+        catch (RaftException exception)
+        {
+            LogPostponed(exception, groups.Provider);
+        }
+    }
+
+    private async Task VisitAsync(
+        IRaftGroup group,
+        Replica? replica,
+        GroupBuilder[] builders,
+        CancellationToken stopping
+    )
+    {
+        foreach (var builder in builders)
+        {
+            try
+            {
+                var turn = await builder.LookAsync(PeekAsync, replica is { IsLeader: true });
+                if (turn is BuilderTurn.Own)
+                {
+                    await WorkAsync(builder, stopping);
+                }
+
+                if (turn is not BuilderTurn.None)
+                {
+                    Watch(group.Id);
+                }
+            }
+            catch (Exception) when (stopping.IsCancellationRequested)
+            {
+                // The silo is stopping, and parts that a step needs may already be closed.
+                return;
+            }
+            catch (Exception exception)
+            {
+                var isPassing = exception is RaftException or OutcomeUnknownException or StateElsewhereException;
+                (isPassing ? (Action<Exception, string>)LogPostponed : LogFailed)(exception, group.Id.ToString());
+                _watched[group.Id.Index] = true;
+                await Task.Delay(IdleInterval, raft.Time, stopping)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+
+        async Task<IndexPage> PeekAsync(IndexRead read) =>
+            replica is null
+                ? await IndexGroups.ReadAsync(group, read, stopping, RaftReadOptions.Local)
+                : IndexPage.Decode(group.Id, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
+    }
+
+    private async Task WorkAsync(GroupBuilder builder, CancellationToken stopping)
+    {
+        try
+        {
+            if (Interlocked.Increment(ref _working) > MaxWorking)
+            {
+                return;
+            }
+
+            var began = raft.Time.GetTimestamp();
+            await foreach (var step in builder.WorkAsync(stopping))
+            {
+                if (step.Failure is { } failure)
+                {
+                    LogStateFailed(failure, groups.Provider, builder.Index.Stored.Name);
+                }
+
+                if (step.HasMore)
+                {
+                    var pause = raft.Time.GetElapsedTime(began) * Volatile.Read(ref _working);
+                    await Task.Delay(pause < LongestPause ? pause : LongestPause, raft.Time, stopping);
+                }
+
+                began = raft.Time.GetTimestamp();
+            }
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _working);
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Information, "The work on the indexes of {Group} is postponed")]
+    private partial void LogPostponed(Exception exception, string group);
+
+    [LoggerMessage(2, LogLevel.Error, "The work on the indexes of {Group} has failed and will be retried")]
+    private partial void LogFailed(Exception exception, string group);
+
+    [LoggerMessage(
+        3,
+        LogLevel.Warning,
+        "Raft grain storage '{Name}': a stored state can't get its entries in index '{Index}', so queries of that index "
+            + "fail. 'orleans-raft index list' names such states."
+    )]
+    private partial void LogStateFailed(Exception exception, string name, string index);
+
+    /// <summary>What the rounds keep of one group.</summary>
+    private sealed class Visited(GroupBuilder[] builders)
+    {
+        public GroupBuilder[] Builders => builders;
+
+        public Task Visit { get; set; } = Task.CompletedTask;
+    }
+}

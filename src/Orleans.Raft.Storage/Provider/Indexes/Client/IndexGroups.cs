@@ -1,0 +1,139 @@
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>A provider's groups, as queries, builders and operators of indexes reach them.</summary>
+/// <param name="provider">The provider's name.</param>
+/// <param name="router">Finds its groups.</param>
+/// <param name="records">Turns what they store into states.</param>
+/// <param name="catalog">Knows the feature level.</param>
+internal sealed class IndexGroups(string provider, GroupRouter router, StateRecords records, IFamilyCatalog catalog)
+{
+    /// <summary>Why there are no indexes below their feature level.</summary>
+    public const string NeedsUpgrade =
+        "indexes need this release on all silos. Upgrade the others, or remove those that are gone";
+
+    private const int Parallelism = 16;
+
+    public string Provider => provider;
+
+    /// <summary>Whether all replicas know the commands and queries of indexes.</summary>
+    public bool KnowIndexes => catalog.FeatureLevel >= FeatureLevels.Indexes;
+
+    /// <summary>How long a request may take, and the time by which that is measured.</summary>
+    public (TimeSpan Timeout, TimeProvider Time) Budget => catalog.BudgetOf(provider);
+
+    /// <summary>The grain of a state in an index.</summary>
+    public static GrainId GrainOf(StoredIndex index, ReadOnlySpan<byte> grainKey) =>
+        RecordKey.TryParse([.. index.States, .. grainKey], out var grain, out _) ? grain : default;
+
+    public static async Task<IndexPage> ReadAsync(
+        IRaftGroup group,
+        IndexRead read,
+        CancellationToken cancellationToken,
+        RaftReadOptions options = RaftReadOptions.Linearizable
+    ) => IndexPage.Decode(group.Id, await group.ReadAsync(read.Encode(), options, cancellationToken));
+
+    public static async Task<IndexPage> ProposeAsync(
+        IRaftGroup group,
+        IndexCommand command,
+        CancellationToken cancellationToken
+    ) => IndexPage.Decode(group.Id, await group.ProposeAsync(command.Encode(), cancellationToken));
+
+    public ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
+        router.OwnersAsync(cancellationToken);
+
+    /// <summary>A state of an index, as callers and selectors get it.</summary>
+    /// <exception cref="RaftException">It is damaged, or its serializer could not be found out.</exception>
+    public async ValueTask<RaftStateRecord> StateOfAsync(
+        RaftGroupId group,
+        StoredIndex index,
+        ReadOnlyMemory<byte> grainKey,
+        GrainRecord record,
+        CancellationToken cancellationToken
+    ) =>
+        await records.ToRecordAsync(
+            group,
+            new KeyedRecord((byte[])[.. index.States, .. grainKey.Span], record),
+            RaftReadOptions.Linearizable,
+            cancellationToken
+        ) ?? throw new RaftException($"Index '{index.Name}' is on a grain type that provider '{provider}' reserves.");
+
+    /// <summary>Sends a request to the owners of all slots, and follows the slots that splits move meanwhile.</summary>
+    /// <returns>The answers, which together cover each slot once.</returns>
+    /// <exception cref="RaftException">A group could not answer.</exception>
+    public async Task<List<(IRaftGroup Group, IndexPage Page)>> AskAllAsync(
+        Func<IRaftGroup, Task<IndexPage>> ask,
+        CancellationToken cancellationToken
+    )
+    {
+        var (owners, answers) = (await OwnersAsync(cancellationToken), new List<(IRaftGroup, IndexPage)>());
+        foreach (var parts in owners.PartsOf(SlotMap.All).Chunk(Parallelism))
+        {
+            answers.AddRange((await Task.WhenAll(parts.Select(part => AskAsync(part.Slots)))).SelectMany(one => one));
+        }
+
+        return answers;
+
+        async Task<List<(IRaftGroup, IndexPage)>> AskAsync(SlotRange slots)
+        {
+            var (found, wait) = (new List<(IRaftGroup, IndexPage)>(), (SlotWait?)null);
+            for (int slot = slots.First; slot <= slots.Last; )
+            {
+                var group = await owners.FindFirstAsync(slot, cancellationToken);
+                var page = await ask(group);
+                if (page.Verdict is IndexVerdict.NotOwned || page.Slots.Last > slots.Last)
+                {
+                    await (wait ??= owners.BeginWait()).PauseAsync(group.Id, slot, cancellationToken);
+                    continue;
+                }
+
+                found.Add((group, page));
+                slot = page.Slots.Last + 1;
+            }
+
+            return found;
+        }
+    }
+
+    /// <summary>The definitions of each group.</summary>
+    public Task<List<(IRaftGroup Group, IndexPage Page)>> ReadDefinitionsAsync(CancellationToken cancellationToken) =>
+        AskAllAsync(
+            group => ReadAsync(group, new IndexRead(IndexReadKind.Definitions), cancellationToken),
+            cancellationToken
+        );
+
+    /// <summary>The stored indexes of a name and version. There are several if the columns were changed without it.</summary>
+    public async Task<StoredIndex[]> FindAsync(string name, int version, CancellationToken cancellationToken)
+    {
+        await OwnersAsync(cancellationToken);
+        return
+        [
+            .. (KnowIndexes ? await ReadDefinitionsAsync(cancellationToken) : [])
+                .SelectMany(static answer => answer.Page.Indexes)
+                .Where(index => index.Name == name && index.Version == version)
+                .DistinctBy(static index => index.Id),
+        ];
+    }
+
+    /// <summary>Why a group's answer is no complete page.</summary>
+    public static string WhyNotReady(RaftGroupId group, IndexPage page) =>
+        page switch
+        {
+            { Verdict: IndexVerdict.TooManyPending } =>
+                $"too many states of group {group} lack their entries. They were imported, or written by silos that do "
+                    + "not declare the index, or a selector fails on them",
+            { Verdict: IndexVerdict.Damaged } =>
+                $"group {group} has an entry that its state does not have. Run 'orleans-raft index rebuild'",
+            { Index: null } => $"its build has not begun in group {group}",
+            { Index.Stage: IndexStage.Dropping } => "it is being dropped",
+            _ => $"it is being built, and has passed {page.Index.Walked} states of group {group}",
+        };
+
+    /// <summary>The error for an index that does not exist.</summary>
+    public ArgumentException NoSuchIndex(string name, int version) =>
+        new($"Raft grain storage '{provider}' has no index '{name}' with version {version}.");
+}

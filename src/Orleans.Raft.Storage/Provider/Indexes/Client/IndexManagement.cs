@@ -1,0 +1,155 @@
+using Orleans.Raft.Storage.Rows;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>What operators do with the indexes of one provider.</summary>
+internal sealed class IndexManagement(IndexGroups groups, LocalIndexes indexes, Action<RaftGroupId> needsBuilder)
+    : IRaftIndexManagement
+{
+    /// <summary>The most states that a status or a verification names.</summary>
+    public const int MaxFindings = 20;
+
+    private const int VerifiedStates = 512;
+
+    /// <inheritdoc/>
+    public async Task<IReadOnlyList<RaftIndexStatus>> ListAsync(CancellationToken cancellationToken = default) =>
+        await new IndexSurvey(groups, indexes).ListAsync(cancellationToken);
+
+    /// <inheritdoc/>
+    public async Task<RaftIndexVerification> VerifyAsync(
+        string name,
+        int version,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        var index = indexes.Find(name, version)
+            ?? throw new ArgumentException(
+                $"This silo does not declare index '{name}' with version {version} for '{groups.Provider}', so it has "
+                    + "no selectors to verify it with."
+            );
+        var owners = await groups.OwnersAsync(cancellationToken);
+        var listing = groups.KnowIndexes ? ListingOf(owners, index) : throw NotReady(index, IndexGroups.NeedsUpgrade);
+        var (states, wrong, examples) = (0L, 0L, new List<RaftIndexFinding>());
+        foreach (var (_, slots) in owners.PartsOf(SlotMap.All))
+        {
+            await foreach (var (group, state) in listing.ReadAsync(slots, default, cancellationToken))
+            {
+                states++;
+                if (await FindFaultAsync(group, index, state, cancellationToken) is { } reason && wrong++ < MaxFindings)
+                {
+                    examples.Add(new RaftIndexFinding(IndexGroups.GrainOf(index.Stored, state.Position.Span), reason));
+                }
+            }
+        }
+
+        return new RaftIndexVerification(states, wrong, examples);
+    }
+
+    /// <inheritdoc/>
+    public async Task RebuildAsync(string name, int version, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        var stored = await groups.FindAsync(name, version, cancellationToken);
+        var local = indexes.Find(name, version);
+        if (stored.Length == 0 && local is null)
+        {
+            throw groups.NoSuchIndex(name, version);
+        }
+
+        foreach (var index in stored.Where(index => local is null || index.Id == local.Id))
+        {
+            var rebuild = new IndexCommand(IndexCommandKind.Rebuild, index.Id);
+            var answers = await groups.AskAllAsync(
+                group => IndexGroups.ProposeAsync(group, rebuild, cancellationToken),
+                cancellationToken
+            );
+            answers.ForEach(answer => needsBuilder(answer.Group.Id));
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task DropAsync(string name, int version, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        var local = indexes.Find(name, version);
+        var unused = Array.FindAll(await groups.FindAsync(name, version, cancellationToken), one =>
+            one.Id != local?.Id
+        );
+        if (unused.Length == 0)
+        {
+            throw local is null ? groups.NoSuchIndex(name, version) : StillDeclared(name, version, "This silo");
+        }
+
+        foreach (var index in unused)
+        {
+            await groups.AskAllAsync(group => DropAsync(group, index, cancellationToken), cancellationToken);
+        }
+    }
+
+    private static InvalidOperationException StillDeclared(string name, int version, string silo) =>
+        new(
+            $"{silo} declares index '{name}' with version {version}, and builds it whenever it is missing. Remove the "
+                + "declaration from all silos, and then drop the index."
+        );
+
+    private static async Task<IndexPage> DropAsync(
+        IRaftGroup group,
+        StoredIndex index,
+        CancellationToken cancellationToken
+    )
+    {
+        var drop = new IndexCommand(IndexCommandKind.Drop, index.Id, index.Encode());
+        var page = await IndexGroups.ProposeAsync(group, drop, cancellationToken);
+        while (page.Index is { Stage: IndexStage.Dropping })
+        {
+            page = await IndexGroups.ProposeAsync(group, new(IndexCommandKind.Clear, index.Id), cancellationToken);
+        }
+
+        return page.Index is null ? page : throw StillDeclared(index.Name, index.Version, "Another silo");
+    }
+
+    private SlotListing<IndexedRecord> ListingOf(SlotOwners owners, LocalIndex index)
+    {
+        var flags = IndexReadFlags.Complete | IndexReadFlags.Payloads | IndexReadFlags.CheckEntries;
+        var read = new IndexRead(IndexReadKind.States, index.Id, MaxRows: VerifiedStates, Flags: flags);
+        return new(
+            owners,
+            from => read.From(from).Encode(),
+            (group, bytes) =>
+                IndexPage.Decode(group, bytes) is var page && page.Verdict is IndexVerdict.Done
+                    ? new(page.Records, page.Next, page.Next.IsEmpty)
+                    : throw NotReady(index, IndexGroups.WhyNotReady(group, page)),
+            static state => state.Position
+        );
+    }
+
+    private async ValueTask<string?> FindFaultAsync(
+        RaftGroupId group,
+        LocalIndex index,
+        IndexedRecord state,
+        CancellationToken cancellationToken
+    )
+    {
+        if (state.IsUnconfirmed || StateTerms.Find(state.Record.Terms, index.Id) is not { } stored)
+        {
+            return "An entry of the state is missing.";
+        }
+
+        if (index.Stored.IsOfWriteTime)
+        {
+            return null;
+        }
+
+        var record = await groups.StateOfAsync(group, index.Stored, state.Position, state.Record, cancellationToken);
+        var (terms, failure) = index.Evaluate(record);
+
+        // Queries compute the terms of a pending state themselves.
+        return failure is not null ? failure.Message
+            : stored.IsPending || stored.Is(terms) ? null
+            : "The index has other values than the selectors give. If a selector was changed, raise the index's version.";
+    }
+
+    private RaftIndexNotReadyException NotReady(LocalIndex index, string reason) =>
+        new($"Index {index} of '{groups.Provider}' can't be verified yet: {reason}.");
+}

@@ -1,0 +1,73 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Registers what a provider's indexes need, each as a service under the provider's name.</summary>
+internal static class IndexRegistration
+{
+    public static void AddIndexes(this IServiceCollection services, string name)
+    {
+        if (!services.Any(static service => service.ServiceType == typeof(IndexBuilder)))
+        {
+            services.AddSummarizedLog<IndexBuilder>(["Name", "Index"]);
+        }
+
+        services.TryAddKeyedSingleton(name, (provider, _) => CreateLocal(provider, name));
+        services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateIndexGroups(provider, name));
+        services.TryAddKeyedSingleton(name, (provider, _) =>
+            new IndexBuilder(
+                Get<IndexGroups>(provider),
+                Get<LocalIndexes>(provider),
+                provider.GetRequiredService<LocalRaft>(),
+                provider.GetSummarizedLog<IndexBuilder>()
+            )
+        );
+        services.TryAddKeyedSingleton<IIndexReader>(name, (provider, _) =>
+            new IndexReader(
+                Get<IndexGroups>(provider),
+                Get<LocalIndexes>(provider),
+                Watch(provider),
+                BackupLedger.Of(provider)
+            )
+        );
+        services.TryAddKeyedSingleton<IRaftIndexManagement>(name, (provider, _) =>
+            new IndexManagement(Get<IndexGroups>(provider), Get<LocalIndexes>(provider), Watch(provider))
+        );
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider => new Start(provider, name));
+
+        T Get<T>(IServiceProvider provider)
+            where T : notnull => provider.GetRequiredKeyedService<T>(name);
+
+        Action<RaftGroupId> Watch(IServiceProvider provider) =>
+            HasBuilder(provider, name) ? Get<IndexBuilder>(provider).Watch : static _ => { };
+    }
+
+    private static RaftGrainStorageOptions OptionsOf(IServiceProvider services, string name) =>
+        services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
+
+    private static bool HasBuilder(IServiceProvider services, string name) =>
+        OptionsOf(services, name).Indexes.Count > 0
+        && SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
+
+    private static LocalIndexes CreateLocal(IServiceProvider services, string name) =>
+        new(DeclaredIndexes.Create(name, OptionsOf(services, name), services), token =>
+            ClusterClock.Of(services).StampAsync(token)
+        );
+
+    /// <summary>Starts the builder. A silo without indexes creates none.</summary>
+    private sealed class Start(IServiceProvider services, string name) : ILifecycleParticipant<ISiloLifecycle>
+    {
+        public void Participate(ISiloLifecycle observer)
+        {
+            if (HasBuilder(services, name))
+            {
+                services.GetRequiredKeyedService<IndexBuilder>(name).Participate(observer);
+            }
+        }
+    }
+}

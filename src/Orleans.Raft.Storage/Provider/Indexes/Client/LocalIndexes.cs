@@ -1,0 +1,129 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>An index that this silo declares, with the definition by which the groups know it.</summary>
+internal sealed class LocalIndex(DeclaredIndex declared)
+{
+    public DeclaredIndex Declared => declared;
+
+    public StoredIndex Stored { get; } =
+        new(
+            RecordKey.Create(GrainId.Create(declared.GrainType, default(IdSpan)), declared.StateName),
+            declared.Name,
+            declared.Version,
+            [declared.CountsFromLastWrite ? (byte)1 : (byte)0, .. declared.Columns.SelectMany(ShapeOf)]
+        )
+        {
+            IsOfWriteTime = declared.CountsFromLastWrite,
+            Columns = RaftIndexColumn.Encode(declared.Columns),
+        };
+
+    public ulong Id => Stored.Id;
+
+    /// <summary>Runs the selectors on a stored state.</summary>
+    /// <returns>Its terms, or <see cref="TermList.Failed"/> and the reason.</returns>
+    public (TermList Terms, RaftException? Failure) Evaluate(RaftStateRecord record)
+    {
+        try
+        {
+            return (TermList.Of(declared.TermsOf(record)), null);
+        }
+        catch (RaftException exception)
+        {
+            return (TermList.Failed, exception);
+        }
+    }
+
+    /// <inheritdoc/>
+    public override string ToString() => declared.ToString();
+
+    private static byte[] ShapeOf(RaftIndexColumn column) =>
+        [(byte)column.Kind, (byte)((column.IsDescending ? 1 : 0) | (column.IsCollection ? 2 : 0))];
+}
+
+/// <summary>The indexes that this silo declares for a provider. Computes the terms that its writes carry.</summary>
+internal sealed class LocalIndexes
+{
+    private readonly Dictionary<(GrainType, string), LocalIndex[]> _byState;
+    private readonly Func<CancellationToken, ValueTask<DateTimeOffset>> _stamp;
+
+    /// <summary>Defines the declared indexes.</summary>
+    /// <param name="declared">The declarations.</param>
+    /// <param name="stamp">Gives the time of a write, for the indexes on that time.</param>
+    public LocalIndexes(DeclaredIndexes declared, Func<CancellationToken, ValueTask<DateTimeOffset>> stamp)
+    {
+        (Declared, _stamp) = (declared, stamp);
+        All = [.. declared.All.Select(static index => new LocalIndex(index))];
+        _byState = All.GroupBy(static index => (index.Declared.GrainType, index.Declared.StateName))
+            .ToDictionary(static state => state.Key, static state => state.ToArray());
+    }
+
+    public DeclaredIndexes Declared { get; }
+
+    /// <summary>Sorted by name and version.</summary>
+    public ImmutableArray<LocalIndex> All { get; }
+
+    /// <summary>The indexes on one state; null if it has none.</summary>
+    public LocalIndex[]? Of(GrainType type, string stateName) =>
+        _byState.Count > 0 && _byState.TryGetValue((type, stateName), out var indexes) ? indexes : null;
+
+    public LocalIndex? Find(string name, int version) =>
+        All.FirstOrDefault(index => index.Stored.Version == version && index.Stored.Name == name);
+
+    /// <summary>The <see cref="StateTerms"/> of a state, without those of <see cref="WithWriteTimeAsync"/>.</summary>
+    /// <param name="indexes">The state's indexes.</param>
+    /// <param name="grainId">Its grain.</param>
+    /// <param name="state">The state, or a <see cref="RaftStateRecord"/> that has it serialized.</param>
+    /// <exception cref="RaftException">A selector threw, or a limit is exceeded.</exception>
+    public static ReadOnlyMemory<byte> TermsOf(LocalIndex[] indexes, GrainId grainId, object? state)
+    {
+        var (terms, entries) = (ReadOnlyMemory<byte>.Empty, 0);
+        foreach (var index in indexes)
+        {
+            var values = ValuesOf(index.Declared, grainId, state);
+            entries += index.Stored.IsOfWriteTime ? 1 : values.Length;
+            if (entries > IndexLimits.MaxEntries)
+            {
+                throw new RaftException(
+                    $"With index {index}, state '{index.Declared.StateName}' of grain {grainId} has {entries} index "
+                        + $"entries, and may have {IndexLimits.MaxEntries}. Index fewer members. Nothing was written."
+                );
+            }
+
+            terms = index.Stored.IsOfWriteTime ? terms : StateTerms.With(terms, index.Id, TermList.Of(values));
+        }
+
+        return terms;
+    }
+
+    /// <summary>Adds the term of an index on the time of the write, if the state has one.</summary>
+    public async ValueTask<ReadOnlyMemory<byte>> WithWriteTimeAsync(
+        LocalIndex[] indexes,
+        ReadOnlyMemory<byte> terms,
+        CancellationToken cancellationToken
+    ) =>
+        Array.Find(indexes, static index => index.Stored.IsOfWriteTime) is { } timed
+            ? StateTerms.With(terms, timed.Id, await WriteTimeAsync(cancellationToken))
+            : terms;
+
+    /// <summary>The terms of a state that is written now, in an index on that time.</summary>
+    public async ValueTask<TermList> WriteTimeAsync(CancellationToken cancellationToken) =>
+        TermList.Of([Term.OfInstant(await _stamp(cancellationToken))]);
+
+    private static byte[][] ValuesOf(DeclaredIndex index, GrainId grainId, object? state)
+    {
+        try
+        {
+            return state is RaftStateRecord record ? index.TermsOf(record) : index.TermsOf(grainId, state);
+        }
+        catch (RaftException exception)
+        {
+            throw new RaftException(
+                $"{exception.Message.TrimEnd('.')}. Nothing was written.",
+                exception.InnerException
+            );
+        }
+    }
+}
