@@ -21,6 +21,8 @@ internal static class RarePaths
     public const string SplitCompared = "the rows of a split are compared";
     public const string LateUndo = "a failed call undoes its change late";
     public const string EventsDiscarded = "a call discards its events";
+    public const string QueryJudged = "all pages of a query are judged";
+    public const string IndexDropped = "an index is dropped";
 
     /// <summary>From so many seeds on, a path that none has reached fails the run.</summary>
     public const int LongRun = 1000;
@@ -42,6 +44,9 @@ internal static class RarePaths
             SplitCompared,
             LateUndo,
             EventsDiscarded,
+            QueryJudged,
+            IndexDropped,
+            "IndexBuilder.LogStateFailed",
             Of(StepKind.Death),
             Of(StepKind.Repair),
             Of(StepKind.Drain),

@@ -13,6 +13,7 @@ internal enum Work
     LargeValues = 8,
     Listings = 16,
     ScheduledBackups = 32,
+    Indexes = 1 << 10,
 }
 
 /// <summary>
@@ -114,11 +115,13 @@ internal sealed record Mix
     public void Configure(ISiloBuilder silo, SimMachine machine)
     {
         silo.AddRaft(raft => Configure(raft, machine));
+        var indexes = Has(Work.Indexes) ? ItemIndex.Deploy(machine) : [];
         silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions storage) =>
         {
             (storage.Groups, storage.ReplicationFactor, storage.DeleteStateOnClear) = (Groups, Factor, DeletesOnClear);
             storage.MaxOutboxBytes = HasTinyQueues ? 4 << 10 : storage.MaxOutboxBytes;
             storage.MaxStateSize = HasTinyReserves ? 6 << 10 : storage.MaxStateSize;
+            Array.ForEach(indexes, index => storage.Indexes.Add(index.Declaration));
         });
         silo.ConfigureRaftBackups(backups =>
         {

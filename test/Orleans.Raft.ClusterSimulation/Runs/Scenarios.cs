@@ -39,6 +39,7 @@ internal static class Scenarios
             8 => world.Random.Percent(50)
                 ? FeatureScenarios.FullCycle(world)
                 : FeatureScenarios.RecoveryFromBehind(world),
+            9 or 10 => FeatureScenarios.BusyIndexes(world),
             _ => new Story(world, Mix.Choose(world.Random)).RunAsync(),
         };
 

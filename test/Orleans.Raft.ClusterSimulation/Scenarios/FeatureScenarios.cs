@@ -72,6 +72,30 @@ internal static class FeatureScenarios
             }
         ).RunAsync();
 
+    /// <summary>Queries and builds of indexes, while groups split and silos come back with other declarations.</summary>
+    [Scenario(Seeds = 2)]
+    public static Task BusyIndexes(World world) =>
+        new Story(
+            world,
+            Short with
+            {
+                Silos = world.Random.OneOf(3, 3, 4),
+                Groups = world.Random.OneOf(1, 2),
+                Faults =
+                    Fault.Split
+                    | Fault.CancelledCalls
+                    | world.Random.OneOf(Fault.Crash, Fault.Restart, Fault.Transfer, Fault.Backup, Fault.LateMessages),
+                Work = Work.Indexes | (world.Random.Percent(20) ? Work.LargeValues : Work.None),
+                CallPause = Millis(500),
+                SplitPageBytes = world.Random.OneOf(256, 4 << 10),
+                DeletesOnClear = world.Random.Percent(50),
+                HasTinyLogs = world.Random.Percent(50),
+                HasColdRows = world.Random.Percent(30),
+                StalledWritePercent = world.Random.OneOf(0, 50),
+                AimedPercent = 20,
+            }
+        ).RunAsync();
+
     /// <summary>Subscribers publish to their own queue, and use up the reserve of the outbox.</summary>
     [Scenario(Seeds = 1)]
     public static Task FullCycle(World world) =>
