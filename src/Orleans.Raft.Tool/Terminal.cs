@@ -48,9 +48,9 @@ internal sealed record Coloured(string Text, Color Colour)
             word,
             word.ToLowerInvariant() switch
             {
-                "healthy" or "live" or "succeeded" or "leader" or "follower" => Color.Green,
+                "healthy" or "live" or "succeeded" or "leader" or "follower" or "ready" => Color.Green,
                 "unavailable" or "dead" or "failed" or "faulted" or "unknown" => Color.Red,
-                "moving" or "running" => Color.Blue,
+                "moving" or "running" or "building" => Color.Blue,
                 _ => Color.Yellow,
             }
         );

@@ -8,8 +8,9 @@ export const setToken = token => token ? sessionStorage.setItem(tokenKey, token)
 export const get = (route, parameters = {}) => send(`${route}?${query(parameters)}`, { signal: AbortSignal.timeout(20000) });
 export const post = (route, body = {}) => send(route, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(120000) });
 
-/** A query string without the parameters that are null or empty. */
-export const query = parameters => new URLSearchParams(Object.entries(parameters).filter(([, value]) => value != null && value !== '')).toString();
+/** A query string without the parameters that are null or empty. An array repeats its parameter. */
+export const query = parameters => new URLSearchParams(Object.entries(parameters)
+  .flatMap(([name, values]) => [values].flat().map(value => [name, value])).filter(([, value]) => value != null && value !== '')).toString();
 
 export const groupRoute = group => `groups/${encodeURIComponent(group.family)}/${group.index}`;
 export const siloRoute = name => `silos/${encodeURIComponent(name)}`;

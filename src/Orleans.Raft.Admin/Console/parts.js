@@ -5,9 +5,9 @@ import { query } from './api.js';
 import { capital, number } from './format.js';
 
 const tones = {
-  good: ['healthy', 'live', 'succeeded', 'leader', 'on', 'identical'],
-  busy: ['moving', 'running', 'joining', 'learner', 'outside', 'draining'],
-  warn: ['degraded', 'under-replicated', 'electing', 'suspect', 'stopping', 'candidate', 'advise'],
+  good: ['healthy', 'live', 'succeeded', 'leader', 'on', 'identical', 'ready'],
+  busy: ['moving', 'running', 'joining', 'learner', 'outside', 'draining', 'building'],
+  warn: ['degraded', 'under-replicated', 'electing', 'suspect', 'stopping', 'candidate', 'advise', 'incomplete'],
   bad: ['unavailable', 'dead', 'failed', 'faulted', 'down', 'unknown', 'damaged', 'disputed'],
 };
 

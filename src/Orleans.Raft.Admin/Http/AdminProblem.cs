@@ -39,7 +39,7 @@ internal sealed record AdminProblem(int Status, string Detail, string Outcome = 
                 "unknown"
             ),
             BadHttpRequestException bad => new(bad.StatusCode, bad.Message),
-            RaftUnavailableException or RaftBusyException => new(503, exception.Message),
+            RaftUnavailableException or RaftBusyException or RaftIndexNotReadyException => new(503, exception.Message),
             RaftException or InconsistentStateException => new(409, exception.Message),
             ArgumentException => new(400, exception.Message),
             OutcomeUnknownException or TimeoutException => new(504, exception.Message, doubt),

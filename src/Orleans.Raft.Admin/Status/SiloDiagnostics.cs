@@ -57,7 +57,7 @@ internal static class SiloDiagnostics
     private static string? TextOf(object? value) =>
         value switch
         {
-            null or string or ValueType => Convert.ToString(value, CultureInfo.InvariantCulture),
+            null or string or ValueType or RaftIndex => Convert.ToString(value, CultureInfo.InvariantCulture),
             IEnumerable items => string.Join(", ", items.Cast<object>().Select(TextOf)),
             _ => $"({value.GetType().Name})",
         };

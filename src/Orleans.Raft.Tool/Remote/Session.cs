@@ -119,7 +119,7 @@ internal sealed class Session(
     }
 
     /// <summary>Reads the pages of a listing, and prints them as one.</summary>
-    /// <param name="route">The route, whose answer has an array of the same name.</param>
+    /// <param name="route">The route, whose answer has an array named like its last segment.</param>
     /// <param name="limit">The most items to read; 0 for all.</param>
     /// <param name="asText">Prints the items.</param>
     /// <param name="arguments">The filters.</param>
@@ -131,16 +131,16 @@ internal sealed class Session(
     )
     {
         const int PageSize = 1000;
-        var (items, next) = (new List<JsonNode>(), (string?)null);
+        var (items, next, name) = (new List<JsonNode>(), (string?)null, route.Split('/')[^1]);
         do
         {
             var size = limit == 0 ? PageSize : Math.Min(PageSize, limit - items.Count);
             var page = await Client.GetAsync(route, [.. arguments, ("limit", $"{size}"), ("after", next)]);
-            items.AddRange(page.Items(route).Select(item => item.DeepClone()));
+            items.AddRange(page.Items(name).Select(item => item.DeepClone()));
             next = page["next"]?.ToString();
         } while (next is not null && (limit == 0 || items.Count < limit));
 
-        Show(new JsonObject { [route] = new JsonArray([.. items]), ["next"] = next }, _ => asText([.. items]));
+        Show(new JsonObject { [name] = new JsonArray([.. items]), ["next"] = next }, _ => asText([.. items]));
         if (next is not null)
         {
             Note($"There are more than these {items.Count}. To see all, add --limit 0.");
