@@ -23,7 +23,7 @@ namespace ClusteringSilo;
 /// <c>ID splits N - -</c> tells whether there are N or more, and their splits are <c>copying</c> or <c>complete</c>.
 /// Behind these may stand <c>initial=name,…</c>, where the groups' founders are not the voters, <c>groups=N</c>,
 /// <c>budget=SECONDS</c> for a request, <c>settle=SECONDS</c>, and <c>reminders=N</c> for reminders in N groups, see
-/// <see cref="ReminderCaller"/>.
+/// <see cref="ReminderCaller"/>. With <c>index=true</c>, <c>ID query TAG TOKEN -</c> reads <see cref="NoteQueries"/>.
 /// </summary>
 internal static class ProviderHost
 {
@@ -52,6 +52,11 @@ internal static class ProviderHost
                 if (more.ContainsKey("reminders"))
                 {
                     orleans.UseRaftReminderService(options => options.Groups = (int)Number("reminders", 0));
+                }
+
+                if (more.ContainsKey("index"))
+                {
+                    orleans.AddRaftGrainStorage("raft", options => options.Indexes.Add(NoteQueries.ByTag));
                 }
 
                 orleans
@@ -83,6 +88,7 @@ internal static class ProviderHost
                 "level" => Task.FromResult($"done {Nothing} {Level(host.Services)}"),
                 "configure" => Task.FromResult(Configure(reloaded, words[2])),
                 "splits" => DescribeSplitsAsync(host.Services, int.Parse(words[2], CultureInfo.InvariantCulture)),
+                "query" => NoteQueries.ReadPageAsync(host.Services, words[2], words[3] == Nothing ? null : words[3]),
                 _ => null,
             });
 
