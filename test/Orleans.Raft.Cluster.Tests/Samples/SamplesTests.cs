@@ -41,5 +41,20 @@ public sealed class SamplesTests : IDisposable
         Assert.Contains("Tick 3", output, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_client_finds_orders_by_customer_and_date_and_a_cart_expires()
+    {
+        var output = await SampleRun.ToEndAsync("Queries", Arguments());
+        string[] lines =
+        [
+            "  #30 on 2027-01-31, #27 on 2027-01-28, #24 on 2027-01-25, #21 on 2027-01-22",
+            "  #6 on 2027-01-07, #3 on 2027-01-04, #0 on 2027-01-01",
+            "15 orders contain tea.",
+            "Alice leaves her cart with tea.",
+            "The cart has expired.",
+        ];
+        Assert.Equal(lines, output.Split('\n').Intersect(lines));
+    }
+
     private string Arguments() => $"\"{_data.Path}\" {SampleRun.FreePorts()}";
 }
