@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -20,10 +21,27 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
     /// </summary>
     public string Damaged { get; init; } = "";
 
+    /// <summary>Why expiry was paused, unless that was by <see cref="Restore"/>; null if it was not.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? ExpiryPause { get; init; }
+
+    /// <summary>The run of the last restore after which expiry was resumed.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Guid? ExpiryResumedAfter { get; init; }
+
     public static BackupNotes Parse(string text) =>
         text.Length == 0 ? None : JsonSerializer.Deserialize<BackupNotes>(text, JsonSerializerOptions.Web)!;
 
     public string Encode() => JsonSerializer.Serialize(this, JsonSerializerOptions.Web);
+
+    /// <summary>Why no state may expire; null if states may (docs/safety.md#expiry-pause).</summary>
+    public string? WhyExpiryPaused() =>
+        ExpiryPause
+        ?? (
+            Restore is { } restore && restore.Run != ExpiryResumedAfter
+                ? $"the backup '{restore.Name}' was restored"
+                : null
+        );
 
     public bool IsDamaged(string name) => Damaged.Split(' ').Contains(name);
 

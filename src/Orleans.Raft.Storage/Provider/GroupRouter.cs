@@ -84,15 +84,22 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     /// <summary>Proposes a command to the group that owns its slot by now.</summary>
     /// <exception cref="OutcomeUnknownException">Whether it was applied is not known.</exception>
     /// <exception cref="RaftException">It was not applied, or its answer can't be read.</exception>
-    public async ValueTask<GrainAnswer> ProposeAsync(
+    public ValueTask<GrainAnswer> ProposeAsync(
         StateLocation location,
         GrainCommand command,
+        CancellationToken cancellationToken
+    ) => ProposeAsync(location, command.Encode(), cancellationToken);
+
+    /// <inheritdoc cref="ProposeAsync(StateLocation, GrainCommand, CancellationToken)"/>
+    public async ValueTask<GrainAnswer> ProposeAsync(
+        StateLocation location,
+        byte[] command,
         CancellationToken cancellationToken
     )
     {
         for (SlotWait? wait = null; ; )
         {
-            var bytes = await location.Group.ProposeAsync(command.Encode(), cancellationToken);
+            var bytes = await location.Group.ProposeAsync(command, cancellationToken);
             var answer = GrainAnswer.Decode(location.Group.Id, bytes);
             if (answer.Verdict is not GrainVerdict.NotOwned)
             {

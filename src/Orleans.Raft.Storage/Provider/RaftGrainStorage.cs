@@ -38,6 +38,9 @@ internal sealed partial class RaftGrainStorage(
     /// <summary>The indexes whose terms its writes carry.</summary>
     public LocalIndexes? Indexes { get; init; }
 
+    /// <summary>Deletes overdue states; null if the provider declares no expiry.</summary>
+    public StateExpiry? Expiry { get; init; }
+
     /// <summary>Has the events that commit with its states.</summary>
     public ProviderOutbox Outbox => outbox;
 
@@ -167,6 +170,11 @@ internal sealed partial class RaftGrainStorage(
         )
         {
             found = await SettleAsync(found, location, id, grainState, staged, cancellationToken);
+        }
+        else if (string.IsNullOrEmpty(grainState.ETag) && Expiry?.Find(grainId.Type, stateName) is { } expiry)
+        {
+            // A grain that has an ETag is active, and keeps its state.
+            found = await Expiry.ExpireOnReadAsync(expiry, grainId, location, found, cancellationToken);
         }
 
         // A restore may have begun during the read.

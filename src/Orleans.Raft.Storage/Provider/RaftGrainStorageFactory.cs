@@ -21,6 +21,7 @@ internal static class RaftGrainStorageFactory
         return new RaftGrainStorage(name, options, router, serializers, activators, outbox, logger)
         {
             Ledger = BackupLedger.Of(services),
+            Expiry = ExpiryOf(services, name, options),
             Indexes = services.GetKeyedService<LocalIndexes>(name),
         };
     }
@@ -33,7 +34,10 @@ internal static class RaftGrainStorageFactory
         var time = services.GetRequiredService<TimeProvider>();
         var declared = services.GetRequiredKeyedService<LocalIndexes>(name).Declared;
         var reader = services.GetRequiredKeyedService<IIndexReader>(name);
-        return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time, declared, reader);
+        return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time, declared, reader)
+        {
+            Expiry = ExpiryOf(services, name, options),
+        };
     }
 
     /// <summary>Creates what reaches the groups for the provider's indexes.</summary>
@@ -42,6 +46,19 @@ internal static class RaftGrainStorageFactory
         var (_, router, serializers) = PartsOf(services, name);
         var catalog = SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>());
         return new IndexGroups(name, router, new StateRecords(router, serializers), catalog);
+    }
+
+    /// <summary>Creates what deletes the provider's overdue states.</summary>
+    public static StateExpiry CreateExpiry(IServiceProvider services, string name)
+    {
+        var (options, router, serializers) = PartsOf(services, name);
+        return new StateExpiry(
+            services.GetRequiredKeyedService<LocalIndexes>(name),
+            router,
+            new StateRecords(router, serializers),
+            new ProviderOutbox(name, options, services),
+            services.GetRequiredService<ExpiryServices>()
+        );
     }
 
     /// <summary>Creates what reads the states in the provider's change feed.</summary>
@@ -61,6 +78,11 @@ internal static class RaftGrainStorageFactory
         );
         return new StateBackupFamily(name, catalog, router, options.MaxStateSize, time);
     }
+
+    private static StateExpiry? ExpiryOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>
+        options.Indexes.Any(static index => index is RaftExpiry)
+            ? services.GetRequiredKeyedService<StateExpiry>(name)
+            : null;
 
     private static (RaftGrainStorageOptions, GroupRouter, StateSerializers) PartsOf(
         IServiceProvider services,

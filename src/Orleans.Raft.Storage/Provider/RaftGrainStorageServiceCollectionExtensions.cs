@@ -73,7 +73,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSerializers(provider, name));
         services.AddOutboxes();
-        services.AddExpiry();
+        services.AddExpiry(name);
         services.AddRaftGroups(name);
         services.AddIndexes(name);
         services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));

@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Raft.Hosting;
@@ -7,19 +8,43 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>Registers the parts of expiry.</summary>
 internal static class ExpiryRegistration
 {
-    /// <summary>Adds what all providers of a silo share.</summary>
-    public static void AddExpiry(this IServiceCollection services)
+    /// <summary>Adds a provider's expiry, and with the first one what all providers of a silo share.</summary>
+    public static void AddExpiry(this IServiceCollection services, string name)
     {
+        services.AddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateExpiry(provider, name));
+        services.AddSingleton(provider => provider.GetRequiredKeyedService<StateExpiry>(name));
+        if (services.Any(static service => service.ServiceType == typeof(ClusterClock)))
+        {
+            return;
+        }
+
         services.TryAddSingleton<ILocalActivations, LocalActivations>();
-        services.TryAddSingleton<ExpiryPeers>();
-        services.TryAddSingleton(CreateClock);
+        services.AddSummarizedLog<ExpirySweeper>(["Name"]);
+        services.AddSingleton(CreateClock).AddSingleton(CreateShared);
+        services.AddSingleton<ExpiryPeers>().AddSingleton<ExpiryPause>().AddSingleton<ExpiryManagement>();
+        services.AddSingleton<IRaftExpiryManagement>(static one => one.GetRequiredService<ExpiryManagement>());
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ExpirySweeper>();
     }
+
+    private static bool IsOfCluster(IServiceProvider services) =>
+        SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
+
+    private static TimeProvider TimeOf(IServiceProvider services) =>
+        services.GetService<TimeProvider>() ?? Platform.Current.Time;
+
+    private static ExpiryServices CreateShared(IServiceProvider services) =>
+        new(
+            ClusterClock.Of(services),
+            TimeOf(services),
+            new ExpiryMetrics(services.GetRequiredService<IMeterFactory>()),
+            IsOfCluster(services) ? services.GetRequiredService<ExpiryPause>() : null
+        );
 
     // Groups that the application supplies belong to no cluster, so there is only this silo's clock.
     private static ClusterClock CreateClock(IServiceProvider services)
     {
-        var time = services.GetService<TimeProvider>() ?? Platform.Current.Time;
-        return SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
+        var time = TimeOf(services);
+        return IsOfCluster(services)
             ? new ClusterClock(time, services.GetRequiredService<ExpiryPeers>().PollClocks)
             : new ClusterClock(time, () => new ClockPoll([Task.FromResult<DateTimeOffset?>(time.GetUtcNow())], 1));
     }

@@ -23,6 +23,9 @@ internal sealed class RaftStorageCatalog(
     /// </summary>
     internal const int PageBytes = 256 * 1024;
 
+    /// <summary>Is paused by a restore; null if the provider declares no expiry.</summary>
+    public StateExpiry? Expiry { get; init; }
+
     private readonly StateRecords _records = new(router, serializers);
 
     /// <inheritdoc/>
@@ -89,6 +92,7 @@ internal sealed class RaftStorageCatalog(
         ArgumentNullException.ThrowIfNull(source);
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
+        await (Expiry?.PauseForRestoreAsync(cancellationToken) ?? Task.CompletedTask);
         var records = backup.ReadAsync(provider, cancellationToken);
         return await ImportAsync(records, mode, progress, cancellationToken);
     }

@@ -341,6 +341,14 @@ internal static class Remedies
                 + "backups. For a backup on your own machine, add --from DIRECTORY to both."
         );
 
+    /// <summary>An operator or a restore has paused expiry.</summary>
+    public static Remedy ExpiryPaused() =>
+        new(
+            "expiry-paused",
+            "'orleans-raft expiry status' counts the states that are overdue. If they may be deleted, run "
+                + "'orleans-raft expiry resume'."
+        );
+
     // Streams.
 
     /// <summary>An implicit subscriber does not take an event.</summary>

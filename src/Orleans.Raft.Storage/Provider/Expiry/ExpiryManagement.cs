@@ -1,0 +1,111 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Hosting;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Serves operators.</summary>
+internal sealed class ExpiryManagement(IServiceProvider services, LocalRaft raft, ExpiryPause pause, ClusterClock clock)
+    : IRaftExpiryManagement
+{
+    private const string ByOperator = "an operator has paused it";
+
+    // A new cluster reaches its feature level just after its start.
+    private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LevelPause = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>Why expiry is paused; null if it is not, or if a restore has paused it and nothing expires anyway.</summary>
+    public string? NotablePause =>
+        pause.Reason is { } reason && (reason is ByOperator || Providers.Any(static one => one.All is not []))
+            ? reason
+            : null;
+
+    private IEnumerable<StateExpiry> Providers =>
+        services.GetServices<StateExpiry>().OrderBy(static one => one.Provider, StringComparer.Ordinal);
+
+    /// <inheritdoc/>
+    public async Task<RaftExpiryStatus> GetStatusAsync(TimeSpan within, CancellationToken cancellationToken)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(within, TimeSpan.Zero);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(within, IndexLimits.MaxLifetime);
+        var reason = await pause.ReadAsync(cancellationToken);
+
+        // The later bound never counts fewer states than would be deleted.
+        var now = await clock.StampAsync(cancellationToken);
+        if (now == ClusterClock.Unknown)
+        {
+            throw new RaftUnavailableException("Too few silos answer to tell the cluster's time. Try again.");
+        }
+
+        var counts = Providers.SelectMany(provider =>
+            provider.All.Select(expiry => CountAsync(provider.Provider, expiry, now, within, cancellationToken))
+        );
+        return new RaftExpiryStatus
+        {
+            PauseReason = reason,
+            Time = now,
+            Expiries = await Task.WhenAll(counts),
+        };
+    }
+
+    /// <inheritdoc/>
+    public async Task PauseAsync(CancellationToken cancellationToken)
+    {
+        // An earlier release would drop the pause when it next changes the notes of its backups.
+        if (
+            !await Deadline
+                .After(LevelLimit, raft.Time)
+                .UntilAsync(() => pause.IsSupported, LevelPause, cancellationToken)
+        )
+        {
+            throw new RaftException(
+                "Expiry can only be paused when all silos run this release, and nothing expires until then. Upgrade the "
+                    + "others, or remove those that are gone."
+            );
+        }
+
+        await pause.PauseAsync(ByOperator, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public Task ResumeAsync(CancellationToken cancellationToken) => pause.ResumeAsync(cancellationToken);
+
+    private async Task<RaftExpiryCount> CountAsync(
+        string provider,
+        LocalIndex expiry,
+        DateTimeOffset now,
+        TimeSpan within,
+        CancellationToken cancellationToken
+    )
+    {
+        var count = new RaftExpiryCount
+        {
+            Provider = provider,
+            GrainType = expiry.Declared.GrainType,
+            StateName = expiry.Declared.StateName,
+            ExpireAfter = expiry.Declared.Lifetime!.Value,
+        };
+        var (first, second) = (TermAfter(TimeSpan.Zero), TermAfter(within));
+        try
+        {
+            var overdue = await CountAsync(TermRange.All with { To = first });
+            var upcoming = await CountAsync(new TermRange(first, second));
+            var later = await CountAsync(TermRange.All with { From = second });
+            return count with { Overdue = overdue, Upcoming = upcoming, Total = overdue + upcoming + later };
+        }
+        catch (RaftException exception)
+        {
+            return count with { Problem = exception.Message };
+        }
+
+        byte[] TermAfter(TimeSpan span) => Term.OfInstant(ClockBounds.Add(now, span - count.ExpireAfter));
+
+        // A state on which the selector fails does not expire.
+        ValueTask<long> CountAsync(TermRange terms) =>
+            services
+                .GetRequiredKeyedService<IIndexReader>(provider)
+                .CountAsync(
+                    new IndexQuery(expiry.Declared.Name, expiry.Declared.Version, terms, SkipsFailed: true),
+                    cancellationToken
+                );
+    }
+}

@@ -1,0 +1,76 @@
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// The switch that stops all expiry in the cluster (docs/safety.md#expiry-pause). It is stored in the catalog, beside the
+/// note of the last restore, which pauses expiry by its mere presence.
+/// </summary>
+internal sealed class ExpiryPause(LocalRaft raft, BackupLedger ledger, ExpiryPeers peers)
+{
+    // A silo that was down during a restore or a pause starts with an older catalog. One that runs is told.
+    private volatile bool _isCurrent;
+
+    /// <summary>Why expiry is paused, as far as this silo knows; null if it is not.</summary>
+    public string? Reason => raft.IsOpen ? ledger.Known.WhyExpiryPaused() : null;
+
+    /// <summary>Whether the cluster has reached the feature level of expiry.</summary>
+    public bool IsSupported => raft.IsOpen && raft.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Indexes;
+
+    /// <summary>Whether states may be deleted now.</summary>
+    /// <exception cref="RaftException">The catalog could not be read.</exception>
+    public async ValueTask<bool> AllowsDeletionAsync(CancellationToken cancellationToken)
+    {
+        if (!_isCurrent && IsSupported)
+        {
+            await ledger.ReadAsync(cancellationToken);
+            _isCurrent = true;
+        }
+
+        return _isCurrent && Reason is null;
+    }
+
+    /// <summary>Why expiry is paused, as decided by now; null if it is not.</summary>
+    public async Task<string?> ReadAsync(CancellationToken cancellationToken) =>
+        (await ledger.ReadAsync(cancellationToken)).WhyExpiryPaused();
+
+    /// <summary>Pauses expiry, and returns when all running silos know.</summary>
+    /// <param name="reason">Completes the sentence "Expiry is paused, because".</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task PauseAsync(string reason, CancellationToken cancellationToken)
+    {
+        await ledger.ChangeAsync(notes => notes with { ExpiryPause = notes.ExpiryPause ?? reason }, cancellationToken);
+        await FollowAsync("paused", cancellationToken);
+    }
+
+    /// <summary>Resumes expiry, and returns when all running silos know.</summary>
+    public async Task ResumeAsync(CancellationToken cancellationToken)
+    {
+        // Only this restore is acknowledged, and not one that begins meanwhile.
+        var restore = (await ledger.ReadAsync(cancellationToken)).Restore;
+        ledger.RequireOpen();
+        await ledger.ChangeAsync(
+            notes => notes with { ExpiryPause = null, ExpiryResumedAfter = restore?.Run },
+            cancellationToken
+        );
+        await FollowAsync("resumed", cancellationToken);
+    }
+
+    private async Task FollowAsync(string change, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // Below the level, no silo deletes states, and some may not know the request.
+            await (IsSupported ? peers.FollowAsync().WaitAsync(cancellationToken) : Task.CompletedTask);
+        }
+        catch (RaftUnavailableException exception)
+        {
+            throw new OutcomeUnknownException(
+                $"Expiry is {change}, but not all silos are known to follow that. {exception.Message} Try again.",
+                exception
+            );
+        }
+    }
+}
