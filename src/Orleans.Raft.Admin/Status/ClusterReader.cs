@@ -239,6 +239,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             .. StreamFindings.Of(figures.Values.SelectMany(one => one.StuckDeliveries)),
             .. Diagnosis.OfFullQueues([.. figures.Values.SelectMany(one => one.FullQueues).Distinct()]),
             .. BackupRoutes.Diagnose(silo),
+            .. ExpiryRoutes.Diagnose(silo),
             .. figures.SelectMany(one => one.Value.Diagnose(one.Key)),
             .. silos
                 .IntersectBy(copies.NonHolders.Intersect(copies.Answering), one => one.Name)
