@@ -23,6 +23,8 @@ internal static class RarePaths
     public const string EventsDiscarded = "a call discards its events";
     public const string QueryJudged = "all pages of a query are judged";
     public const string IndexDropped = "an index is dropped";
+    public const string StateExpired = "a state expires";
+    public const string ExpiryResumed = "expiry is resumed after a restore";
 
     /// <summary>From so many seeds on, a path that none has reached fails the run.</summary>
     public const int LongRun = 1000;
@@ -44,6 +46,8 @@ internal static class RarePaths
             SplitCompared,
             LateUndo,
             EventsDiscarded,
+            StateExpired,
+            ExpiryResumed,
             QueryJudged,
             IndexDropped,
             "IndexBuilder.LogStateFailed",

@@ -6,6 +6,7 @@ internal sealed class PassingFaults(SimCluster cluster)
     private readonly World _world = cluster.World;
     private readonly Random _random = cluster.World.Random;
     private readonly SimNetwork _network = cluster.Network;
+    private bool _isClockWrong;
 
     /// <summary>Completes when the fault has ended. Null if it is of another kind.</summary>
     public Task? Begin(Fault kind)
@@ -31,6 +32,7 @@ internal sealed class PassingFaults(SimCluster cluster)
             Fault.SlowDisk => ForAWhileAsync(kind, name, on => disk.Slowness = on ? 5 * percent : 1),
             Fault.FullDisk => ForAWhileAsync(kind, name, on => disk.IsFull = on),
             Fault.HangingDisk => HangAsync(machine),
+            Fault.WrongClocks when cluster.Mix.Has(Work.Expiry) => SetOneClockAsync(machine.Silo!),
             Fault.WrongClocks => SetClockAsync(machine.Silo!, Seconds(_random.OneOf(-3600, -20, 20, 3600))),
             _ => null,
         };
@@ -107,6 +109,18 @@ internal sealed class PassingFaults(SimCluster cluster)
         cluster.Note(Fault.HangingDisk, $"{machine.Name}, for {span.TotalSeconds:f1} s");
         machine.Disk.HangsUntil = _world.Now + span;
         return _world.WaitAsync(span);
+    }
+
+    // Expiry tolerates only a minority of wrong clocks, so no poll may meet two.
+    private async Task SetOneClockAsync(SimSilo silo)
+    {
+        if (!_isClockWrong)
+        {
+            _isClockWrong = true;
+            await SetClockAsync(silo, _random.OneOf(-1, 1) * _random.OneOf(Seconds(20), TimeSpan.FromDays(365)));
+            await _world.WaitAsync(Seconds(3));
+            _isClockWrong = false;
+        }
     }
 
     private Task SetClockAsync(SimSilo silo, TimeSpan error) =>

@@ -17,6 +17,9 @@ internal sealed class SimClock(World world, SimProcess process, double rate) : T
 
     private TimeSpan Elapsed => (world.Now - _started) * rate;
 
+    /// <summary>The true date at a time of the world.</summary>
+    public static DateTimeOffset DateAt(TimeSpan time) => Beginning + time;
+
     public override long GetTimestamp() => (_uptime + Elapsed).Ticks;
 
     public override DateTimeOffset GetUtcNow() => Beginning + _started + Elapsed + Error;

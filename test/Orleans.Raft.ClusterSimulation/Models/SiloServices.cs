@@ -37,6 +37,8 @@ internal static class SiloServices
             .AddSingleton<ILoggerFactory>(new SimLogger(machine.Cluster, ""))
             .AddSingleton(typeof(ILogger<>), typeof(Logger<>));
         services.AddSingleton(Serializer).AddSingleton(Serialization.GetRequiredService<IActivatorProvider>());
+        var activations = new SimActivations();
+        services.AddSingleton(activations).AddSingleton<ILocalActivations>(activations);
         services.AddSingleton<IGrainContextAccessor, SimActivation.Accessor>();
         services.AddSingleton(
             StandIn.For<IGrainReferenceRuntime>(static (method, _) => throw new NotSupportedException(method.Name))

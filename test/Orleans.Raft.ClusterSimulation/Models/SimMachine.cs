@@ -16,7 +16,7 @@ internal sealed class SimMachine
         );
 
         // Leases allow the rates of two clocks to differ by a fifth.
-        ClockRate = Mix.Has(Fault.WrongClocks) ? World.Random.Next(92, 109) / 100.0 : 1;
+        ClockRate = Mix.Has(Fault.WrongClocks) && !Mix.HasSteadyClocks ? World.Random.Next(92, 109) / 100.0 : 1;
     }
 
     public SimCluster Cluster { get; }

@@ -13,6 +13,7 @@ internal enum Work
     LargeValues = 8,
     Listings = 16,
     ScheduledBackups = 32,
+    Expiry = 64,
     Indexes = 1 << 10,
 }
 
@@ -47,6 +48,7 @@ internal sealed record Mix
     public bool HasTinyWindows { get; init; }
     public bool HasTinyReserves { get; init; }
     public bool HasLongHolds { get; init; }
+    public bool HasSteadyClocks { get; init; }
     public int AimedPercent { get; init; }
     public int SplitPageBytes { get; init; } = 4 << 20;
     public TimeSpan RequestTimeout { get; init; } = Seconds(10);
@@ -121,6 +123,7 @@ internal sealed record Mix
             (storage.Groups, storage.ReplicationFactor, storage.DeleteStateOnClear) = (Groups, Factor, DeletesOnClear);
             storage.MaxOutboxBytes = HasTinyQueues ? 4 << 10 : storage.MaxOutboxBytes;
             storage.MaxStateSize = HasTinyReserves ? 6 << 10 : storage.MaxStateSize;
+            ExpiringGrain.Declare(Has(Work.Expiry) ? storage.Indexes : []);
             Array.ForEach(indexes, index => storage.Indexes.Add(index.Declaration));
         });
         silo.ConfigureRaftBackups(backups =>

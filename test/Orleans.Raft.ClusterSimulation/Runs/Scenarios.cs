@@ -40,6 +40,7 @@ internal static class Scenarios
                 ? FeatureScenarios.FullCycle(world)
                 : FeatureScenarios.RecoveryFromBehind(world),
             9 or 10 => FeatureScenarios.BusyIndexes(world),
+            11 => ExpiryScenarios.BusyExpiry(world),
             _ => new Story(world, Mix.Choose(world.Random)).RunAsync(),
         };
 
