@@ -14,6 +14,9 @@ internal interface IBenchmark
     /// <summary>One line for the list.</summary>
     string Description { get; }
 
+    /// <summary>How many values <c>--rtt</c> may have. 0 if the benchmark's connections would bypass the proxy.</summary>
+    int MostRoundTrips => 1;
+
     /// <summary>Runs and returns the section for docs/benchmarks.md, as markdown without its heading.</summary>
     Task<string> RunAsync(BenchmarkArguments arguments);
 }

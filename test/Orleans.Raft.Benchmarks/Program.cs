@@ -1,6 +1,7 @@
 using System.Globalization;
 using Orleans.Raft.Benchmarks;
 using Orleans.Raft.Benchmarks.Charts;
+using Orleans.Raft.Benchmarks.Network;
 using Orleans.Raft.Benchmarks.Silos;
 
 if (args is [SiloWorker.Command])
@@ -16,7 +17,7 @@ if (args is [HeadlineCharts.Command])
 }
 
 // dotnet run -c Release --project test/Orleans.Raft.Benchmarks -- NAME [--rounds N] [--seconds N] [--data DIR]
-// [--write] --write puts the result into docs/benchmarks.md; without it the result is only printed.
+// [--rtt MS] [--write] --write puts the result into docs/benchmarks.md; without it the result is only printed.
 var benchmarks = typeof(IBenchmark)
     .Assembly.GetTypes()
     .Where(type => type is { IsClass: true, IsAbstract: false } && type.IsAssignableTo(typeof(IBenchmark)))
@@ -40,6 +41,7 @@ double? seconds = null;
 // Not the temporary folder: where that is memory, an fsync costs nothing.
 var data = Path.Combine(Report.RepositoryRoot, "artifacts", $"bench-{Environment.ProcessId}");
 var write = false;
+double[]? roundTrips = [];
 var rest = new List<string>();
 for (var i = 1; i < args.Length; i++)
 {
@@ -54,6 +56,9 @@ for (var i = 1; i < args.Length; i++)
         case "--data":
             data = args[++i];
             break;
+        case "--rtt":
+            roundTrips = Links.Parse(args.ElementAtOrDefault(++i));
+            break;
         case "--write":
             write = true;
             break;
@@ -63,9 +68,20 @@ for (var i = 1; i < args.Length; i++)
     }
 }
 
+if (roundTrips is null || roundTrips.Length > benchmark.MostRoundTrips)
+{
+    Console.Error.WriteLine(
+        roundTrips is null ? "--rtt needs the milliseconds of a round trip, from 0 to 1000."
+        : benchmark.MostRoundTrips == 0 ? $"The benchmark '{benchmark.Name}' has no links that --rtt could delay."
+        : $"The benchmark '{benchmark.Name}' measures one round trip in a run. Give --rtt one number."
+    );
+    return 2;
+}
+
 Directory.CreateDirectory(data);
 try
 {
+    using var links = roundTrips.Length > 0 ? await Links.StartAsync(data, roundTrips) : null;
     var section = await benchmark.RunAsync(new BenchmarkArguments(rounds, seconds, data, rest));
     Console.WriteLine(section);
     if (write)

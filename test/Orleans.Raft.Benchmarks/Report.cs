@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Reflection;
 using Orleans.Raft.Benchmarks.Charts;
+using Orleans.Raft.Benchmarks.Network;
 
 namespace Orleans.Raft.Benchmarks;
 
@@ -26,7 +27,7 @@ internal static class Report
             CultureInfo.InvariantCulture,
             $"Measured on {Environment.ProcessorCount} cores and .NET {Environment.Version} with "
                 + $"`-- {string.Join(' ', Environment.GetCommandLineArgs().Skip(1).Where(word => word != "--write"))}`."
-        );
+        ) + Links.Describe();
 
     /// <summary>Replaces the section, or appends it, and draws the charts again.</summary>
     public static void Write(string name, string section)

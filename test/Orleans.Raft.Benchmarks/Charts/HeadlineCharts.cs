@@ -1,5 +1,4 @@
 using System.Globalization;
-using Orleans.Raft.Benchmarks.Scale;
 
 namespace Orleans.Raft.Benchmarks.Charts;
 
@@ -15,19 +14,17 @@ internal static class HeadlineCharts
     public static void Write(string page)
     {
         var lines = File.ReadAllLines(page);
-        Save(
-            "providers.svg",
-            "Writes and reads per second, compared with other stores",
-            [
-                .. OfStores(Table(lines, "| Writes to |"), "Writes per second", firstRate: 2),
-                .. OfStores(Table(lines, "| Reads from |"), "Reads per second", firstRate: 1),
-            ]
-        );
-        Save("scale.svg", "Random reads and updates of many states", OfScale(Table(lines, "| States | Phase |")));
-        Save("streams.svg", "Events delivered per second", OfStreams(Table(lines, "| Events delivered per second |")));
+        BarChart.Row[] stores =
+        [
+            .. OfStores(Table(lines, "| Writes to |"), "Writes per second", firstRate: 2),
+            .. OfStores(Table(lines, "| Reads from |"), "Reads per second", firstRate: 1),
+        ];
+        var (scale, streams) = (Table(lines, "| States | Phase |"), Table(lines, "| Events delivered per second |"));
+        Save("providers.svg", LineChart.Draw("Writes and reads per second, compared with other stores", stores));
+        Save("scale.svg", BarChart.Draw("Random reads and updates of many states", OfScale(scale)));
+        Save("streams.svg", BarChart.Draw("Events delivered per second", OfStreams(streams)));
 
-        void Save(string file, string title, IEnumerable<BarChart.Row> rows) =>
-            File.WriteAllText(Path.Combine(Path.GetDirectoryName(page)!, file), BarChart.Draw(title, rows));
+        void Save(string file, string svg) => File.WriteAllText(Path.Combine(Path.GetDirectoryName(page)!, file), svg);
     }
 
     private static BarChart.Row[] OfStores(string[][] table, string title, int firstRate) =>
@@ -47,20 +44,22 @@ internal static class HeadlineCharts
         foreach (var size in table.Skip(1).GroupBy(static row => row[0]))
         {
             var rates = size.ToDictionary(static row => row[1], static row => Rate(row[2]));
-            string[] phases = [.. ((string[])[SizeResults.Reads, SizeResults.Updates]).Where(rates.ContainsKey)];
+            string[] phases = [.. ((string[])["Random reads", "Random updates"]).Where(rates.ContainsKey)];
             if (phases.Length == 0)
             {
                 continue;
             }
 
             List<BarChart.Bar> bars = [new("raft", [.. phases.Select(phase => rates[phase])])];
-            if (phases.Select(SizeResults.OfPostgreSql).All(rates.ContainsKey))
+            if (phases.Select(OfPostgreSql).All(rates.ContainsKey))
             {
-                bars.Add(new("postgresql", [.. phases.Select(phase => rates[SizeResults.OfPostgreSql(phase)])]));
+                bars.Add(new("postgresql", [.. phases.Select(phase => rates[OfPostgreSql(phase)])]));
             }
 
             yield return new($"Calls per second with {size.Key}", phases, [.. bars]);
         }
+
+        static string OfPostgreSql(string phase) => $"{phase}, PostgreSQL";
     }
 
     // Here the stores are the columns. Those with a slash are ratios.

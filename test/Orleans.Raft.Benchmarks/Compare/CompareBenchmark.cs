@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using Orleans.Raft.Benchmarks.Network;
 using Orleans.Raft.Benchmarks.Providers;
 
 namespace Orleans.Raft.Benchmarks.Compare;
@@ -28,6 +29,8 @@ internal sealed class CompareBenchmark : IBenchmark
         {
             options.AddRange(["--only", "raft"]);
         }
+
+        options.AddRange(Links.RoundTrips.SelectMany(static one => new[] { "--rtt", $"{one}" }));
 
         // The first round only warms up.
         var rounds = 1 + (arguments.Rounds ?? 5);

@@ -18,6 +18,8 @@ internal static class Revision
         "Report.cs",
         "Statistics.cs",
         "Orleans.Raft.Benchmarks.csproj",
+        "Charts",
+        "Network",
         "Provider",
         "Providers",
         "Silos",

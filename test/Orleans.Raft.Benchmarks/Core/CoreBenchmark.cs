@@ -18,6 +18,8 @@ internal sealed partial class CoreBenchmark : IBenchmark
 
     public string Name => "core";
 
+    public int MostRoundTrips => 0;
+
     public string Description =>
         "entries per second and bytes per entry of the core alone; --go PATH compares with etcd's library";
 

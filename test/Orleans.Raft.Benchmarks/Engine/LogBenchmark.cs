@@ -19,6 +19,8 @@ internal sealed class LogBenchmark : IBenchmark
 
     public string Name => "log";
 
+    public int MostRoundTrips => 0;
+
     public string Description =>
         "appends of the engine's log, of RocksDB used as a log, and of the raw disk; --quick [BYTES …] for 256 groups "
         + "and 1 KiB, or other sizes";

@@ -17,6 +17,8 @@ internal sealed class RecoveryBenchmark : IBenchmark
 
     public string Name => "recovery";
 
+    public int MostRoundTrips => 0;
+
     public string Description => "opening a log of 1 GiB, warm, with and without its index files";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)

@@ -18,6 +18,8 @@ internal sealed class StateBenchmark : IBenchmark
 
     public string Name => "state";
 
+    public int MostRoundTrips => 0;
+
     public string Description => "the state store: rows put, got and scanned per second";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)

@@ -17,6 +17,8 @@ internal sealed class FailoverBenchmark : IBenchmark
 
     public string Name => "failover";
 
+    public int MostRoundTrips => 0;
+
     public string Description => "time until the groups of a killed silo have leaders, awake and asleep; --groups N";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)

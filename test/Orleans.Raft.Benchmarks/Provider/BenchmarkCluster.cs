@@ -4,15 +4,16 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Benchmarks.Network;
 using Orleans.Raft.Benchmarks.Providers;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Benchmarks.Provider;
 
-/// <summary>Three silos in this process over loopback TCP, each with both providers; Raft's logs on disk.</summary>
+/// <summary>Silos in this process over loopback TCP, three unless a benchmark asks for more.</summary>
 internal sealed class BenchmarkCluster : IAsyncDisposable
 {
-    private static readonly string[] Names = ["b1", "b2", "b3"];
+    private const int DefaultCount = 3;
 
     private readonly List<IHost> _hosts = [];
 
@@ -36,30 +37,38 @@ internal sealed class BenchmarkCluster : IAsyncDisposable
             more?.Invoke(silo);
         });
 
-    public static Task<BenchmarkCluster> StartAsync(string data, Action<RaftOptions, ISiloBuilder> configure) =>
+    public static Task<BenchmarkCluster> StartAsync(
+        string data,
+        Action<RaftOptions, ISiloBuilder> configure,
+        int count = DefaultCount
+    ) =>
         StartAsync(
             (name, silo) =>
             {
-                var settings = new RaftOptions { InitialSilos = Names };
+                var settings = new RaftOptions { InitialSilos = NamesOf(count) };
                 configure(settings, silo);
                 silo.AddRaft(options =>
                 {
                     options.DataDirectory = settings.InMemory ? null : Path.Combine(data, name);
                     options.InMemory = settings.InMemory;
-                    options.InitialSilos = Names;
+                    options.InitialSilos = NamesOf(count);
                     options.Hibernation = settings.Hibernation;
                 });
-            }
+            },
+            count
         );
 
     /// <summary>Starts plain Orleans silos, with what is added to each by its name.</summary>
-    public static async Task<BenchmarkCluster> StartAsync(Action<string, ISiloBuilder> configure)
+    public static async Task<BenchmarkCluster> StartAsync(
+        Action<string, ISiloBuilder> configure,
+        int count = DefaultCount
+    )
     {
         var cluster = new BenchmarkCluster();
-        int[] ports = [.. Names.SelectMany(_ => new[] { ServerProcess.FreePort(), ServerProcess.FreePort() })];
-        for (var i = 0; i < Names.Length; i++)
+        var ports = LoopbackPorts.Take(2 * count);
+        foreach (var (index, name) in NamesOf(count).Index())
         {
-            cluster._hosts.Add(Build(i, ports, configure));
+            cluster._hosts.Add(Build(index, name, ports, configure));
         }
         await Task.WhenAll(cluster._hosts.Select(host => host.StartAsync()));
         return cluster;
@@ -71,7 +80,9 @@ internal sealed class BenchmarkCluster : IAsyncDisposable
         _hosts.ForEach(host => host.Dispose());
     }
 
-    private static IHost Build(int index, int[] ports, Action<string, ISiloBuilder> configure)
+    private static string[] NamesOf(int count) => [.. Enumerable.Range(1, count).Select(static one => $"b{one}")];
+
+    private static IHost Build(int index, string name, int[] ports, Action<string, ISiloBuilder> configure)
     {
         // A host watches all files below its content root, and would get an event for each write of every store.
         var builder = Host.CreateApplicationBuilder(
@@ -88,11 +99,13 @@ internal sealed class BenchmarkCluster : IAsyncDisposable
                 ports[(2 * index) + 1],
                 new IPEndPoint(IPAddress.Loopback, ports[0])
             );
-            silo.Configure<SiloOptions>(options => options.SiloName = Names[index]);
+            var listening = new IPEndPoint(Links.Behind(ports[2 * index]), ports[2 * index]);
+            silo.Configure<EndpointOptions>(options => options.SiloListeningEndpoint = listening);
+            silo.Configure<SiloOptions>(options => options.SiloName = name);
 
             // Orleans' default goes by load, and would put one store's grains beside their caller and another's not.
             silo.Services.AddSingleton<PlacementStrategy, RandomPlacement>();
-            configure(Names[index], silo);
+            configure(name, silo);
         });
         return builder.Build();
     }

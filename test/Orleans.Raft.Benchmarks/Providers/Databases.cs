@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Hosting;
+using Orleans.Raft.Benchmarks.Network;
 using StackExchange.Redis;
 
 namespace Orleans.Raft.Benchmarks.Providers;
@@ -81,10 +82,11 @@ internal sealed class Databases : IAsyncDisposable
                 ["--port", $"{port}", "--bind", "127.0.0.1", "--dir", data, .. settings]
             )
         );
-        Storages.Add(new StorageSettings(StorageKind.Redis, name, $"127.0.0.1:{port}"));
+        var address = $"{Links.Before(port)}:{port}";
+        Storages.Add(new StorageSettings(StorageKind.Redis, name, address));
         Reminders[name] = services =>
             services.UseRedisReminderService(options =>
-                options.ConfigurationOptions = ConfigurationOptions.Parse($"127.0.0.1:{port}")
+                options.ConfigurationOptions = ConfigurationOptions.Parse(address)
             );
     }
 

@@ -1,4 +1,5 @@
 using Etcdserverpb;
+using Orleans.Raft.Benchmarks.Network;
 
 namespace Orleans.Raft.Benchmarks.Providers;
 
@@ -17,8 +18,9 @@ internal sealed class EtcdCluster : IAsyncDisposable
     {
         var cluster = new EtcdCluster();
         var ports = Enumerable.Range(0, 2 * Members).Select(static _ => ServerProcess.FreePort()).ToArray();
-        string Client(int member) => $"http://127.0.0.1:{ports[member]}";
-        string Peer(int member) => $"http://127.0.0.1:{ports[Members + member]}";
+        string Url(int port) => $"http://{Links.Before(port)}:{port}";
+        string Client(int member) => Url(ports[member]);
+        string Peer(int member) => Url(ports[Members + member]);
         var peers = string.Join(',', Enumerable.Range(0, Members).Select(member => $"e{member}={Peer(member)}"));
         try
         {
@@ -30,9 +32,9 @@ internal sealed class EtcdCluster : IAsyncDisposable
                     $"--data-dir={Path.GetFullPath(Path.Combine(data, $"e{member}"))}",
                     "--logger=zap",
                     "--log-level=error",
-                    $"--listen-client-urls={Client(member)}",
+                    $"--listen-client-urls=http://127.0.0.1:{ports[member]}",
                     $"--advertise-client-urls={Client(member)}",
-                    $"--listen-peer-urls={Peer(member)}",
+                    $"--listen-peer-urls=http://127.0.0.1:{ports[Members + member]}",
                     $"--initial-advertise-peer-urls={Peer(member)}",
                     $"--initial-cluster={peers}",
                 ];

@@ -1,16 +1,26 @@
 using System.Diagnostics;
 using System.Globalization;
+using Orleans.Raft.Benchmarks.Network;
 
 namespace Orleans.Raft.Benchmarks.Providers;
 
 /// <summary>One row of the comparison: what is called, and by how many at once.</summary>
 internal sealed record Load(IStore Store, bool IsRead, int Callers)
 {
-    public override string ToString() => $"{Store.Name, -12} {Callers, 4} {(IsRead ? "readers" : "writers")}";
+    /// <summary>The milliseconds of the links' round trip, where a run has several.</summary>
+    public double? RoundTrip { get; init; }
+
+    public override string ToString() =>
+        $"{Store.Name, -12} {Callers, 4} {(IsRead ? "readers" : "writers")}{(RoundTrip is null ? "" : $" at {RoundTrip} ms")}";
 
     /// <summary>Runs the closed loops for a time.</summary>
     public Task<Sample> MeasureAsync(TimeSpan duration)
     {
+        if (RoundTrip is { } roundTrip)
+        {
+            Links.Use(roundTrip);
+        }
+
         if (Store is ProcessStore elsewhere)
         {
             return elsewhere.MeasureAsync(IsRead, Callers, duration);

@@ -1,4 +1,5 @@
 using Npgsql;
+using Orleans.Raft.Benchmarks.Network;
 
 namespace Orleans.Raft.Benchmarks.Providers;
 
@@ -22,7 +23,9 @@ internal sealed class PostgreSqlServer : IAsyncDisposable
     public static bool CanStart => Version is not null && Environment.UserName == "root";
 
     public string Connection =>
-        $"Host=127.0.0.1;Port={_server.Port};Username=postgres;Database=postgres;Maximum Pool Size=30";
+        $"Host={Host};Port={_server.Port};Username=postgres;Database=postgres;Maximum Pool Size=30";
+
+    private string Host => $"{Links.Before(_server.Port)}";
 
     /// <summary>Starts a server, on the database in the directory if there is one.</summary>
     public static async Task<PostgreSqlServer> StartAsync(string directory)
@@ -52,7 +55,7 @@ internal sealed class PostgreSqlServer : IAsyncDisposable
         var data = await PrepareAsync(directory);
         await ServerProcess.RunAsync(
             "runuser",
-            AsPostgres("pg_basebackup", "-D", data, "-h", "127.0.0.1", "-p", $"{_server.Port}", "-R", "-c", "fast")
+            AsPostgres("pg_basebackup", "-D", data, "-h", Host, "-p", $"{_server.Port}", "-R", "-c", "fast")
         );
         var standby = await LaunchAsync(data);
         await ExecuteAsync("ALTER SYSTEM SET synchronous_standby_names = '*'");

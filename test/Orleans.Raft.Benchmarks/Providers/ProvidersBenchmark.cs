@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Orleans.Hosting;
+using Orleans.Raft.Benchmarks.Network;
 using Orleans.Raft.Benchmarks.Provider;
 using Orleans.Raft.Benchmarks.Silos;
 
@@ -42,7 +43,10 @@ internal sealed class ProvidersBenchmark : IBenchmark
         + "[--only raft,raft-placed,raft-64,raft-256,redis-synced] [--calls writes|reads] "
         + "[--callers 1,64,256] [--groups 16] [--processes] [--warm-up 30] [--counts] [--types]";
 
-    public async Task<string> RunAsync(BenchmarkArguments arguments)
+    public async Task<string> RunAsync(BenchmarkArguments arguments) => Print(await MeasureAsync(arguments));
+
+    /// <summary>Measures each store with each number of callers, at each round trip of <c>--rtt</c>.</summary>
+    public static async Task<Comparison> MeasureAsync(BenchmarkArguments arguments)
     {
         var (rounds, seconds) = (arguments.Rounds ?? 3, arguments.Seconds ?? 2);
         var groups = int.Parse(arguments.Option("--groups") ?? "16", CultureInfo.InvariantCulture);
@@ -72,8 +76,8 @@ internal sealed class ProvidersBenchmark : IBenchmark
                     )
             );
 
-            // DotNext's members would run in this process, and so not be comparable with silos in their own.
-            if (IsWanted("dotnext") && processes is null)
+            // DotNext's members run in this process and without a proxy, so they compare only with silos that do too.
+            if (IsWanted("dotnext") && processes is null && Links.RoundTrips.Length == 0)
             {
                 stores.Add(await DotNextStore.StartAsync(Path.Combine(data, "dotnext")));
             }
@@ -92,7 +96,14 @@ internal sealed class ProvidersBenchmark : IBenchmark
                 }
             }
 
-            return Print(loads, measured, databases.Missing, groups, rounds, seconds, processes is not null);
+            var method = $"""
+                Each caller calls one of {Keys:N0} grains and waits for the result before its next call. Each state has
+                {ValueBytes} random bytes. The Raft provider has {groups} groups and default options.
+                {SiloCluster.Describe(
+                    processes is not null
+                )} After the warm-up, there are {rounds} rounds of {seconds} s.
+                """;
+            return new Comparison(loads, measured, method, databases.Missing);
         }
         finally
         {
@@ -138,7 +149,11 @@ internal sealed class ProvidersBenchmark : IBenchmark
                         .SelectMany(store => callers.Select(count => new Load(store, IsRead: true, count)))
                 )
                 .Where(load => calls is null || calls == (load.IsRead ? "reads" : "writes"))
+                .SelectMany(static load =>
+                    Links.RoundTrips.Length > 1 ? Links.RoundTrips.Select(one => load with { RoundTrip = one }) : [load]
+                )
                 .OrderBy(load => load.IsRead)
+                .ThenBy(load => load.RoundTrip)
                 .ThenBy(load => load.Callers),
         ];
     }
@@ -176,7 +191,7 @@ internal sealed class ProvidersBenchmark : IBenchmark
             await (store is ProcessStore elsewhere ? elsewhere.WriteAllAsync() : WriteAllAsync(store));
         }
 
-        Load[] kinds = [.. loads.Select(static load => load with { Callers = 64 }).Distinct()];
+        Load[] kinds = [.. loads.Select(static load => load with { Callers = 64, RoundTrip = null }).Distinct()];
         var firstOfRaft = kinds.FirstOrDefault(static load =>
             load.Store.Name.StartsWith("raft", StringComparison.Ordinal)
         );
@@ -196,33 +211,24 @@ internal sealed class ProvidersBenchmark : IBenchmark
             await store.WriteAsync(key)
         );
 
-    private static string Print(
-        Load[] loads,
-        Dictionary<Load, List<Sample>> measured,
-        List<string> missing,
-        int groups,
-        int rounds,
-        double seconds,
-        bool hasProcesses
-    )
+    private static string Print(Comparison results)
     {
-        var callers = loads.Select(static load => load.Callers).Distinct().ToArray();
+        var callers = results.Loads.Select(static load => load.Callers).Distinct().ToArray();
         var text = new StringBuilder(
             $"""
             ## Compared with other stores
 
-            Each caller calls one of {Keys:N0} grains and waits for the result before its next call. Each state has
-            {ValueBytes} random bytes. The Raft provider has {groups} groups and default options.
-            {SiloCluster.Describe(hasProcesses)} After the warm-up, there are {rounds} rounds of {seconds} s.
+            {results.Method}
 
             Each cell shows the calls per second, the ratio to `{Peer}` in parentheses, and the 99th percentile of the
             latency in milliseconds.
 
+
             """
         );
-        var columns = string.Join(" | ", callers.Select(static count => count == 1 ? "1 caller" : $"{count} callers"));
+        var columns = string.Join(" | ", callers.Select(Comparison.Describe));
         var rule = string.Concat(callers.Select(static _ => " ---: |"));
-        foreach (var table in loads.GroupBy(static load => load.IsRead))
+        foreach (var table in results.Loads.GroupBy(static load => load.IsRead))
         {
             text.AppendLine(
                 table.Key
@@ -231,41 +237,17 @@ internal sealed class ProvidersBenchmark : IBenchmark
             );
             foreach (var row in table.GroupBy(static load => load.Store))
             {
-                var cells = string.Join(" | ", row.Select(load => Cell(load, measured)));
+                var cells = string.Join(" | ", row.Select(Cell));
                 text.AppendLine($"| {row.Key.Name} | {(table.Key ? "" : $"{row.Key.Durability} | ")}{cells} |");
             }
 
             text.AppendLine();
         }
 
-        if (missing.Count > 0)
-        {
-            text.AppendLine(
-                    CultureInfo.InvariantCulture,
-                    $"Not measured, because it was not there: {string.Join("; ", missing)}."
-                )
-                .AppendLine();
-        }
+        return $"{text}{results.Footer}";
 
-        text.AppendLine(Report.Machine());
-        return text.ToString();
-    }
-
-    private static string Cell(Load load, Dictionary<Load, List<Sample>> measured)
-    {
-        var samples = measured[load];
-        var peer = measured.Keys.FirstOrDefault(other =>
-            other.Store.Name == Peer && other with { Store = load.Store } == load
-        );
-        var ratio = peer is null
-            ? ""
-            : Statistics
-                .Median(samples.Zip(measured[peer], (own, other) => own.PerSecond / other.PerSecond))
-                .ToString(" (0.00)", CultureInfo.InvariantCulture);
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $"{Statistics.Median(samples.Select(static sample => sample.PerSecond)):N0}{ratio}, "
-                + $"{Statistics.Median(samples.Select(static sample => sample.P99)):0.0}"
-        );
+        string Cell(Load load) =>
+            $"{results.Cell(load, static sample => sample.PerSecond, "N0", Peer)}, "
+            + results.Cell(load, static sample => sample.P99, "0.0");
     }
 }

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Orleans.Raft.Benchmarks.Network;
 using Orleans.Raft.Benchmarks.Silos;
 
 namespace Orleans.Raft.Benchmarks.Scale;
@@ -32,7 +33,9 @@ internal sealed class SizeResults
 
     public SizeResults(ScaleSettings settings, DataSize size)
     {
-        var name = $"results-{(settings.HasProcessPerSilo ? 3 : 1)}-{settings.Callers}-{settings.ReadDelay}.json";
+        var links = string.Concat(Links.RoundTrips.Select(static one => $"-rtt{one}"));
+        var name =
+            $"results-{(settings.HasProcessPerSilo ? 3 : 1)}-{settings.Callers}-{settings.ReadDelay}{links}.json";
         (Size, _path) = (size, Path.Combine(settings.DirectoryOf(size), name));
         _results = File.Exists(_path) ? JsonSerializer.Deserialize<List<PhaseResult>>(File.ReadAllText(_path))! : [];
     }

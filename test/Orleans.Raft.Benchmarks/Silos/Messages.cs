@@ -34,7 +34,11 @@ internal sealed record SiloSettings(
     Dictionary<string, string> Voters,
     IReadOnlyList<StorageSettings> Storages,
     bool IsOnlyAdvised
-);
+)
+{
+    /// <summary>The address of its listeners. Others reach them at 127.0.0.1, where a proxy may stand.</summary>
+    public required string ListensOn { get; init; }
+}
 
 /// <summary>A Raft group, and the silos of its replicas.</summary>
 internal sealed record GroupView(string Name, bool IsWhole, string[] Silos);

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json;
+using Orleans.Raft.Benchmarks.Network;
 using Orleans.Raft.Benchmarks.Providers;
 
 namespace Orleans.Raft.Benchmarks.Silos;
@@ -48,6 +49,7 @@ internal sealed class SiloCluster(
     public Task StartAsync(params string[] silos)
     {
         var voters = First.ToDictionary(static voter => voter, voter => $"127.0.0.1:{_ports[$"{voter} voter"]}");
+        Array.ForEach(First, voter => Links.Behind(_ports[$"{voter} voter"]));
         return Task.WhenAll(
             silos.Select(silo =>
                 WorkerOf(silo)
@@ -55,6 +57,9 @@ internal sealed class SiloCluster(
                         Verb.StartSilo,
                         silo,
                         new SiloSettings(Path.Combine(directory, silo), _ports[silo], voters, storages, IsOnlyAdvised)
+                        {
+                            ListensOn = $"{Links.Behind(_ports[silo])}",
+                        }
                     )
             )
         );

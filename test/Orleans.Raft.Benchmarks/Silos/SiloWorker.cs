@@ -130,7 +130,11 @@ internal sealed class SiloWorker
         {
             silo.Configure<SiloOptions>(options => options.SiloName = name);
             silo.ConfigureEndpoints(IPAddress.Loopback, settings.Port, gatewayPort: 0);
-            silo.UseRaftClustering(options => options.Voters = settings.Voters);
+            var listening = new IPEndPoint(IPAddress.Parse(settings.ListensOn), settings.Port);
+            silo.Configure<EndpointOptions>(options => options.SiloListeningEndpoint = listening);
+            silo.UseRaftClustering(options =>
+                (options.Voters, options.BindAddress) = (settings.Voters, settings.ListensOn)
+            );
             silo.AddRaft(options =>
             {
                 options.DataDirectory = settings.Directory;

@@ -37,6 +37,8 @@ internal sealed class ActivationBenchmark : IBenchmark
 
     public string Name => "activation";
 
+    public int MostRoundTrips => 0;
+
     public string Description =>
         "grain calls and activations a second with and without UseRaftSingleActivation "
         + "[--loads client,any,near,yield,new]";
