@@ -227,7 +227,7 @@ internal sealed partial class RaftGrainStorage(
             (writer, data) =
                 grainState is GrainState<SerializedState> { State: { } bytes }
                     ? (serializers.Of(bytes.Mark), bytes.Payload)
-                : serializers.Writer is { } known ? (known, known.Serializer.Serialize(grainState.State))
+                : serializers.Writer is { } known ? (known, known.Serialize(grainState.State))
                 : await serializers.ChooseAndSerializeAsync(grainState.State, cancellationToken);
         }
         catch (CodecNotFoundException exception)

@@ -117,4 +117,7 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
     /// The serializer that was chosen for all grain storages of the silo, where the provider has none of its own.
     /// </summary>
     internal IGrainStorageSerializer? SiloSerializer { get; set; }
+
+    /// <summary>The serializer that the provider has made for itself, since it was given none.</summary>
+    internal IGrainStorageSerializer? DefaultSerializer { get; set; }
 }

@@ -24,6 +24,7 @@ internal sealed class RaftGrainStorageSerializerConfigurator(IServiceProvider se
             options.GrainStorageSerializer = new OrleansGrainStorageSerializer(
                 services.GetRequiredService<Serializer>()
             );
+            options.DefaultSerializer = options.GrainStorageSerializer;
             options.SiloSerializer = FindChosen();
         }
     }

@@ -18,6 +18,15 @@ internal sealed record StateSerializer(SerializerMark Mark, IGrainStorageSeriali
 {
     public StateSerializer(IGrainStorageSerializer serializer)
         : this(SerializerMark.Of(serializer), serializer) { }
+
+    /// <summary>What the provider's default serializer writes with; null for any other.</summary>
+    public Serializer? Binary { get; init; }
+
+    /// <summary>
+    /// Serializes a state. The default serializer would give the same bytes, but in an array that it keeps doubling.
+    /// </summary>
+    public BinaryData Serialize<T>(T state) =>
+        Binary is { } binary ? new BinaryData(binary.SerializeToArray(state)) : Serializer.Serialize(state);
 }
 
 /// <summary>
@@ -50,7 +59,13 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     {
         (_provider, _services, _logger) = (provider, services, logger);
         _notes = new FamilyNotes(router);
-        _own = new StateSerializer(options.GrainStorageSerializer);
+        _own = new StateSerializer(options.GrainStorageSerializer)
+        {
+            Binary =
+                options.GrainStorageSerializer == options.DefaultSerializer
+                    ? services.GetRequiredService<Serializer>()
+                    : null,
+        };
         _silo = options.SiloSerializer is { } silo ? new StateSerializer(silo) : null;
         _writer = _silo is null ? _own : null;
         _registered = new Lazy<StateSerializer[]>(FindRegistered);
