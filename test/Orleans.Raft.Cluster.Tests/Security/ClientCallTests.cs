@@ -41,7 +41,7 @@ public sealed class ClientCallTests
         await AssertRejectedAsync(ofClient.IsThereAsync);
         await AssertRejectedAsync(() => ofClient.AskAsync(new EndpointQuestion("s2", address.ToParsableString())));
         await AssertRejectedAsync(grains.GetGrain<IReplicaGrain>($"{SiloSet.Family}/0@s1").AdoptAsync);
-        await ofClient.DeliverAsync([1, 2, 3]);
+        await ofClient.DeliverAsync(new([1, 2, 3]));
         await Until.AsyncTrue(
             () =>
                 Task.FromResult(

@@ -13,7 +13,10 @@ internal sealed class EndpointPeers(RaftEndpointClient endpoints, SiloDirectory 
     private readonly SilosWithoutRaft _withoutRaft = new(silos);
 
     /// <inheritdoc/>
-    public void Send(string peer, byte[] batch)
+    public void Send(string peer, byte[] batch) => Send(peer, new BatchBytes(batch));
+
+    /// <inheritdoc/>
+    public void Send(string peer, BatchBytes batch)
     {
         var address = silos.Find(peer)
             ?? throw new RaftUnavailableException($"No address of the silo {peer} is known yet.");

@@ -1,4 +1,5 @@
 using Orleans.Concurrency;
+using Orleans.Raft.Replication;
 using Orleans.Runtime;
 using Orleans.Runtime.Services;
 using Orleans.Services;
@@ -15,7 +16,7 @@ internal interface IRaftEndpoint : IGrainService
     /// <summary>Delivers one batch. Nothing comes back.</summary>
     [OneWay]
     [Alias("Deliver")]
-    Task DeliverAsync([Immutable] byte[] batch);
+    Task DeliverAsync([Immutable] BatchBytes batch);
 
     /// <summary>
     /// Answers. The call fails at once where no process listens at the silo's address, and with the cause while the

@@ -29,9 +29,9 @@ internal sealed class RaftEndpoint(
     public Task Invoke(IIncomingGrainCallContext context) => guard.AdmitSilosAsync(context);
 
     /// <inheritdoc/>
-    public Task DeliverAsync(byte[] batch)
+    public Task DeliverAsync(BatchBytes batch)
     {
-        _raft.Receive(batch);
+        _raft.Receive(batch.ToArray());
         return Task.CompletedTask;
     }
 

@@ -597,7 +597,7 @@ internal sealed class ChannelSender
     {
         try
         {
-            var bytes = ChannelCodec.Encode(header, items);
+            var bytes = BatchBytes.Of(header, items);
             _settings.Metrics.BatchSent(_peer, items.Length, bytes.Length);
             _transport.Send(_peer, bytes);
         }

@@ -14,6 +14,9 @@ internal interface IChannelTransport
     /// <param name="batch">Immutable from now on.</param>
     void Send(string peer, byte[] batch);
 
+    /// <summary>The same, for a transport that can write a batch without having it in an array.</summary>
+    void Send(string peer, BatchBytes batch) => Send(peer, batch.ToArray());
+
     /// <summary>
     /// Fails at once where the peer's process is known to be gone. Completes when it answers, or when nothing is known.
     /// </summary>

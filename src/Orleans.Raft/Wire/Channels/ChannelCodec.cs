@@ -30,12 +30,24 @@ internal static class ChannelCodec
     /// <summary>Encodes a batch.</summary>
     public static byte[] Encode(in ChannelHeader header, ReadOnlySpan<ChannelItem> items)
     {
+        var bytes = new byte[Size(header, items)];
+        Write(header, items, bytes);
+        return bytes;
+    }
+
+    /// <summary>Encoded length of a batch.</summary>
+    public static int Size(in ChannelHeader header, ReadOnlySpan<ChannelItem> items)
+    {
         var measured = WireWriter.Measuring;
         WriteBatch(ref measured, header, items);
-        var bytes = new byte[measured.Length];
-        var writer = new WireWriter(bytes);
+        return measured.Length;
+    }
+
+    /// <summary>Writes a batch into a span of at least its <see cref="Size"/>.</summary>
+    public static void Write(in ChannelHeader header, ReadOnlySpan<ChannelItem> items, Span<byte> output)
+    {
+        var writer = new WireWriter(output);
         WriteBatch(ref writer, header, items);
-        return bytes;
     }
 
     /// <summary>

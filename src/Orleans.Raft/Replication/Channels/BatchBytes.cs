@@ -1,0 +1,58 @@
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Replication;
+
+/// <summary>
+/// The bytes of a batch, which never change. A large batch is not encoded until the transport writes it, so that the
+/// payloads of its entries need no new array for each follower.
+/// </summary>
+internal sealed class BatchBytes
+{
+    // Below this size, an array costs less than keeping the items.
+    private const int LargeBytes = 32 * 1024;
+
+    private readonly Unencoded? _unencoded;
+
+    /// <summary>Wraps a batch that is encoded already.</summary>
+    public BatchBytes(byte[] encoded) => (Encoded, Length) = (encoded, encoded.Length);
+
+    private BatchBytes(Unencoded unencoded, int length) => (_unencoded, Length) = (unencoded, length);
+
+    /// <summary>The number of bytes.</summary>
+    public int Length { get; }
+
+    /// <summary>The bytes, if they are in an array already.</summary>
+    public byte[]? Encoded { get; }
+
+    /// <summary>Throws for whatever cannot be encoded, so that writing cannot fail later.</summary>
+    public static BatchBytes Of(in ChannelHeader header, ReadOnlySpan<ChannelItem> items)
+    {
+        var length = ChannelCodec.Size(header, items);
+        if (length >= LargeBytes)
+        {
+            return new BatchBytes(new Unencoded(header, items.ToArray()), length);
+        }
+
+        var bytes = new byte[length];
+        ChannelCodec.Write(header, items, bytes);
+        return new BatchBytes(bytes);
+    }
+
+    /// <summary>Writes the bytes into a span of at least <see cref="Length"/>.</summary>
+    public void CopyTo(Span<byte> output)
+    {
+        if (_unencoded is { } batch)
+        {
+            ChannelCodec.Write(batch.Header, batch.Items, output);
+        }
+        else
+        {
+            Encoded.CopyTo(output);
+        }
+    }
+
+    /// <summary>The bytes as an array, which must not be changed.</summary>
+    public byte[] ToArray() => Encoded ?? ChannelCodec.Encode(_unencoded!.Header, _unencoded.Items);
+
+    private sealed record Unencoded(ChannelHeader Header, ChannelItem[] Items);
+}
