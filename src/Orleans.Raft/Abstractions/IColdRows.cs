@@ -6,8 +6,11 @@ internal interface IColdRows
     /// <summary>True while a notable part of the recent reads has waited for the disk.</summary>
     bool IsSlow { get; }
 
-    /// <summary>True if the row, or the fact that there is none, is known to be readable without the disk.</summary>
-    bool IsCached(long generation, ReadOnlySpan<byte> key);
+    /// <summary>How many rows one thread should read at once. They are read one after another.</summary>
+    int RowsPerRead { get; }
+
+    /// <summary>Reads a row, or the fact that there is none, if that needs no disk. The row must not be changed.</summary>
+    bool TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row);
 
     /// <summary>Runs a read, which must not throw, on one of the store's threads. False if too many wait.</summary>
     /// <param name="read">The read.</param>

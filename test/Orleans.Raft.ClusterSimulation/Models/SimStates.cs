@@ -23,6 +23,8 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
 
     public bool IsSlow => machine.Mix.HasColdRows;
 
+    public int RowsPerRead => 2;
+
     public AppliedState GetApplied(long generation) => _rows.GetApplied(generation);
 
     public AppliedState GetDurableApplied(long generation) => _content.States.GetApplied(generation);
@@ -53,7 +55,12 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
 
     public void Crash() => _content.States = _flushed ?? _content.States;
 
-    public bool IsCached(long generation, ReadOnlySpan<byte> key) => _world.Random.Percent(70);
+    public bool TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row)
+    {
+        var isCached = _world.Random.Percent(70);
+        row = isCached ? Get(generation, key) : null;
+        return isCached;
+    }
 
     public bool TryReadAside(Action read, bool isUrgent)
     {

@@ -23,14 +23,14 @@ public sealed class StateLoadTests : IDisposable
         await using (var first = Open())
         {
             await WriteAsync(first, [1]);
-            Assert.True(first.IsCached(1, [1]));
+            Assert.True(first.TryGetCached(1, [1], out _));
         }
 
         await using var store = Open();
         Assert.True(store.IsSlow);
-        Assert.False(store.IsCached(1, [1]));
+        Assert.False(store.TryGetCached(1, [1], out _));
         Assert.NotNull(store.Get(1, [1]));
-        Assert.True(store.IsCached(1, [1]));
+        Assert.True(store.TryGetCached(1, [1], out _));
     }
 
     [Fact]

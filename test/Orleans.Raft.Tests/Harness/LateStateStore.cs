@@ -28,6 +28,11 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, ISta
 
     bool IColdRows.IsSlow => IsCold is not null;
 
+    public int RowsPerRead { get; set; } = 1;
+
+    /// <summary>The keys of the rows that were read, without a view.</summary>
+    public List<byte[]> Read { get; } = [];
+
     /// <summary>True while no row can be read.</summary>
     public bool IsDamaged { get; set; }
 
@@ -51,12 +56,20 @@ internal sealed class LateStateStore(MemoryStateStore inner) : IStateStore, ISta
 
     public AppliedState GetDurableApplied(long generation) => inner.GetDurableApplied(generation);
 
-    public byte[]? Get(long generation, ReadOnlySpan<byte> key) =>
-        IsDamaged
+    public byte[]? Get(long generation, ReadOnlySpan<byte> key)
+    {
+        Read.Add(key.ToArray());
+        return IsDamaged
             ? throw new CorruptionException("state/000012.sst", 0, "a row", "a block checksum mismatch")
             : inner.Get(generation, key);
+    }
 
-    bool IColdRows.IsCached(long generation, ReadOnlySpan<byte> key) => !IsCold!(key.ToArray());
+    bool IColdRows.TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row)
+    {
+        var isCached = !IsCold!(key.ToArray());
+        row = isCached ? Get(generation, key) : null;
+        return isCached;
+    }
 
     bool IColdRows.TryReadAside(Action read, bool isUrgent)
     {

@@ -13,8 +13,6 @@ internal sealed class ReadSpeed(TimeProvider time)
     private const double Weight = 1.0 / 128;
     private const double SlowFrom = 1.0 / 20;
     private const double QuickFrom = 1.0 / 100;
-
-    // Not a half: each row that was loaded for a command is read a second time, from the cache.
     private const double MostlyFrom = 1.0 / 4;
 
     private static readonly TimeSpan SlowRead = TimeSpan.FromMicroseconds(500);
@@ -29,7 +27,7 @@ internal sealed class ReadSpeed(TimeProvider time)
     /// <summary>True while a notable part of the recent reads was slow.</summary>
     public bool IsSlow { get; private set; } = true;
 
-    /// <summary>True while most rows have to come from the disk.</summary>
+    /// <summary>True while many rows have to come from the disk.</summary>
     public bool IsMostlySlow => _share >= MostlyFrom;
 
     /// <summary>A read that began at this timestamp has ended.</summary>

@@ -8,6 +8,7 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
     // Reads only memtables and cached blocks.
     private const int CacheTier = 1;
     private const long DebtMilliseconds = 200;
+    private const int QuickRowsPerRead = 8;
 
     /// <inheritdoc/>
     public double Debt
@@ -35,15 +36,20 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
     public bool TryReadAside(Action read, bool isUrgent) => _readers.TryRun(read, isUrgent);
 
     /// <inheritdoc/>
-    public unsafe bool IsCached(long generation, ReadOnlySpan<byte> key)
+    /// <remarks>A batch saves changes of threads. But where the disk is slow, reads must overlap instead.</remarks>
+    public int RowsPerRead => _speed.IsMostlySlow ? 1 : QuickRowsPerRead;
+
+    /// <inheritdoc/>
+    public unsafe bool TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row)
     {
-        if (_overlay.Find(generation) is { } pending && pending.TryGet(key, mayShare: true, out _))
+        if (_overlay.Find(generation) is { } pending && pending.TryGet(key, mayShare: true, out row))
         {
             _speed.Add(TimeSpan.Zero);
             return true;
         }
 
-        // The check costs almost as much as a read from the cache, which is wasted where most rows are not there.
+        // The attempt costs almost as much as a read from the cache, which is wasted where most rows are not there.
+        row = null;
         if (_speed.IsMostlySlow)
         {
             return false;
@@ -59,17 +65,32 @@ internal sealed partial class RocksStateStore : IStateDebt, IColdRows
         {
             // The native call, because the wrapper would throw for each row that needs the disk.
             var native = Native.Instance;
-            var row = native.rocksdb_get_pinned(
-                _database.Handle,
-                _cached.Handle,
-                bytes,
-                (nuint)whole.Length,
-                out var error
+            row = TakeRow(
+                native.rocksdb_get_pinned(_database.Handle, _cached.Handle, bytes, (nuint)whole.Length, out var error)
             );
-            native.rocksdb_pinnableslice_destroy(row);
-            native.rocksdb_free(error);
-            return error == IntPtr.Zero;
+            if (error != IntPtr.Zero)
+            {
+                native.rocksdb_free(error);
+                return false;
+            }
         }
+
+        _speed.Add(TimeSpan.Zero);
+        _reclaimer.OnRead();
+        return true;
+    }
+
+    private static unsafe byte[]? TakeRow(IntPtr slice)
+    {
+        if (slice == IntPtr.Zero)
+        {
+            return null;
+        }
+
+        var bytes = Native.Instance.rocksdb_pinnableslice_value(slice, out var length);
+        var row = new ReadOnlySpan<byte>((void*)bytes, (int)length).ToArray();
+        Native.Instance.rocksdb_pinnableslice_destroy(slice);
+        return row;
     }
 
     private void MeasureDebt()

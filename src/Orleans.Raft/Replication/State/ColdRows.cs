@@ -10,8 +10,8 @@ namespace Orleans.Raft.Replication;
 /// <remarks>
 /// <para>
 /// <b>Commands</b> must be applied on the loop and in order. When their entry is committed, the store's threads load
-/// the rows that they will read into the store's cache, all at once. The entry is applied afterwards. This is only a
-/// hint: a row that has left the cache again is read on the loop.
+/// the rows that they will read, all at once and in small batches. The entry is applied afterwards, and finds the rows
+/// in <see cref="LoadedRows"/> or in the store's cache. A row that is in neither is read on the loop.
 /// </para>
 /// <para><b>Queries</b> change nothing, so they run on the store's threads altogether.</para>
 /// <para>
@@ -25,14 +25,17 @@ namespace Orleans.Raft.Replication;
 internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IColdRows disk)
 {
     /// <summary>Loads the rows that the commands of some entries will read. The task never fails.</summary>
-    public Task LoadAsync(long generation, ReadOnlySpan<Entry> entries)
+    /// <param name="generation">The replica's rows.</param>
+    /// <param name="entries">The entries.</param>
+    /// <param name="kept">Gets the rows; with null they are only brought into the store's cache.</param>
+    public Task LoadAsync(long generation, ReadOnlySpan<Entry> entries, LoadedRows? kept)
     {
         if (!disk.IsSlow)
         {
             return Task.CompletedTask;
         }
 
-        Load? load = null;
+        var wanted = new List<WantedRow>();
         foreach (var entry in entries)
         {
             if (entry.Type != EntryType.EntryNormal || entry.Data.IsEmpty)
@@ -42,31 +45,51 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
 
             foreach (var command in CommandsOf(entry))
             {
-                if (
-                    machine.RowOf(command.Payload) is { } row
-                    && StateKeys.OfUser(row) is var key
-                    && !disk.IsCached(generation, key)
-                )
+                if (machine.RowOf(command.Payload) is { } row)
                 {
-                    (load ??= new Load(store, disk, generation)).Add(key);
+                    var key = StateKeys.OfUser(row);
+                    wanted.Add(kept?.Expect(key) ?? new WantedRow(key));
                 }
             }
         }
 
-        return load?.Close() ?? Task.CompletedTask;
+        return LoadAsync(generation, wanted);
+    }
+
+    /// <summary>Reads rows: those in memory at once, and the others on the store's threads. The task never fails.</summary>
+    public Task LoadAsync(long generation, IEnumerable<WantedRow> wanted)
+    {
+        List<WantedRow>? cold = null;
+        foreach (var one in wanted)
+        {
+            if (disk.TryGetCached(generation, one.Key, out var row))
+            {
+                one.OnRead(row);
+            }
+            else
+            {
+                (cold ??= []).Add(one);
+            }
+        }
+
+        return cold is null ? Task.CompletedTask : new Load(store, disk, generation).Run(cold);
     }
 
     /// <summary>What a query reads, if it is to run on a thread of the store; null if it runs on the loop.</summary>
-    public QueryReach? AsideReach(long generation, ReadOnlyMemory<byte> query)
+    /// <param name="generation">The replica's rows.</param>
+    /// <param name="query">The query.</param>
+    /// <param name="found">The query's row, if it was looked for and found in memory.</param>
+    public QueryReach? AsideReach(long generation, ReadOnlyMemory<byte> query, out KnownRow? found)
     {
         var reach = machine.ReachOf(query);
-        var isAside = reach switch
+        found = null;
+        if (reach is QueryReach.Row && disk.IsSlow)
         {
-            QueryReach.Row => disk.IsSlow && !disk.IsCached(generation, StateKeys.OfUser(machine.RowOfQuery(query))),
-            QueryReach.Ranges => disk.IsSlow,
-            QueryReach.Page => true,
-        };
-        return isAside ? reach : null;
+            var key = machine.RowOfQuery(query);
+            found = disk.TryGetCached(generation, StateKeys.OfUser(key), out var row) ? new KnownRow(key, row) : null;
+        }
+
+        return reach is QueryReach.Page || (found is null && disk.IsSlow) ? reach : null;
     }
 
     /// <summary>Runs a query on a thread of the store.</summary>
@@ -121,34 +144,37 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
         }
     }
 
-    /// <summary>The rows that are being loaded for one batch of entries.</summary>
+    /// <summary>Rows that are being read from the disk.</summary>
     private sealed class Load(IStateStore store, IColdRows disk, long generation)
     {
         private readonly TaskCompletionSource _done = new();
 
-        // One more than the reads under way, until Close.
+        // One more than the reads under way, until all have begun.
         private int _open = 1;
 
-        public void Add(byte[] key)
+        public Task Run(List<WantedRow> rows)
         {
-            Interlocked.Increment(ref _open);
-            if (!disk.TryReadAside(() => Read(key), isUrgent: true))
+            foreach (var batch in rows.Chunk(disk.RowsPerRead))
             {
-                End();
+                Interlocked.Increment(ref _open);
+                if (!disk.TryReadAside(() => Read(batch), isUrgent: true))
+                {
+                    End();
+                }
             }
-        }
 
-        public Task Close()
-        {
             End();
             return _done.Task;
         }
 
-        private void Read(byte[] key)
+        private void Read(WantedRow[] batch)
         {
             try
             {
-                store.Get(generation, key);
+                foreach (var one in batch)
+                {
+                    one.OnRead(store.Get(generation, one.Key));
+                }
             }
             catch (Exception exception) when (exception is IOException or ObjectDisposedException)
             {
@@ -169,3 +195,20 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
         }
     }
 }
+
+/// <summary>A row that <see cref="ColdRows"/> is to read.</summary>
+/// <param name="key">Its key in the state store.</param>
+internal class WantedRow(byte[] key)
+{
+    /// <summary>Its key in the state store.</summary>
+    public byte[] Key => key;
+
+    /// <summary>Takes the row, on any thread, and must not throw. It is not called if the read fails.</summary>
+    public virtual void OnRead(byte[]? row)
+    {
+        // The row is in the store's cache now.
+    }
+}
+
+/// <summary>A user's row that has just been read; its value is null if there is none.</summary>
+internal readonly record struct KnownRow(byte[] Key, byte[]? Value);

@@ -20,6 +20,9 @@ internal sealed class GenerationRows(
     /// <summary>Whether each read sees the latest row.</summary>
     public bool IsLive => view is null;
 
+    /// <summary>A row that need not be read again, because no command is applied while these rows are in use.</summary>
+    public KnownRow? Known { get; init; }
+
     /// <summary>Runs a query on rows that are of one moment.</summary>
     public T AtOneMoment<T>(Func<GenerationRows, T> query)
     {
@@ -33,7 +36,9 @@ internal sealed class GenerationRows(
 
     /// <inheritdoc/>
     public byte[]? Get(ReadOnlySpan<byte> key) =>
-        view is null ? store.Get(generation, StateKeys.OfUser(key)) : view.Get(StateKeys.OfUser(key));
+        Known is { } known && key.SequenceEqual(known.Key) ? known.Value
+        : view is null ? store.Get(generation, StateKeys.OfUser(key))
+        : view.Get(StateKeys.OfUser(key));
 
     /// <inheritdoc/>
     public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from) => Scan(from, default);

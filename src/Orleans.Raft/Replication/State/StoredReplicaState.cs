@@ -22,6 +22,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     private volatile ReplicaPlace _place;
     private volatile bool _isStopped;
     private OpenViews? _views;
+    private LoadedRows? _loaded;
 
     // There only while a reader waits for the rows to change.
     private volatile TaskCompletionSource? _change;
@@ -80,6 +81,10 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
 
     private StateBatch Batch => _batch ??= new StateBatch(Store, Generation) { WrittenOnce = StateKeys.Answer };
 
+    // Whether a row that was read ahead can stand for a later read: all changes so far are visible, and the machine
+    // leaves the row as it is.
+    private bool MayKeepRows => _committing.IsCompleted && _projected is null && _machine is ISharingStateMachine;
+
     /// <inheritdoc/>
     public override bool IsSavedAsWhole => false;
 
@@ -123,14 +128,19 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public override bool IsFetching => _projected is { IsFetching: true };
 
     /// <inheritdoc/>
-    public override ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReadOnlyMemory<byte> query) =>
-        _projected is not null ? _projected.QueryAsync(_place, query)
-        : _cold?.AsideReach(Generation, query) is { } reach ? QueryAsideAsync(_cold, reach, query)
-        : base.QueryAsync(query);
+    public override ValueTask<ReadOnlyMemory<byte>> QueryAsync(ReadOnlyMemory<byte> query)
+    {
+        var (mayKeep, found) = (MayKeepRows, default(KnownRow?));
+        return _projected is not null ? _projected.QueryAsync(_place, query)
+            : _cold?.AsideReach(Generation, query, out found) is { } reach ? QueryAsideAsync(_cold, reach, query)
+            : found is not null && mayKeep
+                ? new(_machine.Query(new GenerationRows(Store, Generation, this) { Known = found }, query))
+            : base.QueryAsync(query);
+    }
 
     /// <inheritdoc/>
     public override Task LoadRowsAsync(ReadOnlySpan<Entry> entries) =>
-        _cold?.LoadAsync(Generation, entries) ?? Task.CompletedTask;
+        _cold?.LoadAsync(Generation, entries, MayKeepRows ? _loaded ??= new() : null) ?? Task.CompletedTask;
 
     /// <inheritdoc/>
     public override Task ForgetAsync(long generation, CancellationToken cancellationToken) =>
@@ -174,6 +184,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public override void Shrink()
     {
         base.Shrink();
+        _loaded = null;
         _batch = _batch is { IsEmpty: true } ? null : _batch;
     }
 
@@ -229,7 +240,10 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         StateKeys.WriteUser(full, key);
         try
         {
-            var value = _machine is ISharingStateMachine ? Batch.Peek(full) : Batch.Get(full);
+            var value =
+                _loaded is not null && _loaded.TryTake(full, out var loaded) ? loaded
+                : _machine is ISharingStateMachine ? Batch.Peek(full)
+                : Batch.Get(full);
             _lastRead = value is null ? default : (KeyComparer.Instance.GetHashCode(key), value.Length);
             return value;
         }
@@ -246,20 +260,21 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         Span<byte> full = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
         StateKeys.WriteUser(full, key);
         Batch.Put(full, value);
+        _loaded?.OnChanged(full);
         CountFreed(key, value.Length);
     }
 
     /// <inheritdoc/>
     void IStateRows.Delete(ReadOnlySpan<byte> key)
     {
-        Batch.Delete(StateKeys.OfUser(key));
+        DeleteRow(key);
         CountFreed(key, 0);
     }
 
     /// <inheritdoc/>
     void IScannedRows.Delete(ReadOnlySpan<byte> key, int valueBytes)
     {
-        Batch.Delete(StateKeys.OfUser(key));
+        DeleteRow(key);
         Batch.FreedBytes += valueBytes;
     }
 
@@ -292,7 +307,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <inheritdoc/>
     protected override void OnGeneration()
     {
-        _batch = null;
+        (_batch, _loaded) = (null, null);
         _place = PlaceOf(Generation);
         _projected?.Attach(_place);
     }
@@ -334,6 +349,13 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
             view,
             () => !_isStopped && ReferenceEquals(_place, place)
         );
+    }
+
+    private void DeleteRow(ReadOnlySpan<byte> key)
+    {
+        var full = StateKeys.OfUser(key);
+        Batch.Delete(full);
+        _loaded?.OnChanged(full);
     }
 
     // A row that is replaced by one of similar size needs no hint: the writes themselves lead to compactions.

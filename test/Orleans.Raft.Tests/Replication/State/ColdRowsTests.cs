@@ -57,6 +57,47 @@ public sealed class ColdRowsTests
     }
 
     [Fact]
+    public void Each_row_is_read_once_and_the_rows_of_an_entry_in_batches()
+    {
+        var leader = LeaderWithColdRows();
+        _cluster.Finish(_cluster.AddAsync(leader, Hot));
+        var disk = _cluster.LateStates[leader];
+        disk.RowsPerRead = 4;
+        disk.Read.Clear();
+        var writes = Task.WhenAll(Enumerable.Range(10, 9).Select(row => _cluster.AddAsync(leader, row)).ToArray());
+
+        var batches = 0;
+        _cluster.TickUntil(() =>
+        {
+            for (; disk.Aside.TryDequeue(out var read); batches++)
+            {
+                read();
+            }
+
+            return writes.IsCompleted;
+        });
+
+        // The first command leaves alone.
+        Assert.InRange(batches, 3, 4);
+        Assert.Equal(2, _cluster.Finish(_cluster.ReadAsync(leader)));
+        Assert.Equal([Hot, .. Enumerable.Range(10, 9)], disk.Read.Select(static key => (int)key[1]).Order());
+    }
+
+    [Fact]
+    public void A_loaded_row_is_not_used_after_a_command_has_changed_it()
+    {
+        var loaded = new LoadedRows();
+        var (changed, unchanged) = (loaded.Expect([1]), loaded.Expect([2]));
+        loaded.OnChanged([1]);
+        changed.OnRead([10]);
+        unchanged.OnRead([20]);
+
+        Assert.False(loaded.TryTake([1], out _));
+        Assert.True(loaded.TryTake([2], out var row));
+        Assert.Equal([20], row!);
+    }
+
+    [Fact]
     public void A_replica_whose_rows_never_come_is_not_ready_and_counts_as_behind()
     {
         var leader = LeaderWithColdRows();
@@ -100,7 +141,7 @@ public sealed class ColdRowsTests
     }
 
     /// <summary>A command counts up the row of its number, and a query reads it.</summary>
-    private sealed class Counters : IKeyedStateMachine
+    private sealed class Counters : IKeyedStateMachine, ISharingStateMachine
     {
         public ReadOnlyMemory<byte> Apply(IStateRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
         {
