@@ -8,6 +8,7 @@ internal sealed class RocksHandles : IDisposable
     private const int WriteBuffers = 3;
     private const int FilesInFirstLevel = 4;
     private const int BloomBits = 10;
+    private const int CacheFlushedBlocks = 1;
     private const double MemoryBloomShare = 0.02;
 
     // Blocks of 4 KiB trade scans for random reads, about evenly. Blob files for large rows save written bytes, but
@@ -35,20 +36,29 @@ internal sealed class RocksHandles : IDisposable
     private const int PendingFilesMost = 768;
 
     private readonly long _fileBytes;
-    private readonly Cache _cache;
+    private readonly IntPtr _cache;
     private IntPtr _bufferManager;
 
     public RocksHandles(string path, RaftEngineOptions options)
     {
         RocksLibrary.EnsureLoaded();
         _fileBytes = options.StateFileBytes;
-        _cache = Cache.CreateLru((ulong)options.StateMemoryBytes);
+
+        // The LRU cache has shards, and keeps no row that is larger than one of them. This one needs no locks, and so only
+        // one shard. A charge of 0 lets its table grow with the number of blocks.
+        var cache = Native.Instance.rocksdb_hyper_clock_cache_options_create((nuint)options.StateMemoryBytes, 0);
+        Native.Instance.rocksdb_hyper_clock_cache_options_set_num_shard_bits(cache, 0);
+        _cache = Native.Instance.rocksdb_cache_create_hyper_clock_opts(cache);
+        Native.Instance.rocksdb_hyper_clock_cache_options_destroy(cache);
         var table = new BlockBasedTableOptions()
             .SetBlockCache(_cache)
             .SetBlockSize(BlockSize)
             .SetFilterPolicy(BloomFilterPolicy.Create(BloomBits, false))
             .SetCacheIndexAndFilterBlocks(true)
             .SetPinL0FilterAndIndexBlocksInCache(true);
+
+        // Otherwise the rows of active grains would leave memory with each flush.
+        Native.Instance.rocksdb_block_based_options_set_prepopulate_block_cache(table.Handle, CacheFlushedBlocks);
 
         // In parts, so that a cache miss reads 4 KiB and not a whole file's filter or index.
         table.SetIndexType(BlockBasedTableIndexType.TwoLevelIndex);
@@ -86,7 +96,7 @@ internal sealed class RocksHandles : IDisposable
         Options.SetBytesPerSync(SyncEvery);
         _bufferManager = Native.Instance.rocksdb_write_buffer_manager_create_with_cache(
             (UIntPtr)(ulong)Math.Min(options.StateMemoryBytes / 2, options.StateWriteBufferBytes * WriteBuffers),
-            _cache.Handle,
+            _cache,
             0
         );
         Native.Instance.rocksdb_options_set_write_buffer_manager(Options.Handle, _bufferManager);
@@ -124,6 +134,7 @@ internal sealed class RocksHandles : IDisposable
         if (manager != IntPtr.Zero)
         {
             Native.Instance.rocksdb_write_buffer_manager_destroy(manager);
+            Native.Instance.rocksdb_cache_destroy(_cache);
             Quota.Dispose();
             RocksThreads.OnClosed();
         }
