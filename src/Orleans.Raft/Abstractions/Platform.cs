@@ -27,6 +27,9 @@ internal class Platform
     /// <summary>The memory that the process may use.</summary>
     public virtual long MemoryBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
+    /// <summary>Replicas verify one in so many hints of their leaders. The simulation verifies all.</summary>
+    public virtual int HintsPerSample => 64;
+
     /// <summary>An identity that nothing else has.</summary>
     public virtual Guid NewGuid() => Guid.NewGuid();
 

@@ -561,6 +561,7 @@ internal sealed partial class RaftSilo
             FeatureLevelOf = peer =>
                 Catalog.Current is { } catalog ? CatalogGroups.BindingOf(catalog, peer)?.FeatureLevel ?? 0 : 0,
             SleepAfterTicks = _settings.SleepAfterTicks,
+            GivesHints = _settings.GivesHints,
             AnyLeadsFirst = _settings.AnyLeadsFirst,
             Stopping = _stopping.Token,
             Metrics = _settings.Metrics,

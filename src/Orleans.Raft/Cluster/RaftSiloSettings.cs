@@ -114,6 +114,9 @@ internal sealed record RaftSiloSettings
     /// <summary>The advice for operators when a majority of the control group's directories is lost for good.</summary>
     public string LastResort { get; init; } = Remedies.LastResort().Clause;
 
+    /// <inheritdoc cref="SiloSettings.GivesHints"/>
+    public bool GivesHints { get; init; } = true;
+
     /// <summary>Ticks without work after which a group sleeps; 0 for never.</summary>
     public int SleepAfterTicks { get; init; }
 

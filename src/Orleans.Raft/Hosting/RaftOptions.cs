@@ -203,6 +203,13 @@ public sealed class RaftOptions
     public bool Hibernation { get; set; } = true;
 
     /// <summary>
+    /// The leaders on this silo compare the ETag of a write for all replicas, which then need not read the stored state.
+    /// If false, each replica compares it. The results are the same, and silos may differ in this option.
+    /// </summary>
+    /// <value>True.</value>
+    public bool CheckWritesOnce { get; set; } = true;
+
+    /// <summary>
     /// After a failure, silos request the leadership of the groups of which they are the first choice, one group at a
     /// time, so that each leads its share again. Leadership that was moved by hand is requested back after a while,
     /// too: turn this off to place leaders by hand.

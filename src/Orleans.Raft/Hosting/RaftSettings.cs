@@ -61,6 +61,7 @@ internal static class RaftSettings
             ResumesIrreplaceableReplicas = options.ResumeIrreplaceableReplicas,
             LeaderBalancingInterval = options.LeaderBalancing ? options.LeaderBalancingInterval : null,
             SleepAfterTicks = options.Hibernation ? 2 * options.ElectionTicks : 0,
+            GivesHints = options.CheckWritesOnce,
             MaxWaiting = options.MaxWaitingRequests,
             MaxRequestBytes = maxRequestBytes,
             MaxFrameBytes = maxRequestBytes + (EnvelopeBytes / 2),

@@ -31,6 +31,8 @@ internal sealed class SimProcess : Platform
 
     public override long MemoryBytes => 8L << 30;
 
+    public override int HintsPerSample => 1;
+
     public override Guid NewGuid() => NewGuid(version: 4);
 
     public override Guid NewGuidVersion7() => NewGuid(version: 7);

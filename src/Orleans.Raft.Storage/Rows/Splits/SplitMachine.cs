@@ -83,6 +83,16 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     public byte[]? RowOf(ReadOnlyMemory<byte> command) => SplitCodec.IsMessage(command) ? null : machine.RowOf(command);
 
     /// <inheritdoc/>
+    public bool TakesHints => machine.TakesHints;
+
+    /// <inheritdoc/>
+    public bool KeepsToItsRow(ReadOnlyMemory<byte> command) =>
+        !SplitCodec.IsMessage(command) && machine.KeepsToItsRow(command);
+
+    /// <inheritdoc/>
+    public bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) => machine.Accepts(command, row);
+
+    /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
         !SplitCodec.IsMessage(query) ? machine.ReachOf(query)
         : query.Length == SplitCodec.Status.Length ? QueryReach.Ranges
@@ -289,6 +299,8 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         public long Generation => rows.Generation;
 
         public byte[]? Get(ReadOnlySpan<byte> key) => rows.Get(key);
+
+        public RowHint HintFor(ReadOnlySpan<byte> key) => rows.HintFor(key);
 
         public List<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int maxRows, long maxBytes) =>
             rows.Scan(from, to, maxRows, maxBytes);

@@ -39,6 +39,9 @@ internal enum RaftEvent
     /// <summary>A replica falls asleep or wakes.</summary>
     ReplicaSleep = 181012,
 
+    /// <summary>A leader's check of a write disagrees with this replica's row.</summary>
+    WrongHint = 181013,
+
     /// <summary>The silo's Raft host opened its store and replicas.</summary>
     HostOpened = 181010,
 

@@ -35,6 +35,22 @@ internal static partial class ReplicaEvents
     );
 
     [LoggerMessage(
+        EventId = (int)RaftEvent.WrongHint,
+        Level = LogLevel.Error,
+        Message = "Replica {Group} {Replica} {Term}: the leader's check of command {Offset} of entry {Entry} disagrees "
+            + "with the row here. This replica checks all writes itself until it restarts. An audit of the group shows "
+            + "whether a replica is damaged. If none is, set RaftOptions.CheckWritesOnce to false, and report the fault."
+    )]
+    public static partial void LogWrongHint(
+        ILogger logger,
+        RaftGroupId group,
+        ReplicaId replica,
+        long term,
+        int offset,
+        EntryId entry
+    );
+
+    [LoggerMessage(
         EventId = (int)RaftEvent.ReplicaDropped,
         Level = LogLevel.Debug,
         Message = "Replica {Group} {Replica} {Term}: dropped what came from {Silo}: {Reason}."

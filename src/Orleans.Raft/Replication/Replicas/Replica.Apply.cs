@@ -20,6 +20,16 @@ internal sealed partial class Replica
         && _context.Settings.Node.DeferCommitNews
         && !_state.IsProjected;
 
+    /// <inheritdoc/>
+    public void WakeAfter(Task task)
+    {
+        if (!task.IsCompleted)
+        {
+            // Any event will do: each burst proposes and applies what it can.
+            task.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(() => PostAction(static () => { }));
+        }
+    }
+
     private void ApplyPending()
     {
         while (_applying is null && _applyBlockedReason is null && (_interrupted ?? NextToApply()) is { } message)
@@ -73,11 +83,7 @@ internal sealed partial class Replica
     {
         var rows = _state.LoadRowsAsync(message.Entries.AsSpan());
         Tasks.ToApply.Add(message, rows);
-        if (!rows.IsCompleted)
-        {
-            // Any event will do: each burst applies what it can.
-            rows.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(() => PostAction(static () => { }));
-        }
+        WakeAfter(rows);
     }
 
     private Message? NextToApply()
@@ -233,11 +239,7 @@ internal sealed partial class Replica
                 return;
             }
 
-            answer = _state.Sessions.Answer(
-                command.Session,
-                command.Sequence,
-                ApplyNew(entry, offset, command.Payload)
-            );
+            answer = _state.Sessions.Answer(command.Session, command.Sequence, ApplyNew(entry, offset, command));
         }
 
         _state.Sessions.Advance(command.Session, command.LowWater, entry.Index);
@@ -256,11 +258,19 @@ internal sealed partial class Replica
     }
 
     // Every replica will throw at the same place, again after every restart: the fault must say which entry it was.
-    private ReadOnlyMemory<byte> ApplyNew(in Entry entry, int offset, ReadOnlyMemory<byte> payload)
+    private ReadOnlyMemory<byte> ApplyNew(in Entry entry, int offset, in Command command)
     {
         try
         {
-            return _state.Apply(new CommandPosition(entry.Term, entry.Index, offset), payload);
+            var trusted = _state.Hints is { AreTrusted: true } hints ? hints : null;
+            var position = new CommandPosition(entry.Term, entry.Index, offset);
+            var answer = _state.Apply(position, command.Payload, command.Hint);
+            if (trusted is { AreTrusted: false })
+            {
+                ReplicaEvents.LogWrongHint(_context.Logger, Group, Id, Node.Term, offset, entry.Id);
+            }
+
+            return answer;
         }
         catch (UnreadableRowException exception)
         {

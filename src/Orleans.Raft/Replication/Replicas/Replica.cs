@@ -132,7 +132,10 @@ internal sealed partial class Replica : IReplicaLoop
                 _context,
                 () => _state.Sessions,
                 () => IsApplyStalled,
-                () => FullDisks.WhyNoRoom(_context, this)
+                () => FullDisks.WhyNoRoom(_context, this),
+                Silo.GivesHints && _state is StoredReplicaState { Hints: { } hints } stored
+                    ? new WriteChecks(_context, stored, hints, () => _applied)
+                    : null
             ),
             new ReplicaReads(_context, _state.QueryAsync, () => _confState.Voters.Length > 1),
             new SnapshotSender(_context),

@@ -10,6 +10,9 @@ internal interface IReplicaLoop
     /// <summary>Posts to the replica; from any thread.</summary>
     void Post(in ReplicaWork work);
 
+    /// <summary>Runs a burst when a task that is still running has ended.</summary>
+    void WakeAfter(Task task);
+
     /// <summary>Takes what the node has ready. Only within a burst.</summary>
     void ProcessReady();
 

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Orleans.Raft.Core;
 using Orleans.Raft.Wire;
 
@@ -11,11 +12,13 @@ namespace Orleans.Raft.Replication;
 /// <param name="sessions">The answers to earlier commands; read anew each time, since a snapshot replaces them.</param>
 /// <param name="isApplyStalled">True while the replica can't apply what is committed, and takes no more.</param>
 /// <param name="whyNoRoom">The full disks that keep commands from being committed; null while there is room.</param>
+/// <param name="checks">Adds hints to the commands; null if they get none.</param>
 internal sealed class ReplicaProposals(
     ReplicaContext context,
     Func<SessionTable> sessions,
     Func<bool> isApplyStalled,
-    Func<string?> whyNoRoom
+    Func<string?> whyNoRoom,
+    WriteChecks? checks
 )
 {
     // Tags and numbers of an answer among others.
@@ -53,7 +56,7 @@ internal sealed class ReplicaProposals(
     {
         get
         {
-            if (_gathered.Count == 0 || context.Held is { Hold.StopsWrites: true })
+            if (_gathered.Count == 0 || context.Held is { Hold.StopsWrites: true } || !IsChecked(_gathered[0]))
             {
                 return false;
             }
@@ -108,13 +111,19 @@ internal sealed class ReplicaProposals(
             return;
         }
 
-        foreach (var command in fresh)
+        var encoded = fresh.Count == count ? data : default;
+        foreach (ref var command in CollectionsMarshal.AsSpan(fresh))
         {
             _held[(command.Session, command.Sequence)] = silo;
+            if (!command.Hint.IsNone)
+            {
+                // A hint holds only for the place in the log that it was made for.
+                (command, encoded) = (command with { Hint = default }, default);
+            }
         }
 
         var bytes = fresh.Sum(static command => (long)CommandCodec.Size(command));
-        _gathered.Add(new GatheredCommands(silo, fresh, batch.Format, bytes, fresh.Count == count ? data : default));
+        _gathered.Add(new GatheredCommands(silo, fresh, batch.Format, bytes, encoded, checks?.Begin(fresh)));
         _gatheredBytes += bytes;
     }
 
@@ -126,6 +135,7 @@ internal sealed class ReplicaProposals(
             var (taken, bytes) = (0, 0L);
             while (
                 taken < _gathered.Count
+                && IsChecked(_gathered[taken])
                 && (taken == 0 || bytes + _gathered[taken].Bytes <= context.Settings.Node.MaxSizePerMessage)
             )
             {
@@ -261,15 +271,24 @@ internal sealed class ReplicaProposals(
         return true;
     }
 
+    private bool IsChecked(GatheredCommands part) => part.Reading is null || checks!.IsOver(part.Reading);
+
     private void ProposeEntry(List<GatheredCommands> gathered)
     {
-        var data = gathered is [{ Encoded.IsEmpty: false } alone]
+        var hasHints = false;
+        foreach (var part in gathered)
+        {
+            hasHints |= checks?.AddHints(part.Commands, part.Reading!) is true;
+        }
+
+        var data = !hasHints && gathered is [{ Encoded.IsEmpty: false } alone]
             ? alone.Encoded
             : CommandCodec.Encode(
                 gathered.SelectMany(static part => part.Commands).ToArray(),
                 gathered.Max(static part => part.Format)
             );
         var result = Append(data);
+        checks?.OnAppended(_gathered.Count > 0 ? _gathered[0].Reading : null);
         if (result.IsAccepted)
         {
             _openEntries.Enqueue(context.Node.LastIndex);
@@ -412,12 +431,14 @@ internal sealed class ReplicaProposals(
     /// <param name="Format">The format that their entry needs.</param>
     /// <param name="Bytes">Bytes that they take in an entry.</param>
     /// <param name="Encoded">Their bytes as received, if these can be the data of an entry; else empty.</param>
+    /// <param name="Reading">The rows for their hints; null if they get none.</param>
     private readonly record struct GatheredCommands(
         string? Silo,
         List<Command> Commands,
         int Format,
         long Bytes,
-        ReadOnlyMemory<byte> Encoded
+        ReadOnlyMemory<byte> Encoded,
+        WriteChecks.Reading? Reading
     );
 
     /// <summary>Answers for one silo that leave together.</summary>

@@ -28,7 +28,8 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
     /// <param name="generation">The replica's rows.</param>
     /// <param name="entries">The entries.</param>
     /// <param name="kept">Gets the rows; with null they are only brought into the store's cache.</param>
-    public Task LoadAsync(long generation, ReadOnlySpan<Entry> entries, LoadedRows? kept)
+    /// <param name="hints">Tells which commands need no row.</param>
+    public Task LoadAsync(long generation, ReadOnlySpan<Entry> entries, LoadedRows? kept, Hints? hints)
     {
         if (!disk.IsSlow)
         {
@@ -43,9 +44,13 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
                 continue;
             }
 
+            var offset = 0;
             foreach (var command in CommandsOf(entry))
             {
-                if (machine.RowOf(command.Payload) is { } row)
+                if (
+                    hints?.SavesRead(command.Hint, entry.Index, offset++) is not true
+                    && machine.RowOf(command.Payload) is { } row
+                )
                 {
                     var key = StateKeys.OfUser(row);
                     wanted.Add(kept?.Expect(key) ?? new WantedRow(key));
@@ -57,7 +62,7 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
     }
 
     /// <summary>Reads rows: those in memory at once, and the others on the store's threads. The task never fails.</summary>
-    public Task LoadAsync(long generation, IEnumerable<WantedRow> wanted)
+    public Task LoadAsync(long generation, List<WantedRow> wanted)
     {
         List<WantedRow>? cold = null;
         foreach (var one in wanted)
@@ -171,14 +176,7 @@ internal sealed class ColdRows(IKeyedStateMachine machine, IStateStore store, IC
         {
             try
             {
-                foreach (var one in batch)
-                {
-                    one.OnRead(store.Get(generation, one.Key));
-                }
-            }
-            catch (Exception exception) when (exception is IOException or ObjectDisposedException)
-            {
-                // The command's own read meets the same error, and reports it.
+                WantedRow.Read(store, generation, batch);
             }
             finally
             {
@@ -202,6 +200,22 @@ internal class WantedRow(byte[] key)
 {
     /// <summary>Its key in the state store.</summary>
     public byte[] Key => key;
+
+    /// <summary>Reads rows on this thread.</summary>
+    public static void Read(IStateStore store, long generation, ReadOnlySpan<WantedRow> rows)
+    {
+        try
+        {
+            foreach (var one in rows)
+            {
+                one.OnRead(store is ISharedRows shared ? shared.Peek(generation, one.Key) : store.Get(generation, one.Key));
+            }
+        }
+        catch (Exception exception) when (exception is IOException or ObjectDisposedException)
+        {
+            // The command's own read meets the same error, and reports it.
+        }
+    }
 
     /// <summary>Takes the row, on any thread, and must not throw. It is not called if the read fails.</summary>
     public virtual void OnRead(byte[]? row)

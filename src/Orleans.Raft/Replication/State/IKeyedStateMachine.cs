@@ -9,6 +9,21 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// <summary>The key of the row that a command will read; null if it reads none.</summary>
     byte[]? RowOf(ReadOnlyMemory<byte> command);
 
+    /// <summary>Whether its commands can use hints (<see cref="WriteChecks"/>).</summary>
+    bool TakesHints => false;
+
+    /// <summary>
+    /// True if a command changes none of the rows that <see cref="RowOf"/> can name, except the one that it names for this
+    /// command.
+    /// </summary>
+    bool KeepsToItsRow(ReadOnlyMemory<byte> command) => false;
+
+    /// <summary>
+    /// True if a command's condition holds for its row, and the command needs nothing else from the row. It depends on
+    /// the arguments alone, and runs on any thread.
+    /// </summary>
+    bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) => false;
+
     /// <summary>How much a query reads.</summary>
     QueryReach ReachOf(ReadOnlyMemory<byte> query);
 

@@ -1,3 +1,5 @@
+using Orleans.Raft.Wire;
+
 namespace Orleans.Raft.Replication;
 
 /// <summary>
@@ -36,6 +38,12 @@ internal interface IScannedRows : IStateRows, IRowsOfGeneration
     /// result does not depend on how commands were batched.
     /// </summary>
     List<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int maxRows, long maxBytes);
+
+    /// <summary>
+    /// What the leader has found out about the row of the current command, which has this key. With a hint, the command
+    /// need not read that row: <see cref="IKeyedStateMachine.Accepts"/> is true for it.
+    /// </summary>
+    RowHint HintFor(ReadOnlySpan<byte> key) => default;
 
     /// <summary>Deletes a row whose size is known, which tells the store how much space it can get back.</summary>
     void Delete(ReadOnlySpan<byte> key, int valueBytes);

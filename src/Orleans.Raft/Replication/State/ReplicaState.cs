@@ -1,4 +1,5 @@
 using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
@@ -69,6 +70,13 @@ internal abstract class ReplicaState(IStateStore store, long generation)
     /// <see cref="CommitAsync"/>.
     /// </summary>
     public abstract ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command);
+
+    /// <summary>Applies a command that may have a hint.</summary>
+    public virtual ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command, RowHint hint) =>
+        Apply(position, command);
+
+    /// <summary>Null if the state machine takes no hints.</summary>
+    public Hints? Hints { get; protected init; }
 
     /// <summary>Brings the rows into memory that the commands of committed entries will read. Never fails.</summary>
     public virtual Task LoadRowsAsync(ReadOnlySpan<Entry> entries) => Task.CompletedTask;

@@ -1,5 +1,7 @@
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Orleans.Raft.Core;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
@@ -45,6 +47,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         _projected = machine as IProjectedStateMachine;
         _cold =
             machine is IKeyedStateMachine keyed && store is IColdRows disk ? new ColdRows(keyed, store, disk) : null;
+        Hints = machine is IKeyedStateMachine { TakesHints: true } hinted ? new Hints(hinted) : null;
         _home = home;
         _place = PlaceOf(generation);
     }
@@ -89,11 +92,16 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public override bool IsSavedAsWhole => false;
 
     /// <inheritdoc/>
-    public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command)
+    public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command) =>
+        Apply(position, command, default);
+
+    /// <inheritdoc/>
+    public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command, RowHint hint)
     {
         // A state machine may catch the store's error and go on without the row, or throw another in its place.
         try
         {
+            Hints?.Begin(this, position, command, hint);
             var answer = _machine.Apply(this, position, command);
             return _unreadable is null ? answer : throw _unreadable;
         }
@@ -140,7 +148,19 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
 
     /// <inheritdoc/>
     public override Task LoadRowsAsync(ReadOnlySpan<Entry> entries) =>
-        _cold?.LoadAsync(Generation, entries, MayKeepRows ? _loaded ??= new() : null) ?? Task.CompletedTask;
+        _cold?.LoadAsync(Generation, entries, MayKeepRows ? _loaded ??= new() : null, Hints) ?? Task.CompletedTask;
+
+    /// <summary>Reads rows as they are visible now, or later. The task never fails.</summary>
+    public Task ReadRowsAsync(List<WantedRow> wanted)
+    {
+        if (_cold is not null && Store is IColdRows { IsSlow: true })
+        {
+            return _cold.LoadAsync(Generation, wanted);
+        }
+
+        WantedRow.Read(Store, Generation, CollectionsMarshal.AsSpan(wanted));
+        return Task.CompletedTask;
+    }
 
     /// <inheritdoc/>
     public override Task ForgetAsync(long generation, CancellationToken cancellationToken) =>
@@ -252,6 +272,14 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
             _unreadable = exception;
             throw;
         }
+    }
+
+    /// <inheritdoc/>
+    RowHint IScannedRows.HintFor(ReadOnlySpan<byte> key)
+    {
+        var hint = Hints?.Current ?? default;
+        _lastRead = hint.HasRow ? (KeyComparer.Instance.GetHashCode(key), hint.RowBytes) : default;
+        return hint;
     }
 
     /// <inheritdoc/>

@@ -6,7 +6,11 @@ namespace Orleans.Raft.Wire;
 /// <param name="LowWater">Lowest sequence of the session that is still unanswered; answers below it may be
 /// dropped.</param>
 /// <param name="Payload">The command's bytes; a slice of the entry's data when it was read.</param>
-internal readonly record struct Command(long Session, long Sequence, long LowWater, ReadOnlyMemory<byte> Payload);
+internal readonly record struct Command(long Session, long Sequence, long LowWater, ReadOnlyMemory<byte> Payload)
+{
+    /// <summary>What the leader that appended the command has found out about its row.</summary>
+    public RowHint Hint { get; init; }
+}
 
 /// <summary>Registers a session: its id is the index of the entry that carries this
 /// (docs/safety.md#sessions).</summary>

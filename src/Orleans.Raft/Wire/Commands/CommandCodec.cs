@@ -118,6 +118,7 @@ internal static class CommandCodec
         writer.Number(2, command.Sequence);
         writer.Number(3, command.LowWater);
         writer.Bytes(4, command.Payload.Span);
+        writer.OptionalNumber(5, command.Hint.Code);
     }
 
     private static Command ReadCommand(ReadOnlyMemory<byte> input)
@@ -132,6 +133,7 @@ internal static class CommandCodec
                 2 => command with { Sequence = reader.Number() },
                 3 => command with { LowWater = reader.Number() },
                 4 => command with { Payload = reader.Bytes() },
+                5 => command with { Hint = new RowHint(reader.Number(int.MaxValue)) },
                 _ => command,
             };
         }

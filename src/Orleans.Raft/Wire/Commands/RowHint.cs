@@ -1,0 +1,20 @@
+namespace Orleans.Raft.Wire;
+
+/// <summary>
+/// A leader's note on a command: the command's condition holds for its row (docs/safety.md#hints). The default is no hint.
+/// </summary>
+/// <param name="Code">0 for no hint, 1 if there is no row, and otherwise 2 plus the row's length.</param>
+internal readonly record struct RowHint(int Code)
+{
+    /// <summary>Whether the leader says nothing.</summary>
+    public bool IsNone => Code == 0;
+
+    /// <summary>Whether there is a row.</summary>
+    public bool HasRow => Code > 1;
+
+    /// <summary>The length of the row, which the command may free.</summary>
+    public int RowBytes => Math.Max(0, Code - 2);
+
+    /// <summary>The hint for a row, or for its absence, that a command accepts.</summary>
+    public static RowHint Of(byte[]? row) => new(row is null ? 1 : 2 + row.Length);
+}
