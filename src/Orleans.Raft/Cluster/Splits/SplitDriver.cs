@@ -105,6 +105,7 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             }
 
             // The next page is read while this one is stored, and is used only if this one has moved the cursor to it.
+            var began = port.Now;
             var storing = SendAsync(target, Kind.Put, receiver, page);
             ahead = page.IsCaughtUp || page.IsLast ? null : ReadRowsAsync(page.Next);
             await Task.WhenAll(storing, ahead ?? storing);
@@ -114,7 +115,11 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
                 break;
             }
 
-            if (page.IsCaughtUp)
+            if (ahead is not null)
+            {
+                pace.OnFullPage(port.Now - began);
+            }
+            else if (page.IsCaughtUp)
             {
                 var isShort = turned is { } since && pace.IsShort(pages, bytes, port.Now - since);
                 (bytes, pages, turned) = (0, 0, port.Now);
@@ -151,10 +156,12 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
     {
         while (port.IsDriving && isDue(state))
         {
+            var began = port.Now;
             state = await AskAsync(group, PageQuery(SplitQuery.Types.Kind.Leftovers, ByteString.Empty));
             if (isDue(state))
             {
                 state = await SendAsync(group, Kind.Reclaim, state, state.Page);
+                pace.OnFullPage(port.Now - began);
             }
         }
 

@@ -1,31 +1,54 @@
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Decides when a split has caught up with the writers. Callers wait while the last round is copied, which takes about as
-/// long as the round before it. If rounds shrink slowly, pages get larger, so that the copy gets more of the groups' time.
-/// If they hardly shrink at all, a longer pause is accepted.
+/// Decides the size of a split's pages, and when it has caught up with the writers.
+/// <para>
+/// Each page waits for a commit, so pages grow while they are quick. They shrink again if they take long, because the
+/// writes of other groups wait behind them on a slow link or disk.
+/// </para>
+/// <para>
+/// Callers wait while the last round is copied, which takes about as long as the round before it. So a round must be small
+/// or quick before the next one is the last. If rounds shrink slowly, larger ones count as small, and pages are at least that
+/// large. If they hardly shrink at all, a longer pause is accepted.
+/// </para>
 /// </summary>
 /// <param name="firstPageBytes">The size of pages at first.</param>
 /// <param name="maxPageBytes">Their largest size.</param>
 /// <param name="longestPause">The longest pause that is accepted.</param>
 internal sealed class SplitPace(int firstPageBytes, int maxPageBytes, TimeSpan longestPause)
 {
+    private static readonly TimeSpan QuickPage = TimeSpan.FromMilliseconds(400);
+    private static readonly TimeSpan SlowPage = TimeSpan.FromSeconds(1);
+
     private TimeSpan _pause = TimeSpan.FromMilliseconds(50);
     private long _lastBytes = long.MaxValue;
+    private int _smallBytes = Math.Min(firstPageBytes, maxPageBytes);
+    private int _fittingBytes;
 
     /// <summary>The size of a page, which has one row at least.</summary>
-    public int PageBytes { get; private set; } = Math.Min(firstPageBytes, maxPageBytes);
+    public int PageBytes => Math.Max(_smallBytes, _fittingBytes);
+
+    /// <summary>Takes the time of a page that was as large as it could be.</summary>
+    public void OnFullPage(TimeSpan took) =>
+        _fittingBytes =
+            took < QuickPage ? Doubled(PageBytes)
+            : took > SlowPage ? PageBytes / 2
+            : PageBytes;
 
     /// <summary>Takes a round that has been copied. True if the next one is to be the last.</summary>
     public bool IsShort(int pages, long bytes, TimeSpan took)
     {
-        if (pages > 1 && bytes > _lastBytes / 2)
+        // One row may be larger than a page.
+        var isSmall = pages == 1 && (bytes <= _smallBytes || PageBytes == _smallBytes);
+        if (!isSmall && bytes > _lastBytes / 2)
         {
-            PageBytes = (int)Math.Min(2L * PageBytes, maxPageBytes);
+            _smallBytes = Doubled(_smallBytes);
             _pause = bytes > _lastBytes * 0.9 && _pause * 2 <= longestPause ? _pause * 2 : _pause;
         }
 
         _lastBytes = bytes;
-        return pages == 1 || took <= _pause;
+        return isSmall || took <= _pause;
     }
+
+    private int Doubled(int bytes) => (int)Math.Min(2L * bytes, maxPageBytes);
 }
