@@ -178,12 +178,15 @@ internal readonly record struct GrainCommand(
     }
 
     /// <summary>The key of a command, without any check of the rest; empty if the bytes have none.</summary>
-    public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> bytes)
+    public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> bytes) => ConditionOf(bytes).Key;
+
+    /// <summary>The key and the expectation of a command, without any check of the rest.</summary>
+    public static (ReadOnlyMemory<byte> Key, Expectation Expectation) ConditionOf(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
         reader.Bytes(FixedSize - 1 - sizeof(int));
-        ReadExpectation(ref reader);
-        return reader.Bytes();
+        var expectation = ReadExpectation(ref reader);
+        return (reader.Bytes(), expectation);
     }
 
     private static Expectation ReadExpectation(ref ByteReader reader)

@@ -45,6 +45,9 @@ internal static class RecordRow
     /// <summary>Whether a row is of a state that exists, and whose payload is kept elsewhere.</summary>
     public static bool LacksPayload(ReadOnlySpan<byte> row) => (row[1] & (ExistsFlag | PayloadFlag)) == ExistsFlag;
 
+    /// <summary>Whether a row is in the first format, and complete up to its payload.</summary>
+    public static bool IsPlain(ReadOnlySpan<byte> row) => row.Length >= HeaderSize && row[0] == GrainCommand.Format;
+
     /// <summary>Encodes a record, with its payload or without.</summary>
     public static byte[] Encode(in GrainRecord record, bool withPayload = true)
     {

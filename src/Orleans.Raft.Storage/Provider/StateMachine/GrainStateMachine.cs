@@ -80,6 +80,21 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     public void ForgetSharedRows(IScannedRows rows) => IndexRows.Forget(rows);
 
     /// <inheritdoc/>
+    public bool TakesHints => true;
+
+    /// <inheritdoc/>
+    public bool KeepsToItsRow(ReadOnlyMemory<byte> command) =>
+        command.Span is [GrainCommand.Format or GrainCommand.FormatWithParts or OutboxMessage.Format, ..];
+
+    /// <inheritdoc/>
+    /// <remarks>A row with the terms of indexes is not accepted, because each replica needs them.</remarks>
+    public bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) =>
+        (row is null || RecordRow.IsPlain(row))
+        && GrainCommand
+            .ConditionOf(OutboxWrite.Unwrap(command))
+            .Expectation.Holds(row is null ? null : RecordRow.Decode(row));
+
+    /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
         GrainQuery.TryDecode(query, out var decoded) && decoded.Kind is GrainQueryKind.Get ? QueryReach.Row
         : IndexRead.TryDecode(query, out var read) ? IndexReads.ReachOf(read)
@@ -138,9 +153,12 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         }
 
         var key = RecordRow.KeyOf(command.Key.Span);
-        var row = rows.Get(key);
+
+        // With a hint, the record is not read. But the retry of a write with events must know which write has made it.
+        var hint = events is { Lost.Count: > 0 } ? default : rows.HintFor(key);
+        var row = hint.IsNone ? rows.Get(key) : null;
         GrainRecord? stored = row is null ? null : RecordRow.Decode(row);
-        if (!command.Expectation.Holds(stored))
+        if (hint.IsNone && !command.Expectation.Holds(stored))
         {
             return new GrainAnswer(GrainVerdict.Conflict, facts.Groups, stored);
         }
@@ -153,7 +171,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         var terms = _indexes.Apply(rows, facts, command, stored?.Terms ?? default);
         if (command.Kind is GrainCommandKind.Delete)
         {
-            rows.Delete(key, row?.Length ?? 0);
+            rows.Delete(key, row?.Length ?? hint.RowBytes);
             return new GrainAnswer(GrainVerdict.Cleared, facts.Groups, null);
         }
 

@@ -281,12 +281,13 @@ internal sealed class ReplicaProposals(
             hasHints |= checks?.AddHints(part.Commands, part.Reading!) is true;
         }
 
-        var data = !hasHints && gathered is [{ Encoded.IsEmpty: false } alone]
-            ? alone.Encoded
-            : CommandCodec.Encode(
-                gathered.SelectMany(static part => part.Commands).ToArray(),
-                gathered.Max(static part => part.Format)
-            );
+        var data =
+            !hasHints && gathered is [{ Encoded.IsEmpty: false } alone]
+                ? alone.Encoded
+                : CommandCodec.Encode(
+                    gathered.SelectMany(static part => part.Commands).ToArray(),
+                    gathered.Max(static part => part.Format)
+                );
         var result = Append(data);
         checks?.OnAppended(_gathered.Count > 0 ? _gathered[0].Reading : null);
         if (result.IsAccepted)

@@ -208,7 +208,9 @@ internal class WantedRow(byte[] key)
         {
             foreach (var one in rows)
             {
-                one.OnRead(store is ISharedRows shared ? shared.Peek(generation, one.Key) : store.Get(generation, one.Key));
+                one.OnRead(
+                    store is ISharedRows shared ? shared.Peek(generation, one.Key) : store.Get(generation, one.Key)
+                );
             }
         }
         catch (Exception exception) when (exception is IOException or ObjectDisposedException)
