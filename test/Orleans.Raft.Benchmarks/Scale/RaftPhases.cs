@@ -20,10 +20,11 @@ internal sealed class RaftPhases(FilledCluster cluster, SizeResults results, Tim
         await cluster.FillAsync((tenth, load) => AddSteady(SizeResults.Tenth(tenth), load));
     }
 
-    public async Task MeasureAsync(string phase, Operation operation, TimeSpan length)
+    public async Task MeasureAsync(string phase, Operation operation, TimeSpan length, bool isSkewed = false)
     {
         await cluster.WarmUpAsync();
-        AddSteady(phase, await Silos.MeasureAsync(cluster.OrderOf(operation, stream: (int)operation), length));
+        var order = cluster.OrderOf(operation, stream: (int)operation) with { IsSkewed = isSkewed };
+        AddSteady(phase, await Silos.MeasureAsync(order, length));
     }
 
     /// <summary>Stops the third silo under load, and starts it again after a time.</summary>

@@ -7,9 +7,19 @@ namespace Orleans.Raft.Benchmarks.Scale;
 internal sealed class ScaleBenchmark : IBenchmark
 {
     private const string DefaultSizes = "200k,2M,10Mx256";
-    private const string DefaultPhases = "fill,reads,updates,restart,postgresql";
+    private const string DefaultPhases = "fill,reads,updates,skewed,restart,postgresql";
 
-    private static readonly string[] Phases = ["fill", "reads", "updates", "away", "restart", "grow", "postgresql"];
+    private static readonly string[] Phases =
+    [
+        "fill",
+        "reads",
+        "updates",
+        "skewed",
+        "away",
+        "restart",
+        "grow",
+        "postgresql",
+    ];
 
     public string Name => "scale";
 
@@ -75,6 +85,7 @@ internal sealed class ScaleBenchmark : IBenchmark
         [
             ("reads", () => raft.MeasureAsync(SizeResults.Reads, Operation.Read, length)),
             ("updates", () => raft.MeasureAsync(SizeResults.Updates, Operation.Update, length)),
+            ("skewed", () => raft.MeasureAsync(SizeResults.Skewed, Operation.Update, length, isSkewed: true)),
             ("away", () => raft.AwayAsync(TimeSpan.FromSeconds(arguments.Number("--away", 60)))),
             ("restart", raft.RestartAsync),
             ("grow", raft.GrowAsync),

@@ -24,6 +24,7 @@ internal sealed class SizeResults
 {
     public const string Reads = "Random reads";
     public const string Updates = "Random updates";
+    public const string Skewed = "Skewed updates";
     public const string Restart = "First reads after SIGKILL";
     public const string Away = "Updates while a silo is away";
     public const string Grow = "Updates while the cluster grows";

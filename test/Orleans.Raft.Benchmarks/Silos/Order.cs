@@ -34,6 +34,9 @@ internal sealed record Order(Operation Operation, string Target, int Callers, lo
 
     public int Seed { get; init; }
 
+    /// <summary>Keys are chosen by Zipf's law with the exponent 0.99, instead of uniformly.</summary>
+    public bool IsSkewed { get; init; }
+
     /// <summary>If set, the load ends after so many calls, and a call that fails is repeated.</summary>
     public long? Calls { get; init; }
 

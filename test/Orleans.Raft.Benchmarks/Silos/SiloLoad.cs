@@ -128,7 +128,11 @@ internal sealed class SiloLoad
 
     private long KeyOf(long number, Random random) =>
         _order.FirstKey
-        + (_order.Operation is Operation.Insert or Operation.GrainWrite ? number : random.NextInt64(_order.Keys));
+        + (
+            _order.Operation is Operation.Insert or Operation.GrainWrite ? number
+            : _order.IsSkewed ? Zipf.Next(random, _order.Keys)
+            : random.NextInt64(_order.Keys)
+        );
 
     // Neighboring seeds would give related sequences, so they are hashed.
     private Random RandomOf(int caller) =>

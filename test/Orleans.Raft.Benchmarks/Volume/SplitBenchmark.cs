@@ -10,6 +10,9 @@ internal sealed class SplitBenchmark : IBenchmark
 {
     private const string Storage = "raft";
 
+    // About as long as the state store compacts after the deletions.
+    private static readonly TimeSpan Soon = TimeSpan.FromSeconds(15);
+
     public string Name => "split";
 
     public string Description =>
@@ -21,7 +24,9 @@ internal sealed class SplitBenchmark : IBenchmark
         var states = (long)(megabytes * (1 << 20) / bytes);
         var callers = (int)arguments.Number("--callers", 64);
         var updates = new Order(Operation.Update, Storage, callers, states, bytes);
-        var length = TimeSpan.FromSeconds(arguments.Seconds ?? 15);
+
+        // Long enough to include a compaction of level 0.
+        var length = TimeSpan.FromSeconds(arguments.Seconds ?? 45);
 
         // The autopilot would split a lone group of this size while it is being filled.
         await using var silos = new SiloCluster(
@@ -46,7 +51,8 @@ internal sealed class SplitBenchmark : IBenchmark
             await silos.SplitAsync(Storage);
             seconds = Stopwatch.GetElapsedTime(began).TotalSeconds;
         });
-        var after = await silos.MeasureAsync(updates with { Seed = 4 }, length);
+        var soon = await silos.MeasureAsync(updates with { Seed = 4 }, Soon);
+        var after = await silos.MeasureAsync(updates with { Seed = 5 }, length);
         var rate = states * bytes / 2e6 / seconds;
         return string.Create(
             CultureInfo.InvariantCulture,
@@ -60,9 +66,10 @@ internal sealed class SplitBenchmark : IBenchmark
 
             | | updates/s | p50 ms | p99 ms | longest ms | failed or unknown |
             | --- | ---: | ---: | ---: | ---: | ---: |
-            {Row("before", before)}
+            {Row($"the {length.TotalSeconds} s before", before)}
             {Row("meanwhile", during)}
-            {Row("after", after)}
+            {Row($"the first {Soon.TotalSeconds} s after", soon)}
+            {Row($"the next {length.TotalSeconds} s", after)}
 
             {Report.Machine()}
             """

@@ -42,7 +42,9 @@ internal sealed class SimLogger(SimCluster cluster, string category) : ILoggerFa
         logged switch
         {
             RaftEvent.FollowingFailed => true,
-            RaftEvent.Quarantine or RaftEvent.AuditFinding or RaftEvent.WrongHint => !cluster.Injected.HasFlag(Fault.WrongRow),
+            RaftEvent.Quarantine or RaftEvent.AuditFinding or RaftEvent.WrongHint => !cluster.Injected.HasFlag(
+                Fault.WrongRow
+            ),
 
             // A silo stops the replicas of a directory that it recognizes as an earlier copy.
             RaftEvent.ReplicaFaulted or RaftEvent.CopyRecognized or RaftEvent.StoreRefused => !cluster.Injected.HasFlag(
