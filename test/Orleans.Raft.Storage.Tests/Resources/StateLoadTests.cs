@@ -34,6 +34,43 @@ public sealed class StateLoadTests : IDisposable
     }
 
     [Fact]
+    public async Task A_large_row_is_cached_after_its_flush()
+    {
+        await using var store = Open();
+        var batch = new StateBatch(store, 1);
+        batch.Put([1], new byte[4 << 20]);
+        await store.WriteAsync(batch);
+        await store.FlushAsync(default);
+
+        Assert.True(store.TryGetCached(1, [1], out var row));
+        Assert.Equal(4 << 20, row!.Length);
+    }
+
+    [Fact]
+    public async Task A_long_scan_caches_only_its_first_rows()
+    {
+        await using (var first = Open())
+        {
+            var batch = new StateBatch(first, 1);
+            for (byte key = 1; key <= 100; key++)
+            {
+                batch.Put([key], new byte[16 << 10]);
+            }
+
+            await first.WriteAsync(batch);
+        }
+
+        await using var store = Open();
+        using (var view = store.OpenView(1))
+        {
+            Assert.Equal(100, view.Scan(new byte[] { 1 }, default).Count());
+        }
+
+        Assert.True(store.TryGetCached(1, [2], out _));
+        Assert.False(store.TryGetCached(1, [90], out _));
+    }
+
+    [Fact]
     public async Task Reads_that_wait_for_the_disk_overlap()
     {
         var readers = new RowReaders();

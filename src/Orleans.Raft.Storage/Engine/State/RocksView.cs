@@ -9,6 +9,7 @@ internal sealed partial class RocksStateStore
     // was created, even after compactions have replaced them. So a long scan continues with a new iterator on the same
     // snapshot after this many bytes, or this long.
     private const int IteratorBytes = 4 << 20;
+    private const int CachedScanBytes = 256 << 10;
     private static readonly TimeSpan IteratorAge = TimeSpan.FromSeconds(5);
 
     /// <summary>A generation at one moment. Holds the database open until it is disposed.</summary>
@@ -51,12 +52,14 @@ internal sealed partial class RocksStateStore
             using var use = store._gate.Enter();
 
             // Without the bound, a seek steps over all deleted rows up to the next live one, wherever that is.
-            // Snapshots and checksums read everything once, and would push what others need out of the cache.
+            // Snapshots, checksums and splits read everything once, and would push what others need out of the cache. So
+            // only the beginning of a scan fills it.
             var reading = new ReadOptions()
                 .SetSnapshot(snapshot)
                 .SetIterateUpperBound(to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to))
                 .SetFillCache(!from.IsEmpty);
-            for (var next = RowKey(from); next is not null; )
+            var limit = from.IsEmpty ? IteratorBytes : CachedScanBytes;
+            for (var next = RowKey(from); next is not null; limit = IteratorBytes, reading.SetFillCache(false))
             {
                 using var iterator = store._database.NewIterator(null, reading);
                 var (began, bytes) = (Stopwatch.GetTimestamp(), 0L);
@@ -64,7 +67,7 @@ internal sealed partial class RocksStateStore
                 store._speed.OnRead(began);
                 for (next = null; iterator.Valid(); iterator.Next())
                 {
-                    if (bytes >= IteratorBytes || (bytes > 0 && Stopwatch.GetElapsedTime(began) >= IteratorAge))
+                    if (bytes >= limit || (bytes > 0 && Stopwatch.GetElapsedTime(began) >= IteratorAge))
                     {
                         next = iterator.Key();
                         break;
