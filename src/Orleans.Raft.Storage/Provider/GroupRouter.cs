@@ -1,4 +1,5 @@
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
@@ -20,6 +21,9 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
 {
     private readonly IFamilyCatalog _catalog = SuppliedGroups.Adapt(factory);
     private volatile Family? _family;
+
+    // Null until the silo is crowded for the first time.
+    private FollowedReads? _followed;
 
     /// <summary>Whether all replicas know the parts of a command that concern indexes.</summary>
     public bool TakesTerms => _catalog.FeatureLevel >= FeatureLevels.Indexes;
@@ -44,18 +48,36 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     }
 
     /// <summary>A failed task if a request for the state would be rejected for overload; else null.</summary>
-    public Task? RejectEarly(GrainId grainId, string stateName, bool isRead) =>
-        _family is { } family
-        && _catalog.IsCrowded
-        && !grainId.IsDefault
-        && stateName is not null
-        && _catalog.Reject(
-            family.Owners[GrainSlot.Of(family.Rule, serviceId, providerName, grainId, stateName)],
-            isRead
-        )
-            is { } busy
-            ? Task.FromException(busy)
-            : null;
+    public Task? RejectEarly(GrainId grainId, string stateName, bool isRead)
+    {
+        if (!isRead)
+        {
+            _followed?.OnWrite(grainId);
+        }
+
+        if (_family is not { } family || !_catalog.IsCrowded || grainId.IsDefault || stateName is null)
+        {
+            return null;
+        }
+
+        var followed = _followed ??= new FollowedReads();
+        var kind =
+            !isRead ? RequestKind.Write
+            : followed.AreMost ? RequestKind.ReadBeforeWrite
+            : RequestKind.Read;
+        var group = family.Owners[GrainSlot.Of(family.Rule, serviceId, providerName, grainId, stateName)];
+        if (_catalog.Reject(group, kind) is { } busy)
+        {
+            return Task.FromException(busy);
+        }
+
+        if (isRead)
+        {
+            followed.OnRead(grainId);
+        }
+
+        return null;
+    }
 
     /// <summary>Reads a record, from the group that owns its slot by now.</summary>
     /// <exception cref="RaftException">No group owns the slot, or the answer has an unexpected verdict.</exception>

@@ -1,3 +1,4 @@
+using Orleans.Raft.Replication;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Hosting;
@@ -33,5 +34,5 @@ internal interface IFamilyCatalog : IRaftGroupFactory
     /// request and throwing through several async methods cost half as much as doing it, so rejections would take the
     /// processors from admitted requests.
     /// </summary>
-    Exception? Reject(IRaftGroup group, bool isRead) => null;
+    Exception? Reject(IRaftGroup group, RequestKind kind) => null;
 }

@@ -73,8 +73,8 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     }
 
     /// <inheritdoc cref="IFamilyCatalog.Reject"/>
-    public Exception? Reject(bool isRead) =>
-        _runtime is { IsReplaced: false } runtime ? runtime.Client.Reject(isRead) : null;
+    public Exception? Reject(RequestKind kind) =>
+        _runtime is { IsReplaced: false } runtime ? runtime.Client.Reject(kind) : null;
 
     /// <summary>Answers a query on any replica but this silo's own.</summary>
     public async Task<ReadOnlyMemory<byte>> ReadElsewhereAsync(
@@ -197,7 +197,7 @@ internal sealed class RaftGroupFactory(LocalRaft raft) : IFamilyCatalog
     public bool IsCrowded => raft.Opened.Admission.IsCrowded;
 
     /// <inheritdoc/>
-    public Exception? Reject(IRaftGroup group, bool isRead) => Get(group.Id).Reject(isRead);
+    public Exception? Reject(IRaftGroup group, RequestKind kind) => Get(group.Id).Reject(kind);
 
     /// <inheritdoc/>
     public ValueTask<int> CountGroupsAsync(string name, CancellationToken cancellationToken) =>

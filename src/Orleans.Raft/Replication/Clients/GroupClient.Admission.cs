@@ -12,11 +12,13 @@ internal sealed partial class GroupClient
     private TimeSpan ResendGrace => IsCrowded ? 2 * _settings.ResendAfter : TimeSpan.Zero;
 
     /// <summary>The error with which a request would be rejected now; null if it would be admitted.</summary>
-    public Exception? Reject(bool isRead)
+    public Exception? Reject(RequestKind kind)
     {
         lock (_gate)
         {
-            return isRead ? RejectRead_NeedsGate(mayYield: true) : RejectCommand_NeedsGate(_clock.Now);
+            return kind is RequestKind.Write
+                ? RejectCommand_NeedsGate(_clock.Now)
+                : RejectRead_NeedsGate(mayYield: true, precedesWrite: kind is RequestKind.ReadBeforeWrite);
         }
     }
 
@@ -58,7 +60,7 @@ internal sealed partial class GroupClient
         return Busy(reason);
     }
 
-    private Exception? RejectRead_NeedsGate(bool mayYield)
+    private Exception? RejectRead_NeedsGate(bool mayYield, bool precedesWrite = false)
     {
         var waiting = _tasks?.Reads.Count ?? 0;
         var reason =
@@ -66,6 +68,8 @@ internal sealed partial class GroupClient
                 ? $"{waiting} reads of this silo wait already; the limit is {_settings.MaxWaiting}. Try later."
             : mayYield && waiting >= _tasks?.ReadBacklog.Limit && IsCrowded
                 ? $"reads arrive faster than the group can answer them. {OverloadAdvice}"
+            : precedesWrite && _tasks?.CommandBacklog.IsFilledBy(waiting + _waiting) is true
+                ? $"reads and the writes that follow them arrive faster than the group can do them. {OverloadAdvice}"
             : null;
         if (reason is null)
         {

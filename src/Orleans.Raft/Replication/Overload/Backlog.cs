@@ -17,6 +17,7 @@ internal sealed class Backlog
     private const int LeastLimit = 64;
 
     private int _answers;
+    private bool _isAnswering;
     private TimeSpan? _measuredAt;
     private TimeSpan _outageUntil;
 
@@ -29,6 +30,12 @@ internal sealed class Backlog
 
     /// <summary>How long an admitted request should wait at most, given the time after which it fails.</summary>
     public static TimeSpan TargetOf(TimeSpan budget) => budget / 5;
+
+    /// <summary>
+    /// Whether so many requests would nearly reach the limit of a group that answers. One that has stopped answering says
+    /// nothing about its load.
+    /// </summary>
+    public bool IsFilledBy(int requests) => _isAnswering && requests >= Limit - (Limit / 4);
 
     /// <summary>A request was answered.</summary>
     public void OnAnswer() => _answers++;
@@ -53,6 +60,7 @@ internal sealed class Backlog
             (_answers, _measuredAt, elapsed) = (0, now, TimeSpan.Zero);
         }
 
+        _isAnswering = _seconds > 0 && elapsed < target / 2;
         var time =
             isOverloaded ? target / 4
             : now < _outageUntil || elapsed > target * 0.75 ? target * OutageFactor

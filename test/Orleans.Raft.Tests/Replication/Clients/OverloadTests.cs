@@ -77,6 +77,20 @@ public sealed class OverloadTests : IGroupRoutes
     }
 
     [Fact]
+    public void A_read_is_rejected_for_too_many_writes_only_if_one_follows_it_and_the_group_still_does_them()
+    {
+        Run(seconds: 10, static () => 2 * Capacity / TicksPerSecond);
+        Assert.IsType<RaftBusyException>(_client.Reject(RequestKind.ReadBeforeWrite));
+        Assert.Null(_client.Reject(RequestKind.Read));
+
+        _hasLeader = false;
+        _work.Clear();
+        Run(seconds: 2, static () => 0);
+        Assert.True(_client.WaitingCount > 0);
+        Assert.Null(_client.Reject(RequestKind.ReadBeforeWrite));
+    }
+
+    [Fact]
     public void A_burst_that_can_be_done_in_time_is_not_rejected()
     {
         Run(seconds: 10, () => _clock.Now.TotalSeconds % 10 < 0.2 ? Capacity : 0);
