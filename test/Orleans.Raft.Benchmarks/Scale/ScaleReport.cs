@@ -36,7 +36,7 @@ internal static class ScaleReport
             ## Many states
 
             {settings.Callers} callers use `IGrainStorage` directly. An update reads a state and writes it.
-            Skewed updates choose their states by Zipf's law with the exponent 0.99, and conflicts don't count as done.
+            Skewed updates choose their states by Zipf's law with the exponent 0.99, and leave out those that are in use.
             {settings}
             Memory is that of all silos. In PostgreSQL's rows, processor time includes the server's, and memory does not.
             {(hasPeer ? PostgreSqlPhases.Method + "\n" : "")}

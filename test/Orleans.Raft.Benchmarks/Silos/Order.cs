@@ -34,7 +34,10 @@ internal sealed record Order(Operation Operation, string Target, int Callers, lo
 
     public int Seed { get; init; }
 
-    /// <summary>Keys are chosen by Zipf's law with the exponent 0.99, instead of uniformly.</summary>
+    /// <summary>
+    /// Keys are chosen by Zipf's law with the exponent 0.99, instead of uniformly. As with grains, each key is used on one
+    /// silo, and by one call at a time.
+    /// </summary>
     public bool IsSkewed { get; init; }
 
     /// <summary>If set, the load ends after so many calls, and a call that fails is repeated.</summary>

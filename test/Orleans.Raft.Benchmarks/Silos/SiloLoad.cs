@@ -19,6 +19,7 @@ internal sealed class SiloLoad
     private readonly Lock _gate = new();
     private readonly Order _order;
     private readonly Func<long, Task> _call;
+    private readonly HashSet<long> _inUse = [];
     private Tally _tally = new();
     private long _started;
     private volatile bool _isEnding;
@@ -130,9 +131,24 @@ internal sealed class SiloLoad
         _order.FirstKey
         + (
             _order.Operation is Operation.Insert or Operation.GrainWrite ? number
-            : _order.IsSkewed ? Zipf.Next(random, _order.Keys)
+            : _order.IsSkewed ? TakePopularKey(random)
             : random.NextInt64(_order.Keys)
         );
+
+    private long TakePopularKey(Random random)
+    {
+        while (true)
+        {
+            var key = Zipf.Next(random, _order.Keys);
+            lock (_gate)
+            {
+                if (key % _order.Shares == _order.Share && _inUse.Add(key))
+                {
+                    return key;
+                }
+            }
+        }
+    }
 
     // Neighboring seeds would give related sequences, so they are hashed.
     private Random RandomOf(int caller) =>
@@ -147,6 +163,7 @@ internal sealed class SiloLoad
         lock (_gate)
         {
             _tally.Add(milliseconds, error);
+            _inUse.Remove(key - _order.FirstKey);
         }
 
         return error is null or InconsistentStateException;
