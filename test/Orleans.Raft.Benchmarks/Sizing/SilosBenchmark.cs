@@ -80,14 +80,25 @@ internal sealed class SilosBenchmark : IBenchmark
         var management = cluster.Grains.GetGrain<IRaftManagementGrain>(0);
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         using var pace = new PeriodicTimer(ServerProcess.Pace);
-        while (
-            (await management.GetGroupsAsync()).Count(static one => one is { Name: Storage, IsWhole: true }) < groups
-        )
+        while (await CountWholeAsync() < groups)
         {
             await pace.WaitForNextTickAsync(limit.Token);
         }
 
         return cluster;
+
+        async Task<int> CountWholeAsync()
+        {
+            try
+            {
+                return (await management.GetGroupsAsync()).Count(static one => one is { Name: Storage, IsWhole: true });
+            }
+            catch (RaftUnavailableException) when (!limit.IsCancellationRequested)
+            {
+                // The silos have not formed their cluster yet.
+                return 0;
+            }
+        }
     }
 
     private static string Print(List<Row> rows, string method)
