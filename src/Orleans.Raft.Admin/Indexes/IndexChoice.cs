@@ -51,7 +51,7 @@ internal sealed record IndexChoice(string Provider, IRaftIndexManagement Managem
         };
     }
 
-    /// <summary>The query in the arguments <c>equal</c>, <c>null</c>, <c>from</c>, <c>to</c> and <c>prefix</c>.</summary>
+    /// <summary>The query that the request's conditions describe.</summary>
     /// <exception cref="ArgumentException">A value does not fit its column, or there are too many.</exception>
     public IndexQuery QueryOf(AdminCall call)
     {

@@ -31,7 +31,7 @@ internal sealed class IndexScene : IAsyncDisposable
     /// <summary>Changes a selector, as a deployment would that forgets to raise the version.</summary>
     public decimal Surcharge { get; set; }
 
-    /// <summary>Invoices 1 to 60 are Alice's, one on each day from the first of January. Four more have odd customers.</summary>
+    /// <summary>Invoices 1 to 60 are Alice's, one a day from January on. Four more have odd customers.</summary>
     public async Task StartAsync()
     {
         await Admin.StartAsync(0);

@@ -5,8 +5,8 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Indexes;
 
 /// <summary>
-/// Writes notes through silo processes, remembers every version, and judges queries by the documented promise. A version
-/// may be seen from when its write begins until the write of the next one is acknowledged.
+/// Writes notes through silo processes, remembers every version, and judges queries by the documented promise. A
+/// version may be seen from when its write begins until the write of the next one is acknowledged.
 /// </summary>
 internal sealed class NoteModel(ProviderSilo[] silos, int notes)
 {

@@ -42,9 +42,9 @@ public sealed class QueryHistoryTests(ITestOutputHelper output)
                 await JudgeMoreAsync("one silo declares the index");
                 await ReplaceAsync(1, Indexed);
                 await Task.WhenAll(silos.Select(silo => silo.DoAsync("configure", "5", null, null)));
-                await SplitsAsync("3", "copying", "complete");
+                await SplitsAsync(silos[0], "3", "copying", "complete");
                 await ReplaceAsync(2, $"{Indexed} groups=5 reminders=5");
-                await SplitsAsync("5", "complete");
+                await SplitsAsync(silos[0], "5", "complete");
                 await JudgeMoreAsync("two groups have become five");
             }
             finally
@@ -79,11 +79,8 @@ public sealed class QueryHistoryTests(ITestOutputHelper output)
         });
 
         Random RandomOf(int number) => new(cluster.Seed ^ (number * 7919));
-
-        Task SplitsAsync(string groups, params string[] stages) =>
-            Until.AsyncTrue(
-                () => silos[0].DoAsync("splits", groups, null, null),
-                answer => stages.Contains(answer.Text)
-            );
     }
+
+    private static Task SplitsAsync(ProviderSilo silo, string groups, params string[] stages) =>
+        Until.AsyncTrue(() => silo.DoAsync("splits", groups, null, null), answer => stages.Contains(answer.Text));
 }

@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Storage.Tests.Provider;
 
-/// <summary>The bytes of terms, and the ranges of queries. All tests run in a culture in which every symbol is odd.</summary>
+/// <summary>The bytes of terms and the ranges of queries, in a culture with odd symbols.</summary>
 public sealed class TermTests : IDisposable
 {
     private readonly CultureInfo _culture = CultureInfo.CurrentCulture;
