@@ -29,8 +29,8 @@ internal enum GrainVerdict : byte
 
 /// <summary>
 /// The answer to a command or to a query for one record. Format 1, little-endian: format byte, verdict byte, flags byte
-/// (bit 0 a record follows, bit 1 it exists, bit 2 it has terms), number of groups (2, 0 while it is not fixed), then of the record version
-/// (20), operation (16), and for a read checksum (8), terms (4 + n, if any) and payload.
+/// (bit 0 a record follows, bit 1 it exists, bit 2 it has terms), number of groups (2, 0 while it is not fixed), then of
+/// the record version (20), operation (16), and for a read checksum (8), terms (4 + n, if any) and payload.
 /// </summary>
 /// <param name="Verdict">What was decided.</param>
 /// <param name="Groups">Number of groups of the provider, as the answering group knows it.</param>

@@ -77,7 +77,9 @@ internal readonly record struct GrainCommand(
     /// </summary>
     public ReadOnlyMemory<byte> Terms { get; init; }
 
-    /// <summary>Whether the payload is that of the record which it replaces, so that its terms stay. From the same level on.</summary>
+    /// <summary>
+    /// Whether the payload is that of the record which it replaces, so that its terms stay. From the same level on.
+    /// </summary>
     public bool KeepsTerms { get; init; }
 
     /// <summary>XXH64 of a payload.</summary>

@@ -23,8 +23,31 @@ public sealed class IndexFormatTests
         Assert.Equal(TermsHex, Convert.ToHexString(Terms));
         Assert.Equal("5C0000000000000007", Convert.ToHexString(IndexKeys.DefinitionOf(7)));
         Assert.Equal(
-            "5B0000000000000007" + "02AA" + "6B" + "00" + "0001" + "0123",
+            "5B0000000000000007" + "02AA" + "6B" + "00000001" + "0123",
             Convert.ToHexString(IndexKeys.EntryOf(7, [2, 0xAA], "k"u8, 0x123))
+        );
+    }
+
+    [Fact]
+    public void Entries_of_one_term_sort_by_their_grains_keys_whatever_bytes_those_have()
+    {
+        byte[][] keys =
+        [
+            [],
+            [0],
+            [0, 0],
+            [0, 1],
+            [0, 255],
+            [1],
+            [1, 0],
+            [1, 0, 0],
+            [255],
+            [255, 0],
+        ];
+        var sorted = keys.Select(static key => IndexKeys.EntryOf(7, [2, 0], key, 4095)).Reverse().Order(Term.Order);
+        Assert.Equal(
+            keys,
+            sorted.Select(static key => IndexKeys.GrainKeyOf(key.AsMemory(IndexKeys.HeaderSize)).ToArray())
         );
     }
 

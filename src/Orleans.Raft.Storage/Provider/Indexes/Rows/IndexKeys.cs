@@ -5,8 +5,9 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// The keys of the rows of indexes, which must never change. Numbers are big-endian. An entry's key is a prefix byte, the
-/// index's id (8) and a <b>position</b>: the term, the grain's key, a zero, the length of that key (2) and the state's
-/// slot (2). So entries sort by term and then by grain, and the positions of all groups form one order.
+/// index's id (8) and a <b>position</b>: the term, the grain's key, the length of that key (4) and the state's slot (2).
+/// Each zero in the grain's key is followed by 255, so that it sorts after the length of a shorter key. So entries sort
+/// by term and then by grain, and the positions of all groups form one order.
 /// </summary>
 internal static class IndexKeys
 {
@@ -15,7 +16,7 @@ internal static class IndexKeys
 
     private const byte EntryPrefix = 91;
     private const byte DefinitionPrefix = 92;
-    private const int TrailerSize = 1 + (2 * sizeof(ushort));
+    private const int TrailerSize = sizeof(int) + sizeof(ushort);
 
     /// <summary>The definitions of all indexes.</summary>
     public static KeyRange Definitions { get; } = KeyRange.OfPrefix([DefinitionPrefix]);
@@ -39,12 +40,13 @@ internal static class IndexKeys
     /// <summary>The key of an entry.</summary>
     public static byte[] EntryOf(ulong index, ReadOnlySpan<byte> term, ReadOnlySpan<byte> grainKey, ushort slot)
     {
+        grainKey = grainKey.Contains((byte)0) ? Escape(grainKey) : grainKey;
         var key = new byte[HeaderSize + term.Length + grainKey.Length + TrailerSize];
         key[0] = EntryPrefix;
         BinaryPrimitives.WriteUInt64BigEndian(key.AsSpan(1), index);
         term.CopyTo(key.AsSpan(HeaderSize));
         grainKey.CopyTo(key.AsSpan(HeaderSize + term.Length));
-        BinaryPrimitives.WriteUInt16BigEndian(key.AsSpan(^(2 * sizeof(ushort))), (ushort)grainKey.Length);
+        BinaryPrimitives.WriteInt32BigEndian(key.AsSpan(^TrailerSize), grainKey.Length);
         BinaryPrimitives.WriteUInt16BigEndian(key.AsSpan(^sizeof(ushort)), slot);
         return key;
     }
@@ -61,8 +63,11 @@ internal static class IndexKeys
         position[..^(TrailerSize + GrainKeyLengthOf(position.Span))];
 
     /// <summary>The grain's key in a position.</summary>
-    public static ReadOnlyMemory<byte> GrainKeyOf(ReadOnlyMemory<byte> position) =>
-        position[^(TrailerSize + GrainKeyLengthOf(position.Span))..^TrailerSize];
+    public static ReadOnlyMemory<byte> GrainKeyOf(ReadOnlyMemory<byte> position)
+    {
+        var key = position[^(TrailerSize + GrainKeyLengthOf(position.Span))..^TrailerSize];
+        return key.Span.Contains((byte)0) ? Unescape(key.ToArray()) : key;
+    }
 
     /// <summary>Where a row belongs in a split; null if it is no row of an index.</summary>
     public static int? SlotOf(ReadOnlySpan<byte> key) =>
@@ -74,7 +79,12 @@ internal static class IndexKeys
         };
 
     private static int GrainKeyLengthOf(ReadOnlySpan<byte> position) =>
-        BinaryPrimitives.ReadUInt16BigEndian(position[^(2 * sizeof(ushort))..]);
+        BinaryPrimitives.ReadInt32BigEndian(position[^TrailerSize..]);
+
+    private static byte[] Escape(ReadOnlySpan<byte> grainKey) =>
+        [.. grainKey.ToArray().SelectMany(static one => one == 0 ? [one, byte.MaxValue] : new[] { one })];
+
+    private static byte[] Unescape(byte[] escaped) => [.. escaped.Where((_, at) => at == 0 || escaped[at - 1] != 0)];
 
     private static byte[] Create(byte prefix, ulong index, ReadOnlySpan<byte> rest)
     {
