@@ -35,6 +35,9 @@ internal sealed record RaftSiloSettings
     /// <summary>Answers for the expiry of grain states; null on a silo that has no Raft grain storage.</summary>
     public Func<ExpiryRequest, Task<ExpiryAnswer>>? ExpiryService { get; init; }
 
+    /// <summary>Tells whether the silo declares an index of grain states; null on a silo that declares none.</summary>
+    public Func<IndexQuestion, bool>? DeclaresIndex { get; init; }
+
     /// <summary>Silos that hold the control group's first replicas; empty for this silo only.</summary>
     public IReadOnlyList<string> InitialSilos { get; init; } = [];
 

@@ -132,6 +132,10 @@ internal sealed partial class LocalRaft : IAsyncDisposable
     public void AnswerExpiryWith(Func<ExpiryRequest, Task<ExpiryAnswer>> service) =>
         _settings = _settings with { ExpiryService = service };
 
+    /// <summary>Names what knows the silo's indexes. Call it before the start.</summary>
+    public void AnswerIndexesWith(Func<IndexQuestion, bool> declares) =>
+        _settings = _settings with { DeclaresIndex = declares };
+
     /// <summary>The endpoint answers from now on. The replicas run beside it, and have no channels yet.</summary>
     public void StartOn(IReplicaScheduler endpoint)
     {

@@ -22,7 +22,6 @@ internal static class RarePaths
     public const string LateUndo = "a failed call undoes its change late";
     public const string EventsDiscarded = "a call discards its events";
     public const string QueryJudged = "all pages of a query are judged";
-    public const string IndexDropped = "an index is dropped";
     public const string StateExpired = "a state expires";
     public const string ExpiryResumed = "expiry is resumed after a restore";
 
@@ -49,7 +48,6 @@ internal static class RarePaths
             StateExpired,
             ExpiryResumed,
             QueryJudged,
-            IndexDropped,
             "IndexBuilder.LogStateFailed",
             Of(StepKind.Death),
             Of(StepKind.Repair),

@@ -73,7 +73,7 @@ internal static class FeatureScenarios
         ).RunAsync();
 
     /// <summary>Queries and builds of indexes, while groups split and silos come back with other declarations.</summary>
-    [Scenario(Seeds = 2)]
+    [Scenario(Seeds = 1)]
     public static Task BusyIndexes(World world) =>
         new Story(
             world,

@@ -198,12 +198,12 @@ internal sealed class IndexWorkload(SimCluster cluster, Load load, string round,
                         : action == 1 ? IndexAudit.VerifyAsync(management, index)
                         : management.RebuildAsync(index.Name, index.Version, load.NextToken())
                     );
-                    _world.Count(action == 0 || isDeclared ? "an index is managed" : RarePaths.IndexDropped);
+                    _world.Count(action == 0 || isDeclared ? "an index is managed" : "an index is dropped");
                 }
                 catch (Exception exception)
                     when (!isDeclared && exception is ArgumentException or InvalidOperationException)
                 {
-                    // No silo has built the index, or one that declares it has begun to build it again.
+                    // No silo has built the index, or another one declares it.
                 }
             })
         );

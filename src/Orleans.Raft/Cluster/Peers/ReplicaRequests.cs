@@ -47,6 +47,10 @@ internal sealed class ReplicaRequests(
                         ? await Task.Run(() => service(request.Expiry))
                         : new(),
                 },
+                PeerRequest.QuestionOneofCase.Index => new PeerAnswer
+                {
+                    DeclaresIndex = settings.DeclaresIndex?.Invoke(request.Index) is true,
+                },
                 _ => new PeerAnswer { Failure = $"{settings.Silo} does not support requests of this kind" },
             };
         }

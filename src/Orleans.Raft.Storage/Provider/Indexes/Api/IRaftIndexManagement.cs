@@ -38,8 +38,7 @@ public interface IRaftIndexManagement
     /// <param name="version">Its version.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="ArgumentException">There is no such index.</exception>
-    /// <exception cref="InvalidOperationException">This silo declares the index, or another one has begun to build it
-    /// again.</exception>
+    /// <exception cref="InvalidOperationException">A running silo still declares the index.</exception>
     /// <exception cref="RaftException">A group could not answer. Call it again.</exception>
     Task DropAsync(string name, int version, CancellationToken cancellationToken = default);
 }

@@ -3,8 +3,12 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>What operators do with the indexes of one provider.</summary>
-internal sealed class IndexManagement(IndexGroups groups, LocalIndexes indexes, Action<RaftGroupId> needsBuilder)
-    : IRaftIndexManagement
+internal sealed class IndexManagement(
+    IndexGroups groups,
+    LocalIndexes indexes,
+    Action<RaftGroupId> needsBuilder,
+    IndexPeers? peers
+) : IRaftIndexManagement
 {
     /// <summary>The most states that a status or a verification names.</summary>
     public const int MaxFindings = 20;
@@ -79,6 +83,14 @@ internal sealed class IndexManagement(IndexGroups groups, LocalIndexes indexes, 
         if (unused.Length == 0)
         {
             throw local is null ? groups.NoSuchIndex(name, version) : StillDeclared(name, version, "This silo");
+        }
+
+        foreach (var index in unused)
+        {
+            if (peers is not null && await peers.FindDeclaringAsync(index, cancellationToken) is { } silo)
+            {
+                throw StillDeclared(name, version, $"The silo {silo}");
+            }
         }
 
         foreach (var index in unused)

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -36,7 +37,12 @@ internal static class IndexRegistration
             )
         );
         services.TryAddKeyedSingleton<IRaftIndexManagement>(name, (provider, _) =>
-            new IndexManagement(Get<IndexGroups>(provider), Get<LocalIndexes>(provider), Watch(provider))
+            new IndexManagement(
+                Get<IndexGroups>(provider),
+                Get<LocalIndexes>(provider),
+                Watch(provider),
+                CreatePeers(provider, name)
+            )
         );
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider => new Start(provider, name));
 
@@ -51,8 +57,13 @@ internal static class IndexRegistration
         services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
 
     private static bool HasBuilder(IServiceProvider services, string name) =>
-        OptionsOf(services, name).Indexes.Count > 0
-        && SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
+        OptionsOf(services, name).Indexes.Count > 0 && IsOfCluster(services);
+
+    private static bool IsOfCluster(IServiceProvider services) =>
+        SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
+
+    private static IndexPeers? CreatePeers(IServiceProvider services, string name) =>
+        IsOfCluster(services) ? ActivatorUtilities.CreateInstance<IndexPeers>(services, name) : null;
 
     private static LocalIndexes CreateLocal(IServiceProvider services, string name) =>
         new(DeclaredIndexes.Create(name, OptionsOf(services, name), services), token =>
@@ -67,7 +78,12 @@ internal static class IndexRegistration
             if (HasBuilder(services, name))
             {
                 services.GetRequiredKeyedService<IndexBuilder>(name).Participate(observer);
+                services.GetRequiredService<LocalRaft>().AnswerIndexesWith(Declares);
             }
         }
+
+        private bool Declares(IndexQuestion question) =>
+            services.GetKeyedService<LocalIndexes>(question.Provider)?.All.Any(index => index.Id == question.Id)
+                is true;
     }
 }
