@@ -44,7 +44,7 @@ public sealed class BackedIndexTests
         var (asked, written) = (new TaskCompletionSource(), new TaskCompletionSource());
         _backing.ReadGate = _ => asked.TrySetResult() ? written.Task : Task.CompletedTask;
         var reading = replica.ReadAsync(All);
-        await asked.Task;
+        Assert.Same(asked.Task, await Task.WhenAny(asked.Task, reading));
         await replica.WriteAsync(0, Expectation.Exactly(version), "new");
         written.SetResult();
         var found = Assert.Single((await reading).Records);

@@ -88,6 +88,24 @@ public sealed class IndexBuildTests : IDisposable
         });
 
     [Fact]
+    public void A_pending_state_is_returned_once_although_its_group_answers_in_several_parts() =>
+        _model.Order.Run(async () =>
+        {
+            var byInitial = Carts.On("by-initial", static cart => cart.Text[0]);
+            using var silo = new IndexSilo(_model, byInitial);
+            await silo.BuildAsync();
+            foreach (var (key, initial) in "bdf".Index())
+            {
+                await silo.WriteAsync(key, new string(initial, RaftStorageCatalog.PageBytes));
+            }
+
+            await _plain.WriteAsync(3, "a");
+            await _plain.WriteAsync(4, "e");
+            var page = await silo.Catalog.Query(byInitial).ToPageAsync(10);
+            Assert.Equal("abdef", string.Concat(page.Items.Select(static one => one.State.Text[0])));
+        });
+
+    [Fact]
     public void A_dropped_index_leaves_no_rows_and_can_be_built_again() =>
         _model.Order.Run(async () =>
         {
@@ -207,6 +225,28 @@ public sealed class IndexBuildTests : IDisposable
             Assert.Equal(await _plain.ListAsync(), await _knowing.QueryAsync());
             Assert.Equal(0, Assert.Single(await _knowing.Management.ListAsync()).PendingStates);
         });
+
+    [Theory]
+    [InlineData(1000, 2)]
+    [InlineData(0, 0)]
+    public void A_write_with_events_gets_its_entries_unless_the_outbox_is_full(int outboxBytes, int rows)
+    {
+        var other = new SplitModel(SplitModel.States, 1, seed: 1);
+        using var writer = new IndexSilo(other, ByText);
+        other.Order.Run(() => writer.WriteAsync(0, "text"));
+        var write = new OutboxWrite(other[0].Log.Single(), outboxBytes, [], [(new("events", 0), new byte[] { 0, 0 })]);
+        _model.Order.Run(async () =>
+        {
+            await _knowing.BuildAsync();
+            _model[0].Apply(write.Encode());
+            Assert.Equal(
+                rows,
+                _model[0].Rows.Count(static row => IndexKeys.SlotOf(row.Key) >= 0 || RecordRow.IsRecord(row.Key))
+            );
+            Assert.Equal(await _plain.ListAsync(), await _knowing.QueryAsync());
+            Assert.Equal(0, Assert.Single(await _knowing.Management.ListAsync()).PendingStates);
+        });
+    }
 
     [Fact]
     public void Below_the_feature_level_writes_carry_no_terms_and_queries_ask_for_the_upgrade()
