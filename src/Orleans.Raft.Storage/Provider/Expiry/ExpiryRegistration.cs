@@ -30,7 +30,9 @@ internal static class ExpiryRegistration
         SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
 
     private static TimeProvider TimeOf(IServiceProvider services) =>
-        services.GetService<TimeProvider>() ?? Platform.Current.Time;
+        IsOfCluster(services)
+            ? services.GetRequiredService<LocalRaft>().Time
+            : services.GetService<TimeProvider>() ?? Platform.Current.Time;
 
     private static ExpiryServices CreateShared(IServiceProvider services) =>
         new(
