@@ -42,7 +42,10 @@ internal static class ExpiryScenarios
         {
             var replicas = cluster.Active.SelectMany(static silo => silo.Replicas);
             Require(requests == 0, "an idle cluster sends requests for expiry");
-            Require(replicas.All(static one => one.Group.Name != SiloServices.Storage || one.IsAsleep), "a group is awake");
+            Require(
+                replicas.All(static one => one.Group.Name != SiloServices.Storage || one.IsAsleep),
+                "a group is awake"
+            );
             await world.WaitAsync(Seconds(1));
         }
 
@@ -111,7 +114,9 @@ internal static class ExpiryScenarios
         var mix = Quiet with
         {
             ConfigureMore = silo =>
-                silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions one) => one.Indexes.Add(expiry)),
+                silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions one) =>
+                    one.Indexes.Add(expiry)
+                ),
         };
         var cluster = await StartAsync(world, mix);
         var grain = await WriteAsync(cluster["s1"], type, "a", world.Now);
@@ -186,7 +191,8 @@ internal static class ExpiryScenarios
         state ??= new GrainState<Ticket>();
         state.State = new Ticket { ValidUntil = until is { } time ? SimClock.DateAt(time) : null };
         await silo.Process.CallAsync(() =>
-            silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage)
+            silo
+                .Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage)
                 .WriteStateAsync(ExpiringGrain.StateName, grain, state)
         );
         return grain;
