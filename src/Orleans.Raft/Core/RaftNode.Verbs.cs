@@ -189,6 +189,32 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
+    /// Sends heartbeats for the reads that <see cref="RaftConfig.GatherReads"/> holds back, if there are any. To the
+    /// protocol this looks like an early tick.
+    /// </summary>
+    internal void ConfirmGatheredReads(TimeSpan now)
+    {
+        if (!Enter(Input.Of(nameof(ConfirmGatheredReads)), now))
+        {
+            return;
+        }
+
+        try
+        {
+            if (_reads.HasGathered)
+            {
+                BroadcastHeartbeat();
+            }
+
+            Leave(Accept());
+        }
+        catch (Exception exception)
+        {
+            Fail(exception);
+        }
+    }
+
+    /// <summary>
     /// Asks the leader, wherever it is, to hand leadership to a replica. Given up after an election timeout.
     /// </summary>
     /// <remarks>

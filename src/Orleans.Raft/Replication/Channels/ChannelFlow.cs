@@ -30,6 +30,9 @@ internal sealed class ChannelFlow(ChannelSettings settings, ChannelDeadline dead
     public int Batches =>
         _nearest == TimeSpan.MaxValue ? 1 : 1 + (int)Math.Min(_nearest / BatchGap, _settings.MaxInFlight - 1);
 
+    /// <summary>How far away the peer is.</summary>
+    public Distance Distance => new(_nearest == TimeSpan.MaxValue ? TimeSpan.Zero : _nearest);
+
     /// <summary>Bytes of load for one batch: two on their way keep the link busy.</summary>
     public long BatchBytes => Limit / 2;
 
@@ -41,13 +44,19 @@ internal sealed class ChannelFlow(ChannelSettings settings, ChannelDeadline dead
     public void OnAnswer(TimeSpan sentAt, TimeSpan now, long bytes, bool isAlone)
     {
         var time = now - sentAt;
+        if (time <= _nearest)
+        {
+            (_nearest, _nearestAt) = (time, now);
+        }
+        else if (isAlone && now - _nearestAt > NearestAge)
+        {
+            // In steps, because one late answer is more likely from a busy silo than from one that has moved away.
+            var most = (1.5 * _nearest) + (BatchGap / 4);
+            (_nearest, _nearestAt) = (time < most ? time : most, now);
+        }
+
         if (isAlone)
         {
-            if (time <= _nearest || now - _nearestAt > NearestAge)
-            {
-                (_nearest, _nearestAt) = (time, now);
-            }
-
             var farthest = deadline.Deadline * 0.7;
             _distance = time < farthest ? time : farthest;
         }

@@ -11,6 +11,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
 {
     private readonly ConcurrentDictionary<string, ChannelSender> _senders = new(StringComparer.Ordinal);
     private readonly Dictionary<string, ChannelReceiver> _receivers = new(StringComparer.Ordinal);
+    private readonly List<long> _roundTrips = [];
     private volatile Opening? _open;
     private volatile SiloPhase _phase;
     private volatile bool _isClosed;
@@ -18,6 +19,9 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     // Above the sessions of all channels that were dropped: a peer ignores sessions below the last that it has seen, and
     // the peer of a dropped channel may turn out to be alive.
     private long _firstSession = 1;
+
+    // Of Distance. Written with each tick, and read from any thread.
+    private long _roundTripTicks;
 
     /// <summary>Raised on any thread when the channels need the next tick soon, also after an idle time.</summary>
     public event Action? TicksNeeded;
@@ -30,6 +34,9 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
 
     /// <summary>The sending halves, for ticks and figures.</summary>
     public IEnumerable<KeyValuePair<string, ChannelSender>> Senders => _senders;
+
+    /// <inheritdoc/>
+    public Distance Distance => new(new TimeSpan(Volatile.Read(ref _roundTripTicks)));
 
     /// <summary>How far this silo's shutdown has come; each batch carries it, and one leaves now.</summary>
     public SiloPhase Phase
@@ -203,10 +210,18 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
             }
         }
 
+        _roundTrips.Clear();
         foreach (var (_, sender) in _senders)
         {
             sender.OnTick();
+            if (sender.Distance is { } distance)
+            {
+                _roundTrips.Add(distance.RoundTrip.Ticks);
+            }
         }
+
+        _roundTrips.Sort();
+        Volatile.Write(ref _roundTripTicks, _roundTrips.Count == 0 ? 0 : _roundTrips[_roundTrips.Count / 2]);
     }
 
     // The replicas of a restored copy must not vote, acknowledge or answer. Its clients still get through: the silo
@@ -252,6 +267,9 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
 /// <summary>What replicas and clients send through.</summary>
 internal interface IFrameOutlet
 {
+    /// <summary>How far away the other silos are: the median of those that answer.</summary>
+    Distance Distance => default;
+
     /// <summary>Queues a frame for a silo. False when it was refused; Raft repeats what matters.</summary>
     bool TrySend(string silo, in ChannelFrame frame);
 }

@@ -19,7 +19,8 @@ namespace Orleans.Raft.Replication;
 /// which numbers have arrived, so this class also writes the receipts for the peer (<see cref="ReceivedBatches"/>). A
 /// batch is <em>open</em> until its receipt comes (<see cref="OpenBatches"/>). The first few open batches let the peer
 /// wait for a batch of its own, or for its next tick. A further or a large one asks for its receipt at once, and frames
-/// that come meanwhile share the next batch. So a quiet channel adds no delay, and a busy one makes few calls.
+/// that come meanwhile share the next batch. So a quiet channel adds no delay, and a busy one makes few calls. More
+/// batches may be open to a peer at a <see cref="Replication.Distance"/>.
 /// </para>
 /// <para>
 /// <b>Two states.</b> A channel starts <em>broken</em>: it refuses entries, and sends only empty batches
@@ -165,6 +166,18 @@ internal sealed class ChannelSender
             lock (_gate)
             {
                 return _peerIncarnation.IsDefault ? null : _peerLoad;
+            }
+        }
+    }
+
+    /// <summary>How far away the peer is; null while the channel is broken.</summary>
+    public Distance? Distance
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _peerIncarnation.IsDefault ? null : _flow.Distance;
             }
         }
     }
@@ -537,12 +550,16 @@ internal sealed class ChannelSender
 
     // The last batch in flight is reserved for control frames, so that they need not wait for the receipt of load.
     private bool MayTakeBatch_NeedsGate(TimeSpan now) =>
-        _control.Count > 0 ? _open.AwaitedCount < Batches_NeedsGate(now)
+        _control.Count > 0 ? HasPlace_NeedsGate(now, reserved: 0)
         : _load.Count > 0 ? MayTakeLoad_NeedsGate(now)
         : _open.Count == 0 && now - _lastSent >= IdleInterval;
 
     private bool MayTakeLoad_NeedsGate(TimeSpan now) =>
-        _open.AwaitedBytes == 0 || (_open.AwaitedCount < Batches_NeedsGate(now) - 1 && _load.SentBytes < _flow.Limit);
+        _open.AwaitedBytes == 0 || (HasPlace_NeedsGate(now, reserved: 1) && _load.SentBytes < _flow.Limit);
+
+    private bool HasPlace_NeedsGate(TimeSpan now, int reserved) =>
+        _open.AwaitedCount + reserved - Batches_NeedsGate(now) is var beyond
+        && (beyond < 0 || _flow.Distance.Admits(beyond, now - _lastSent));
 
     // A late receipt may mean a lost batch or a slower link. The other groups' heartbeats must not wait until that is
     // certain.

@@ -33,7 +33,7 @@ internal sealed partial class GroupClient
             return;
         }
 
-        while (Tasks.Queue.First?.Value.NotBefore <= now && Tasks.Batches.Count < _settings.MaxBatches)
+        while (Tasks.Queue.First?.Value.NotBefore <= now && HasPlace_NeedsGate(now))
         {
             if (!TrySendBatch_NeedsGate(now))
             {
@@ -41,6 +41,10 @@ internal sealed partial class GroupClient
             }
         }
     }
+
+    private bool HasPlace_NeedsGate(TimeSpan now) =>
+        Tasks.Batches.Count - _settings.MaxBatches is var beyond
+        && (beyond < 0 || _routes.Distance.Admits(beyond, now - Tasks.Batches[^1].SentAt, roundTrips: 2));
 
     private void Register_NeedsGate(TimeSpan now)
     {

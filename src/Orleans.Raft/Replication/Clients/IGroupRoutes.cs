@@ -21,6 +21,9 @@ internal interface IGroupRoutes
     /// <summary>The group's replicas with their silos.</summary>
     IReadOnlyList<GroupMember> Members { get; }
 
+    /// <summary>How far away the other silos are.</summary>
+    Distance Distance => default;
+
     /// <summary>Sends to a replica, here or elsewhere. False when it can't be sent now.</summary>
     bool TrySend(ReplicaId replica, ChannelItemKind kind, long request, ReadOnlyMemory<byte> body);
 

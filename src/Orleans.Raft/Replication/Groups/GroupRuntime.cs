@@ -84,6 +84,9 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// <inheritdoc/>
     public IReadOnlyList<GroupMember> Members => _descriptor.Members;
 
+    /// <inheritdoc/>
+    public Distance Distance => _outlet.Distance;
+
     /// <summary>The group's replicas have changed.</summary>
     public void Update(GroupDescriptor descriptor)
     {

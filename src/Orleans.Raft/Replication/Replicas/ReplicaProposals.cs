@@ -25,7 +25,7 @@ internal sealed class ReplicaProposals(
     private const int AnswerOverhead = 40;
 
     // One entry is on its way to a majority and one may follow it; what comes meanwhile shares the next. So a busy
-    // group writes and sends few large entries, and a single command does not wait.
+    // group writes and sends few large entries, and a single command does not wait. Distance allows more.
     private const int MaxOpenEntries = 2;
 
     // Commands that are held and not yet applied, with the silo that gets the answer; null is this silo.
@@ -40,6 +40,7 @@ internal sealed class ReplicaProposals(
 
     // Indexes of this leader's entries with commands that are not known to be committed.
     private readonly Queue<long> _openEntries = new();
+    private TimeSpan _lastEntryAt;
 
     // Answers of this burst, by silo.
     private readonly Dictionary<string, AnswerBatch> _answers = new(StringComparer.Ordinal);
@@ -66,7 +67,8 @@ internal sealed class ReplicaProposals(
                 _openEntries.Dequeue();
             }
 
-            return _openEntries.Count < MaxOpenEntries;
+            return _openEntries.Count - MaxOpenEntries is var beyond
+                && (beyond < 0 || context.Outlet.Distance.Admits(beyond, context.Now - _lastEntryAt));
         }
     }
 
@@ -293,6 +295,7 @@ internal sealed class ReplicaProposals(
         if (result.IsAccepted)
         {
             _openEntries.Enqueue(context.Node.LastIndex);
+            _lastEntryAt = context.Now;
             context.Silo.Metrics.EntryProposed(context.Group.Name, gathered.Sum(static part => part.Commands.Count));
             return;
         }

@@ -17,8 +17,11 @@ internal sealed class ReplicaReads(
     Func<bool> hasOthers
 )
 {
-    // One round under way and one that gathers: what comes while a round runs shares the next.
+    // Requests of a follower to its leader: what comes while they are under way shares the next.
     private const int MaxOpenRounds = 2;
+
+    // A leader's node gathers rounds for its next heartbeats. Waiting here as well would cost a further round trip.
+    private const int MaxLeaderRounds = 64;
 
     // All unanswered reads, by which repeats are recognized. The value is the tick in which the query began,
     // long.MaxValue before. Their number is bounded: a backing storage may stall for hours, long after the callers have
@@ -34,11 +37,22 @@ internal sealed class ReplicaReads(
     // Rounds that wait until what they may read is applied, by its index.
     private readonly PriorityQueue<ReadRound, long> _confirmed = new();
 
+    // When a follower last asked its leader, or a leader last sent heartbeats early.
+    private TimeSpan _askedAt;
+
     /// <summary>True when no read is without an answer.</summary>
     public bool IsEmpty => _open.Count == 0;
 
     /// <summary>True when reads wait and a round may begin.</summary>
-    public bool MayStartRound => _waiting.Count > 0 && _rounds.Count < MaxOpenRounds;
+    public bool MayStartRound =>
+        _waiting.Count > 0
+        && (
+            IsLeader
+                ? _rounds.Count < MaxLeaderRounds
+                : _rounds.Count < MaxOpenRounds || IsAdmitted(_rounds.Count - MaxOpenRounds)
+        );
+
+    private bool IsLeader => context.Soft.Role == RaftRole.Leader;
 
     /// <summary>Takes a read.</summary>
     /// <param name="read">The read.</param>
@@ -86,6 +100,7 @@ internal sealed class ReplicaReads(
         if (context.Node.ReadIndex(round.Context, context.Now).IsAccepted)
         {
             _rounds.Add(round.Context, round);
+            OnStarted();
         }
         else
         {
@@ -218,6 +233,21 @@ internal sealed class ReplicaReads(
             // The channel has no room for so much now. Without an answer the caller would wait as long as for a dead
             // silo.
             Answer(read, RefusalKind.Busy, default);
+        }
+    }
+
+    private bool IsAdmitted(int beyond) => context.Outlet.Distance.Admits(beyond, context.Now - _askedAt);
+
+    private void OnStarted()
+    {
+        if (!IsLeader || _rounds.Count == 1)
+        {
+            _askedAt = context.Now;
+        }
+        else if (IsAdmitted(beyond: 0))
+        {
+            _askedAt = context.Now;
+            context.Node.ConfirmGatheredReads(context.Now);
         }
     }
 
