@@ -15,7 +15,7 @@ internal sealed class SimDisk(SimMachine machine)
     /// <summary>The state store that is open.</summary>
     public SimStates? States { get; private set; }
 
-    /// <summary>How many times longer than usual an access takes.</summary>
+    /// <summary>How many times longer than usual an access takes. With 0, it takes no time.</summary>
     public int Slowness { get; set; } = 1;
 
     public TimeSpan HangsUntil { get; set; }

@@ -3,11 +3,16 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>The network between the silos. Each message has a delay of its own, so messages overtake each other.</summary>
 internal sealed class SimNetwork(World world, Mix mix)
 {
+    private readonly Dictionary<(SimSilo From, SimSilo To), TimeSpan> _busyUntil = [];
+
     /// <summary>Each tells whether the way from one machine to another is cut.</summary>
     public List<Func<SimMachine, SimMachine, bool>> Cuts { get; } = [];
 
     /// <summary>Null unless a scenario measures it.</summary>
     public Traffic? Traffic { get; set; }
+
+    /// <summary>If set, each link has exactly this round trip, and carries one message after the other.</summary>
+    public TimeSpan? RoundTrip { get; set; }
 
     public int LossPercent { get; set; }
 
@@ -19,9 +24,9 @@ internal sealed class SimNetwork(World world, Mix mix)
     public bool IsCut(SimMachine from, SimMachine to) => Cuts.Count > 0 && Cuts.Exists(cut => cut(from, to));
 
     public TimeSpan NextLatency() =>
-        world.Random.Percent(DelayPercent)
-            ? world.Random.Between(Millis(20), Seconds(5))
-            : world.Random.Between(mix.NetworkLatency, 2 * mix.NetworkLatency);
+        RoundTrip is { } roundTrip ? roundTrip / 2
+        : world.Random.Percent(DelayPercent) ? world.Random.Between(Millis(20), Seconds(5))
+        : world.Random.Between(mix.NetworkLatency, 2 * mix.NetworkLatency);
 
     /// <summary>Runs <paramref name="arrive"/> in the receiver, unless the message is lost.</summary>
     public void Send(SimSilo from, SimSilo to, byte[] bytes, bool mayRepeat, Action arrive)
@@ -38,7 +43,14 @@ internal sealed class SimNetwork(World world, Mix mix)
         }
 
         // A gigabit per second.
-        to.Process.After(NextLatency() + new TimeSpan(bytes.Length / 12), arrive);
+        var sending = new TimeSpan(bytes.Length / 12);
+        if (RoundTrip is not null)
+        {
+            sending += new TimeSpan(Math.Max(0, (_busyUntil.GetValueOrDefault((from, to)) - world.Now).Ticks));
+            _busyUntil[(from, to)] = world.Now + sending;
+        }
+
+        to.Process.After(NextLatency() + sending, arrive);
         if (mayRepeat && world.Random.Percent(RepeatPercent))
         {
             to.Process.After(world.Random.Between(mix.NetworkLatency, Seconds(2)), arrive);

@@ -30,6 +30,10 @@ internal static class Notes
         return state.ETag;
     }
 
+    /// <summary>Writes a state without reading it, as an active grain does.</summary>
+    public static Task WriteAsync(this Scene silos, int silo, int key, GrainState<Note> state) =>
+        StorageOf(silos[silo]).WriteStateAsync(Name, GrainId.Create(Name, $"{key}"), state);
+
     public static Task<string?[]> WriteAllAsync(this Scene silos, int silo, int count, string text) =>
         Task.WhenAll(Enumerable.Range(0, count).Select(key => silos.WriteAsync(silo, key, text)));
 
