@@ -33,18 +33,22 @@ public sealed partial class RemedyTests
         "ClusterPlanner.Requests.cs",
         "GroupRecoveries.cs",
         "GroupRoutes.cs",
+        "IndexRoutes.cs",
         "RecoveryPlanner.cs",
         "StateRoutes.cs",
         "SurvivorRecovery.cs",
         "VoterRoutes.cs",
         // Exceptions for grains.
         "EventOperation.cs",
+        "IndexGroups.cs",
+        "IndexReader.cs",
         "RaftJournal.cs",
         "SlotOwners.cs",
         "StreamQueues.cs",
         // Log messages.
         "ClusterRequests.cs",
         "FailingDeliveries.cs",
+        "IndexBuilder.cs",
         "LogCompactor.cs",
         "ReplicaKeeper.cs",
     ];
