@@ -86,4 +86,11 @@ internal interface ISharedRows
 {
     /// <summary>The row's value, which the caller must not change; null where there is none.</summary>
     byte[]? Peek(long generation, ReadOnlySpan<byte> key);
+
+    /// <summary>A view for one query or command, which reads its applied record only if it is asked for it.</summary>
+    IStateView OpenBriefView(long generation);
+
+    /// <summary>Such a view of any store.</summary>
+    static IStateView OpenBriefView(IStateStore store, long generation) =>
+        store is ISharedRows shared ? shared.OpenBriefView(generation) : store.OpenView(generation);
 }

@@ -156,7 +156,11 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
             ? value
             : Get(generation, key, null);
 
-    public IStateView OpenView(long generation)
+    public IStateView OpenView(long generation) => OpenView(generation, isBrief: false);
+
+    public IStateView OpenBriefView(long generation) => OpenView(generation, isBrief: true);
+
+    private RocksView OpenView(long generation, bool isBrief)
     {
         var use = _gate.Enter();
         Snapshot? snapshot = null;
@@ -165,7 +169,13 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
 
         try
         {
-            return new RocksView(this, generation, snapshot, new ReadOptions().SetSnapshot(snapshot), pending, use);
+            var view = new RocksView(this, generation, snapshot, new ReadOptions().SetSnapshot(snapshot), pending, use);
+            if (!isBrief)
+            {
+                view.ReadApplied();
+            }
+
+            return view;
         }
         catch
         {

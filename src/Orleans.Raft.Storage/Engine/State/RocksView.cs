@@ -29,8 +29,15 @@ internal sealed partial class RocksStateStore
     ) : IStateView
     {
         private int _isDisposed;
+        private AppliedState? _applied = pending?.Applied;
 
-        public AppliedState Applied { get; } = pending?.Applied ?? store.ReadApplied(generation, options);
+        public AppliedState Applied => _applied ?? ReadApplied();
+
+        public AppliedState ReadApplied()
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
+            return _applied ??= store.ReadApplied(generation, options);
+        }
 
         public byte[]? Get(ReadOnlySpan<byte> key)
         {

@@ -102,7 +102,9 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
 
     /// <inheritdoc/>
     public byte[] RowOfQuery(ReadOnlyMemory<byte> query) =>
-        GrainQuery.TryDecode(query, out var decoded) ? RecordRow.KeyOf(decoded.Key.Span) : [];
+        GrainQuery.TryDecode(query, out var decoded) ? RecordRow.KeyOf(decoded.Key.Span)
+        : IndexRead.TryDecode(query, out var read) ? IndexKeys.DefinitionOf(read.Index)
+        : [];
 
     /// <summary>The record that a query reads, as the rows have it.</summary>
     public GrainAnswer Get(IStateReader rows, in GrainQuery query)

@@ -26,7 +26,7 @@ internal sealed class GenerationRows(
     /// <summary>Runs a query on rows that are of one moment.</summary>
     public T AtOneMoment<T>(Func<GenerationRows, T> query)
     {
-        using var now = view is null ? store.OpenView(generation) : null;
+        using var now = view is null ? ISharedRows.OpenBriefView(store, generation) : null;
         return query(now is null ? this : new GenerationRows(store, generation, state, now));
     }
 
@@ -59,7 +59,7 @@ internal sealed class GenerationRows(
 
     private IEnumerable<StateRow> ScanNow(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
     {
-        using var now = store.OpenView(generation);
+        using var now = ISharedRows.OpenBriefView(store, generation);
         foreach (var row in Scan(now, from, to))
         {
             yield return row;

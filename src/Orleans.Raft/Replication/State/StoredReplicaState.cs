@@ -115,7 +115,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     public override ReadOnlyMemory<byte> Query(ReadOnlyMemory<byte> query)
     {
         // Between two reads of one query a batch may land, and the query must see all of it or nothing.
-        using var view = _committing.IsCompleted ? null : Store.OpenView(Generation);
+        using var view = _committing.IsCompleted ? null : ISharedRows.OpenBriefView(Store, Generation);
         var rows = view is null ? _place.Rows : new GenerationRows(Store, Generation, this, view);
 
         // A copy: the state machine may answer the next query from the same buffer.
@@ -312,7 +312,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         var rows = new List<StateRow>();
         try
         {
-            using var view = Store.OpenView(Generation);
+            using var view = ISharedRows.OpenBriefView(Store, Generation);
             foreach (var row in BatchScan.Merge(view, Batch, StateKeys.OfUser(from.Span), StateKeys.OfUser(to.Span)))
             {
                 rows.Add(new StateRow(row.Key[1..], row.Value));
@@ -370,7 +370,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     private ValueTask<ReadOnlyMemory<byte>> QueryAsideAsync(ColdRows cold, QueryReach reach, ReadOnlyMemory<byte> query)
     {
         var place = _place;
-        var view = reach is QueryReach.Ranges ? Store.OpenView(Generation) : null;
+        var view = reach is QueryReach.Ranges ? ISharedRows.OpenBriefView(Store, Generation) : null;
         var rows = view is null ? place.Rows : new GenerationRows(Store, Generation, this, view);
         return cold.QueryAsync(
             () => _machine.Query(rows, query),

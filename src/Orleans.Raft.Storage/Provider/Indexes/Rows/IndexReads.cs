@@ -19,9 +19,9 @@ internal sealed class IndexReads
 
     /// <summary>How much a query reads.</summary>
     public static QueryReach ReachOf(in IndexRead read) =>
-        read is { MaxRows: <= FewRows, Range.From.Span: [] or [(byte)TermKind.Value, ..] }
-            ? QueryReach.Ranges
-            : QueryReach.Page;
+        read.Kind is IndexReadKind.Definition ? QueryReach.Row
+        : read is { MaxRows: <= FewRows, Range.From.Span: [] or [(byte)TermKind.Value, ..] } ? QueryReach.Ranges
+        : QueryReach.Page;
 
     /// <summary>Answers a query, and says which slots the answer covers.</summary>
     public static byte[] Answer(ISlotMachine machine, GenerationRows rows, IndexRead read)
