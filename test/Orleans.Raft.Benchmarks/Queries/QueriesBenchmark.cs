@@ -49,8 +49,7 @@ internal sealed class QueriesBenchmark : IBenchmark
             indexed = new("indexed", states, Groups, ByCustomer, ByCents),
             small = new("small", few, Groups, ByCustomer, ByCents),
             narrow = new("narrow", few, Groups / 4, ByCustomer, ByCents),
-            expiring =
-                new("expiring", states / 20, Groups, Declare.ExpireAfter(TimeSpan.Zero, _ => DateTime.UnixEpoch));
+            expiring = new("expiring", states / 5, Groups, Declare.ExpireAfter(TimeSpan.Zero, _ => DateTime.UnixEpoch));
         RaftPurchases[] filled = [plain, indexed, small, narrow];
 
         await using var server = await PostgreSqlServer.StartAsync(Path.Combine(arguments.DataDirectory, "primary"));
