@@ -48,6 +48,19 @@ internal static class AutopilotScenarios
             cluster.Machines[0].Start();
         });
 
+    /// <summary>A silo joins groups that want five replicas, while one of their three is down and never returns.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task JoinBeforeLoss(World world) =>
+        RunAsync(world, Quiet with { Factor = 5 }, async cluster =>
+        {
+            await AwaitStepAsync(cluster, StepKind.Factor);
+            cluster.Machines[0].Kill();
+            cluster.Machines[0].IsGone = true;
+            await world.WaitAsync(Seconds(8));
+            cluster.AddMachine().Start();
+            await AwaitStepAsync(cluster, StepKind.Repair);
+        });
+
     /// <summary>A silo joins while another one is being restarted.</summary>
     [Scenario(Seeds = 1)]
     public static Task JoinDuringRestart(World world) =>

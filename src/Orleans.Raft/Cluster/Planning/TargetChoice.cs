@@ -25,10 +25,7 @@ internal readonly record struct TargetChoice(PlannedSilo? Silo, string? Obstacle
     {
         var isUrgent = kind is StepKind.Redirect or StepKind.Repair or StepKind.Grow;
         var limit = isUrgent || kind is StepKind.Drain ? PlannedSilo.Full : PlannedSilo.Comfortable;
-        var free = draft
-            .Silos.Where(silo => silo is { IsHolder: true, IsDead: false } && !group.IsOn(silo))
-            .Except(others)
-            .ToArray();
+        var free = FreeHolders(draft, group).Except(others).ToArray();
         var able = free.Where(silo => !silo.IsRunning || (silo.CanRun(group) && silo.HasRoom(group, limit))).ToArray();
         if (able.Length == 0)
         {
@@ -47,6 +44,10 @@ internal readonly record struct TargetChoice(PlannedSilo? Silo, string? Obstacle
             )
             : new(null, $"{best[0].Name} can take it after it has run for RaftOptions.SettleTime");
     }
+
+    /// <summary>The holders that are not lost, and have no replica of a group.</summary>
+    public static IEnumerable<PlannedSilo> FreeHolders(PlanDraft draft, PlannedGroup group) =>
+        draft.Silos.Where(silo => silo is { IsHolder: true, IsDead: false } && !group.IsOn(silo));
 
     private static string DescribeUnable(PlannedSilo[] free, PlannedGroup group) =>
         free.FirstOrDefault(silo => !silo.CanRun(group)) is { } unaware

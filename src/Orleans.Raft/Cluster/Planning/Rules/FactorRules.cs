@@ -90,8 +90,16 @@ internal static class FactorRules
     private static string? Grow(PlanDraft draft, PlannedGroup group)
     {
         var (added, wanted, choice) = (new List<PlannedSilo>(), draft.WantedBy(group), default(TargetChoice));
+        var down = Array.FindAll(group.Staying, static silo => silo.Seen.IsDown);
         while (group.Staying.Length + added.Count < wanted)
         {
+            // Otherwise no holder would be left to replace that silo, and its replica would raise the majority for good.
+            if (down is [var first, ..] && TargetChoice.FreeHolders(draft, group).Count() - added.Count is > 0 and var free && free <= down.Length)
+            {
+                choice = new(null, $"the last free holder may have to replace {first.Name}, which is down");
+                break;
+            }
+
             choice = TargetChoice.For(draft, StepKind.Grow, group, [.. group.Staying, .. added]);
             if (choice.Silo is null)
             {
