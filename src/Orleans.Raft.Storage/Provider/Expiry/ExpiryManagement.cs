@@ -1,17 +1,12 @@
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Serves operators.</summary>
-internal sealed class ExpiryManagement(IServiceProvider services, LocalRaft raft, ExpiryPause pause, ClusterClock clock)
+internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pause, ClusterClock clock)
     : IRaftExpiryManagement
 {
     private const string ByOperator = "an operator has paused it";
-
-    // A new cluster reaches its feature level just after its start.
-    private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan LevelPause = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Why expiry is paused; null if it is not, or if a restore has paused it and nothing expires anyway.</summary>
     public string? NotablePause =>
@@ -48,23 +43,7 @@ internal sealed class ExpiryManagement(IServiceProvider services, LocalRaft raft
     }
 
     /// <inheritdoc/>
-    public async Task PauseAsync(CancellationToken cancellationToken)
-    {
-        // An earlier release would drop the pause when it next changes the notes of its backups.
-        if (
-            !await Deadline
-                .After(LevelLimit, raft.Time)
-                .UntilAsync(() => pause.IsSupported, LevelPause, cancellationToken)
-        )
-        {
-            throw new RaftException(
-                "Expiry can only be paused when all silos run this release, and nothing expires until then. Upgrade the "
-                    + "others, or remove those that are gone."
-            );
-        }
-
-        await pause.PauseAsync(ByOperator, cancellationToken);
-    }
+    public Task PauseAsync(CancellationToken cancellationToken) => pause.PauseAsync(ByOperator, cancellationToken);
 
     /// <inheritdoc/>
     public Task ResumeAsync(CancellationToken cancellationToken) => pause.ResumeAsync(cancellationToken);

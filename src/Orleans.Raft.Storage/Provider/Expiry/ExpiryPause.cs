@@ -10,6 +10,10 @@ namespace Orleans.Raft.Storage.Provider;
 /// </summary>
 internal sealed class ExpiryPause(LocalRaft raft, BackupLedger ledger, ExpiryPeers peers)
 {
+    // A new cluster reaches its feature level just after its start.
+    private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LevelPause = TimeSpan.FromMilliseconds(50);
+
     // A silo that was down during a restore or a pause starts with an older catalog. One that runs is told.
     private volatile bool _isCurrent;
 
@@ -39,8 +43,18 @@ internal sealed class ExpiryPause(LocalRaft raft, BackupLedger ledger, ExpiryPee
     /// <summary>Pauses expiry, and returns when all running silos know.</summary>
     /// <param name="reason">Completes the sentence "Expiry is paused, because".</param>
     /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="RaftException">Some silos run an earlier release.</exception>
     public async Task PauseAsync(string reason, CancellationToken cancellationToken)
     {
+        // An earlier release would drop the pause when it next changes the notes of its backups.
+        if (!await Deadline.After(LevelLimit, raft.Time).UntilAsync(() => IsSupported, LevelPause, cancellationToken))
+        {
+            throw new RaftException(
+                "Expiry can only be paused when all silos run this release, and nothing expires until then. Upgrade the "
+                    + "others, or remove those that are gone."
+            );
+        }
+
         await ledger.ChangeAsync(notes => notes with { ExpiryPause = notes.ExpiryPause ?? reason }, cancellationToken);
         await FollowAsync("paused", cancellationToken);
     }
