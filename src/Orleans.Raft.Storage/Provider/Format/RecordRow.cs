@@ -45,9 +45,6 @@ internal static class RecordRow
     /// <summary>Whether a row is of a state that exists, and whose payload is kept elsewhere.</summary>
     public static bool LacksPayload(ReadOnlySpan<byte> row) => (row[1] & (ExistsFlag | PayloadFlag)) == ExistsFlag;
 
-    /// <summary>Whether a row is in the first format, and complete up to its payload.</summary>
-    public static bool IsPlain(ReadOnlySpan<byte> row) => row.Length >= HeaderSize && row[0] == GrainCommand.Format;
-
     /// <summary>Encodes a record, with its payload or without.</summary>
     public static byte[] Encode(in GrainRecord record, bool withPayload = true)
     {
@@ -74,7 +71,15 @@ internal static class RecordRow
 
     /// <summary>Decodes a row; the payload is a slice of it, and empty where it is kept elsewhere.</summary>
     /// <exception cref="NotSupportedException">A newer release wrote it.</exception>
-    public static GrainRecord Decode(byte[] bytes)
+    public static GrainRecord Decode(byte[] bytes) =>
+        TryDecode(bytes)
+        ?? throw new NotSupportedException(
+            $"A record's row has {bytes.Length} bytes and format {bytes.FirstOrDefault()}; this release reads formats "
+                + $"up to {FormatWithTerms}. Upgrade this silo."
+        );
+
+    /// <summary>Decodes a row; null if this release can't.</summary>
+    public static GrainRecord? TryDecode(byte[] bytes)
     {
         var reader = new ByteReader(bytes);
         var (format, flags) = (reader.Byte(), reader.Byte());
@@ -84,11 +89,6 @@ internal static class RecordRow
         {
             Terms = terms,
         };
-        return format is GrainCommand.Format or FormatWithTerms && reader.IsAtEnd
-            ? record
-            : throw new NotSupportedException(
-                $"A record's row has {bytes.Length} bytes and format {format}; this release reads formats "
-                    + $"up to {FormatWithTerms}. Upgrade this silo."
-            );
+        return format is GrainCommand.Format or FormatWithTerms && reader.IsAtEnd ? record : null;
     }
 }

@@ -87,12 +87,14 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
         command.Span is [GrainCommand.Format or GrainCommand.FormatWithParts or OutboxMessage.Format, ..];
 
     /// <inheritdoc/>
-    /// <remarks>A row with the terms of indexes is not accepted, because each replica needs them.</remarks>
     public bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) =>
-        (row is null || RecordRow.IsPlain(row))
-        && GrainCommand
-            .ConditionOf(OutboxWrite.Unwrap(command))
-            .Expectation.Holds(row is null ? null : RecordRow.Decode(row));
+        (row is null ? null : RecordRow.TryDecode(row)) is var stored
+        && (row is null || stored is not null)
+        && GrainCommand.ConditionOf(OutboxWrite.Unwrap(command)).Expectation.Holds(stored);
+
+    /// <inheritdoc/>
+    /// <remarks>The terms say which entries of indexes the command must delete.</remarks>
+    public byte[] ExcerptOf(byte[] row) => RecordRow.Decode(row).Terms.ToArray();
 
     /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
@@ -170,7 +172,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             return new GrainAnswer(GrainVerdict.OutboxFull, facts.Groups, null);
         }
 
-        var terms = _indexes.Apply(rows, facts, command, stored?.Terms ?? default);
+        var terms = _indexes.Apply(rows, facts, command, stored?.Terms ?? hint.Excerpt);
         if (command.Kind is GrainCommandKind.Delete)
         {
             rows.Delete(key, row?.Length ?? hint.RowBytes);

@@ -93,6 +93,9 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     public bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) => machine.Accepts(command, row);
 
     /// <inheritdoc/>
+    public byte[] ExcerptOf(byte[] row) => machine.ExcerptOf(row);
+
+    /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
         !SplitCodec.IsMessage(query) ? machine.ReachOf(query)
         : query.Length == SplitCodec.Status.Length ? QueryReach.Ranges

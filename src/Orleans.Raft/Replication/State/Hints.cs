@@ -11,6 +11,9 @@ namespace Orleans.Raft.Replication;
 /// <param name="machine">The replica's state machine.</param>
 internal sealed class Hints(IKeyedStateMachine machine)
 {
+    /// <summary>A longer excerpt costs more than the reads that it saves, and an entry must stay near its size.</summary>
+    public const int MaxExcerptBytes = 256;
+
     /// <summary>The replica's state machine.</summary>
     public IKeyedStateMachine Machine => machine;
 
@@ -22,7 +25,9 @@ internal sealed class Hints(IKeyedStateMachine machine)
 
     /// <summary>The hint that a command deserves if this is its row.</summary>
     public RowHint For(ReadOnlyMemory<byte> command, byte[]? row) =>
-        machine.Accepts(command, row) ? RowHint.Of(row) : default;
+        machine.Accepts(command, row) && (row is null ? [] : machine.ExcerptOf(row)) is { Length: <= MaxExcerptBytes } excerpt
+            ? RowHint.Of(row, excerpt)
+            : default;
 
     /// <summary>Whether a command with this hint will do without its row.</summary>
     public bool SavesRead(RowHint hint, long index, int offset) =>
@@ -33,7 +38,7 @@ internal sealed class Hints(IKeyedStateMachine machine)
     {
         if (!hint.IsNone && AreTrusted && !SavesRead(hint, position.Index, position.Offset))
         {
-            AreTrusted = machine.RowOf(command) is { } key && For(command, rows.Get(key)) == hint;
+            AreTrusted = machine.RowOf(command) is { } key && For(command, rows.Get(key)).Is(hint);
         }
 
         Current = AreTrusted ? hint : default;

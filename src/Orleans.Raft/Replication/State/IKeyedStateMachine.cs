@@ -19,10 +19,13 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     bool KeepsToItsRow(ReadOnlyMemory<byte> command) => false;
 
     /// <summary>
-    /// True if a command's condition holds for its row, and the command needs nothing else from the row. It depends on
-    /// the arguments alone, and runs on any thread.
+    /// True if a command's condition holds for its row, and the command needs nothing else from the row than
+    /// <see cref="ExcerptOf"/>. It depends on the arguments alone, and runs on any thread.
     /// </summary>
     bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) => false;
+
+    /// <summary>A copy of what a command needs of a row that it accepts. At most <see cref="Hints.MaxExcerptBytes"/> are sent.</summary>
+    byte[] ExcerptOf(byte[] row) => [];
 
     /// <summary>How much a query reads.</summary>
     QueryReach ReachOf(ReadOnlyMemory<byte> query);

@@ -119,6 +119,10 @@ internal static class CommandCodec
         writer.Number(3, command.LowWater);
         writer.Bytes(4, command.Payload.Span);
         writer.OptionalNumber(5, command.Hint.Code);
+        if (!command.Hint.Excerpt.IsEmpty)
+        {
+            writer.Bytes(6, command.Hint.Excerpt.Span);
+        }
     }
 
     private static Command ReadCommand(ReadOnlyMemory<byte> input)
@@ -133,7 +137,8 @@ internal static class CommandCodec
                 2 => command with { Sequence = reader.Number() },
                 3 => command with { LowWater = reader.Number() },
                 4 => command with { Payload = reader.Bytes() },
-                5 => command with { Hint = new RowHint(reader.Number(int.MaxValue)) },
+                5 => command with { Hint = command.Hint with { Code = reader.Number(int.MaxValue) } },
+                6 => command with { Hint = command.Hint with { Excerpt = reader.Bytes() } },
                 _ => command,
             };
         }
