@@ -50,8 +50,7 @@ internal static class AutopilotScenarios
 
     /// <summary>A silo joins groups that want five replicas, while one of their three is down and never returns.</summary>
     [Scenario(Seeds = 1)]
-    public static Task JoinBeforeLoss(World world) =>
-        RunAsync(world, Quiet with { Factor = 5 }, async cluster =>
+    public static Task JoinBeforeLoss(World world) => RunAsync(world, Quiet with { Factor = 5 }, async cluster =>
         {
             await AwaitStepAsync(cluster, StepKind.Factor);
             cluster.Machines[0].Kill();

@@ -277,10 +277,11 @@ internal sealed class ReplicaProposals(
 
     private void ProposeEntry(List<GatheredCommands> gathered)
     {
-        var hasHints = false;
+        // Excerpts can be longer than their commands, and an entry must stay small enough for a channel.
+        var (hasHints, room) = (false, context.Settings.Node.MaxSizePerMessage / 4L);
         foreach (var part in gathered)
         {
-            hasHints |= checks?.AddHints(part.Commands, part.Reading!) is true;
+            hasHints |= checks?.AddHints(part.Commands, part.Reading!, ref room) is true;
         }
 
         var data =

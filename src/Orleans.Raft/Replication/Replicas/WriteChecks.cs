@@ -69,8 +69,11 @@ internal sealed class WriteChecks(ReplicaContext context, StoredReplicaState sta
     /// Adds hints to commands that go into the next entry. Call it for all commands of that entry in their order, and in the
     /// same turn as <see cref="OnAppended"/>.
     /// </summary>
+    /// <param name="commands">The commands of one batch.</param>
+    /// <param name="reading">Their rows.</param>
+    /// <param name="room">The bytes of excerpts that the entry can still take.</param>
     /// <returns>Whether any command has got a hint.</returns>
-    public bool AddHints(List<Command> commands, Reading reading)
+    public bool AddHints(List<Command> commands, Reading reading, ref long room)
     {
         NoteOtherEntries();
         var (index, isRead, hasHints) = (context.Node.LastIndex + 1, reading.Rows.IsCompleted, false);
@@ -82,8 +85,10 @@ internal sealed class WriteChecks(ReplicaContext context, StoredReplicaState sta
             }
             else if (reading.Checks[i] is { } check)
             {
-                if (isRead && !check.Hint.IsNone && IsUnchangedSince(check.Key, reading.Index))
+                var fits = isRead && check.Hint.Excerpt.Length <= room;
+                if (fits && !check.Hint.IsNone && IsUnchangedSince(check.Key, reading.Index))
                 {
+                    room -= check.Hint.Excerpt.Length;
                     commands[i] = commands[i] with { Hint = check.Hint };
                     hasHints = true;
                 }

@@ -25,7 +25,8 @@ internal sealed class Hints(IKeyedStateMachine machine)
 
     /// <summary>The hint that a command deserves if this is its row.</summary>
     public RowHint For(ReadOnlyMemory<byte> command, byte[]? row) =>
-        machine.Accepts(command, row) && (row is null ? [] : machine.ExcerptOf(row)) is { Length: <= MaxExcerptBytes } excerpt
+        machine.Accepts(command, row)
+        && (row is null ? [] : machine.ExcerptOf(row)) is { Length: <= MaxExcerptBytes } excerpt
             ? RowHint.Of(row, excerpt)
             : default;
 

@@ -94,7 +94,11 @@ internal static class FactorRules
         while (group.Staying.Length + added.Count < wanted)
         {
             // Otherwise no holder would be left to replace that silo, and its replica would raise the majority for good.
-            if (down is [var first, ..] && TargetChoice.FreeHolders(draft, group).Count() - added.Count is > 0 and var free && free <= down.Length)
+            if (
+                down is [var first, ..]
+                && TargetChoice.FreeHolders(draft, group).Count() - added.Count is > 0 and var free
+                && free <= down.Length
+            )
             {
                 choice = new(null, $"the last free holder may have to replace {first.Name}, which is down");
                 break;
