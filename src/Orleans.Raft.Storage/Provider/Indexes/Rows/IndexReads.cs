@@ -26,14 +26,13 @@ internal sealed class IndexReads
     /// <summary>Answers a query, and says which slots the answer covers.</summary>
     public static byte[] Answer(ISlotMachine machine, GenerationRows rows, IndexRead read)
     {
+        // Usually from the cache. If the facts change before the answer is complete, SplitMachine repeats the query.
+        var owned = new OwnedRows(machine, rows);
+
         // Builders ask for a definition all the time, and one row needs no view.
         return read.Kind is IndexReadKind.Definition ? Labeled(rows) : rows.AtOneMoment(Labeled);
 
-        byte[] Labeled(GenerationRows now)
-        {
-            var owned = new OwnedRows(machine, now);
-            return owned.Label(Read(now, owned.Facts, machine.Layout, read).Encode());
-        }
+        byte[] Labeled(GenerationRows now) => owned.Label(Read(now, owned.Facts, machine.Layout, read).Encode());
     }
 
     /// <summary>Reads a page. Payloads that are kept elsewhere are filled in afterwards.</summary>
