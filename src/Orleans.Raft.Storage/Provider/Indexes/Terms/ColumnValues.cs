@@ -38,6 +38,7 @@ internal static class ColumnValues
                 when column.Kind != ColumnType.Integer || (column.EnumType ?? value.GetType()) != value.GetType() =>
                 null,
 
+
             (ColumnType.Text, string)
             or
             (ColumnType.Single, float)
