@@ -40,8 +40,8 @@ internal sealed class ZonesBenchmark : IBenchmark
             those stores' members.
             {results.Method}
 
-            A single caller's cells show the mean latency in milliseconds, and the others show the calls per second. The ratio to
-            `{Peer}` is in parentheses.
+            A single caller's cells show the mean latency in milliseconds, and the others show the calls per second.
+            The ratio to `{Peer}` is in parentheses.
 
 
             """

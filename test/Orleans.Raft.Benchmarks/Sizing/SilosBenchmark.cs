@@ -107,11 +107,12 @@ internal sealed class SilosBenchmark : IBenchmark
             $"""
             ## More silos
 
-            Each silo has the same number of callers, which write new states through `IGrainStorage`. All silos run in one process.
+            Each silo has the same number of callers, which write new states through `IGrainStorage`.
+            All silos run in one process.
             {method}, for one write and summed over all silos.
             The bytes sent include Orleans' headers, and their ratio to the smallest cluster is in parentheses.
 
-            | Callers on each silo | State (B) | Silos | Writes per second | Processor (ms) | Messages | Sent (B) | Fsyncs |
+            | Callers per silo | State (B) | Silos | Writes per second | Processor (ms) | Messages | Sent (B) | Fsyncs |
             | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |
 
             """

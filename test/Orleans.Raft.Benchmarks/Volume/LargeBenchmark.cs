@@ -15,6 +15,10 @@ internal sealed class LargeBenchmark : IBenchmark
     private const int Writers = 16;
     private const int Keys = 128;
 
+    private const string Columns =
+        "| Files on | State size (KiB) | raft (MB/s) | redis-synced (MB/s) | Ratio | Processor (ms per MB) "
+        + "| Allocated bytes per byte |";
+
     public string Name => "large";
 
     public string Description =>
@@ -28,11 +32,11 @@ internal sealed class LargeBenchmark : IBenchmark
             $"""
             ## Large states
 
-            {Writers} callers write random bytes to {Keys} grains. Each provider uses its default serializer. Raft syncs three copies, and
-            Redis syncs one. The figures are medians of {rounds} rounds of {seconds} s. Processor time and allocations are those of all
-            three silos with Raft, and include the serializer's.
+            {Writers} callers write random bytes to {Keys} grains. Each provider uses its default serializer.
+            Raft syncs three copies, and Redis syncs one. The figures are medians of {rounds} rounds of {seconds} s.
+            Processor time and allocations are those of all three silos with Raft, and include the serializer's.
 
-            | Files on | State size (KiB) | raft (MB/s) | redis-synced (MB/s) | Ratio | Processor (ms per MB) | Allocated bytes per byte |
+            {Columns}
             | --- | ---: | ---: | ---: | ---: | ---: | ---: |
 
             """

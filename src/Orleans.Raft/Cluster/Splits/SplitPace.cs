@@ -7,9 +7,9 @@ namespace Orleans.Raft.Cluster;
 /// writes of other groups wait behind them on a slow link or disk.
 /// </para>
 /// <para>
-/// Callers wait while the last round is copied, which takes about as long as the round before it. So a round must be small
-/// or quick before the next one is the last. If rounds shrink slowly, larger ones count as small, and pages are at least that
-/// large. If they hardly shrink at all, a longer pause is accepted.
+/// Callers wait while the last round is copied, which takes about as long as the round before it. So a round must be
+/// small or quick before the next one is the last. If rounds shrink slowly, larger ones count as small, and pages are
+/// at least that large. If they hardly shrink at all, a longer pause is accepted.
 /// </para>
 /// </summary>
 /// <param name="firstPageBytes">The size of pages at first.</param>

@@ -7,16 +7,17 @@ namespace Orleans.Raft.Replication;
 /// </summary>
 /// <remarks>
 /// <para>
-/// A write of a grain's state succeeds only if the stored row has the expected version. With much data that row is on the
-/// disk, and each replica would read it only to compare the version. So the leader reads it before it appends the write. If
-/// the condition holds, it adds a <see cref="RowHint"/> to the command, and the replicas apply it without the row. A command
-/// without a hint, such as a conflict, is decided by each replica from its own row.
+/// A write of a grain's state succeeds only if the stored row has the expected version. With much data that row is on
+/// the disk, and each replica would read it only to compare the version. So the leader reads it before it appends the
+/// write. If the condition holds, it adds a <see cref="RowHint"/> to the command, and the replicas apply it without the
+/// row. A command without a hint, such as a conflict, is decided by each replica from its own row.
 /// </para>
 /// <para>
-/// The leader reads the row as of its applied index, but the command is applied after all entries that the log has by then.
-/// So it gives a hint only if none of the entries between the two can change the row. For this it remembers the last entry
-/// that names each row. The <b>horizon</b> is the last entry of which it does not know that: an entry of an earlier leader,
-/// one that did not come through here, one with a command such as a page of a split, or one that it has forgotten.
+/// The leader reads the row as of its applied index, but the command is applied after all entries that the log has by
+/// then. So it gives a hint only if none of the entries between the two can change the row. For this it remembers the
+/// last entry that names each row. The <b>horizon</b> is the last entry of which it does not know that: an entry of an
+/// earlier leader, one that did not come through here, one with a command such as a page of a split, or one that it has
+/// forgotten.
 /// </para>
 /// <para>
 /// No lease is needed. If the entry commits, it follows exactly those entries in every log.
@@ -66,8 +67,8 @@ internal sealed class WriteChecks(ReplicaContext context, StoredReplicaState sta
     public bool IsOver(Reading reading) => reading.Rows.IsCompleted || context.Ticks > reading.LastTick;
 
     /// <summary>
-    /// Adds hints to commands that go into the next entry. Call it for all commands of that entry in their order, and in the
-    /// same turn as <see cref="OnAppended"/>.
+    /// Adds hints to commands that go into the next entry. Call it for all commands of that entry in their order, and
+    /// in the same turn as <see cref="OnAppended"/>.
     /// </summary>
     /// <param name="commands">The commands of one batch.</param>
     /// <param name="reading">Their rows.</param>

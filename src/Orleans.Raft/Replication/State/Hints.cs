@@ -3,10 +3,10 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// Decides whether a replica uses the hint of a command (<see cref="WriteChecks"/>). A wrong hint would change all replicas
-/// alike, so that no audit could find it. Replicas therefore read the rows of a sample of the commands all the same. The
-/// sample depends only on the command's position, so all replicas with the same row agree on it. A replica that has met
-/// one neither uses nor gives hints until it restarts.
+/// Decides whether a replica uses the hint of a command (<see cref="WriteChecks"/>). A wrong hint would change all
+/// replicas alike, so that no audit could find it. Replicas therefore read the rows of a sample of the commands all the
+/// same. The sample depends only on the command's position, so all replicas with the same row agree on it. A replica
+/// that has met one neither uses nor gives hints until it restarts.
 /// </summary>
 /// <param name="machine">The replica's state machine.</param>
 internal sealed class Hints(IKeyedStateMachine machine)

@@ -5,9 +5,9 @@ namespace Orleans.Raft.Replication;
 /// (docs/safety.md#cold-rows).
 /// </summary>
 /// <remarks>
-/// A load runs beside the loop, where earlier commands may change the row meanwhile. So the loop reserves a place for the
-/// row before the load begins, and each change of the row removes that place. A row that is still here when a command asks
-/// for it is therefore current. Only the loop calls this class.
+/// A load runs beside the loop, where earlier commands may change the row meanwhile. So the loop reserves a place for
+/// the row before the load begins, and each change of the row removes that place. A row that is still here when a
+/// command asks for it is therefore current. Only the loop calls this class.
 /// </remarks>
 internal sealed class LoadedRows
 {

@@ -167,7 +167,7 @@ public sealed class HintTests
             _cluster.Ask(Follower, static node => node.Applied) == _cluster.Ask(_leader, static node => node.LastIndex)
         );
 
-    /// <summary>A command names a row and its version, and raises that version. One command deletes a row without naming it.</summary>
+    /// <summary>A command names a row and its version, and raises that version. Reset deletes a row.</summary>
     private sealed class Versions : IKeyedStateMachine, IScanningStateMachine
     {
         public bool TakesHints => true;
