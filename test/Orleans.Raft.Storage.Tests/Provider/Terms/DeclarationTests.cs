@@ -12,6 +12,16 @@ public sealed class DeclarationTests
     private static readonly RaftIndexBuilder<Post> Posts = RaftIndex.For<Post>(Id.Type, "post");
 
     [Fact]
+    public void A_column_over_a_collection_can_descend()
+    {
+        var index = RaftIndex.For<int[]>(GrainType.Create("list"), "state").OnEachDescending("n", all => all);
+
+        var values = index.TermsOf((int[])[2, -1, 10]).Select(term => $"{Term.Decode(index.Columns, term)[0]}");
+
+        Assert.Equal(["10", "2", "-1"], values);
+    }
+
+    [Fact]
     public void A_collection_has_one_entry_for_each_distinct_member()
     {
         var index = Declare(Posts.On("by-tag", post => post.Author).ThenByEach(post => post.Tags));

@@ -53,6 +53,14 @@ public sealed class RaftIndexBuilder<TState>
         [CallerArgumentExpression(nameof(selector))] string? column = null
     ) => Named(name).ThenByEach(selector, column);
 
+    /// <summary>Declares such an index over a collection in descending order.</summary>
+    /// <inheritdoc cref="On" path="/*[not(self::summary)]"/>
+    public RaftIndex<TState> OnEachDescending<TValue>(
+        string name,
+        Func<TState, IEnumerable<TValue>?> selector,
+        [CallerArgumentExpression(nameof(selector))] string? column = null
+    ) => Named(name).ThenByEachDescending(selector, column);
+
     /// <summary>Declares that a state is deleted when it has not been written for some time.</summary>
     /// <param name="span">The time from the last write, 1 second to 100 years. Reading does not extend it.</param>
     /// <exception cref="ArgumentOutOfRangeException">The span is outside that range.</exception>

@@ -57,6 +57,13 @@ public sealed class RaftIndex<TState> : RaftIndex
         [CallerArgumentExpression(nameof(selector))] string? column = null
     ) => With(RaftIndexColumn.Of(typeof(TValue), column, descending: false, each: true), selector);
 
+    /// <summary>Adds such a column over a collection in descending order.</summary>
+    /// <inheritdoc cref="ThenBy" path="/*[not(self::summary)]"/>
+    public RaftIndex<TState> ThenByEachDescending<TValue>(
+        Func<TState, IEnumerable<TValue>?> selector,
+        [CallerArgumentExpression(nameof(selector))] string? column = null
+    ) => With(RaftIndexColumn.Of(typeof(TValue), column, descending: true, each: true), selector);
+
     /// <summary>
     /// Sets the version, which is 1 by default. Raise it whenever you change the columns or what a selector returns.
     /// Each version is built as a separate index.
