@@ -8,6 +8,9 @@ export const setToken = token => token ? sessionStorage.setItem(tokenKey, token)
 export const get = (route, parameters = {}) => send(`${route}?${query(parameters)}`, { signal: AbortSignal.timeout(20000) });
 export const post = (route, body = {}) => send(route, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(120000) });
 
+/** A parameter whose value is the empty text, which would otherwise be left out. */
+export const emptyText = { toString: () => '' };
+
 /** A query string without the parameters that are null or empty. An array repeats its parameter. */
 export const query = parameters => new URLSearchParams(Object.entries(parameters)
   .flatMap(([name, values]) => [values].flat().map(value => [name, value])).filter(([, value]) => value != null && value !== '')).toString();

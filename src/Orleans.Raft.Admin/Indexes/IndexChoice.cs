@@ -74,10 +74,13 @@ internal sealed record IndexChoice(string Provider, IRaftIndexManagement Managem
             filter = filter.Equal(text is null ? null : ColumnText.Parse(filter.Next, text));
         }
 
-        filter = call.Optional("from") is { } from ? filter.Above(ColumnText.Parse(filter.Next, from), true) : filter;
-        filter = call.Optional("to") is { } to ? filter.Below(ColumnText.Parse(filter.Next, to), false) : filter;
-        filter = call.Optional("prefix") is { } prefix ? filter.StartsWith(prefix) : filter;
+        filter = Given("from") is { } from ? filter.Above(ColumnText.Parse(filter.Next, from), true) : filter;
+        filter = Given("to") is { } to ? filter.Below(ColumnText.Parse(filter.Next, to), false) : filter;
+        filter = Given("prefix") is { } prefix ? filter.StartsWith(prefix) : filter;
         return new IndexQuery(Status.Name, Status.Version, filter.Range, call.Optional("skipFailed") == "true");
+
+        // An empty text is a value, and not a missing condition.
+        string? Given(string name) => arguments.TryGetValue(name, out var given) ? given[^1] ?? "" : null;
     }
 
     public override string ToString() => $"'{Status.Name}' (version {Status.Version}) of {Provider}";

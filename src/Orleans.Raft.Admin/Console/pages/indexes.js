@@ -1,5 +1,5 @@
 import { h } from '../dom.js';
-import { get, post } from '../api.js';
+import { emptyText, get, post } from '../api.js';
 import { count, number, programKey, visible } from '../format.js';
 import { action, badge, card, confirm, cursorPager, empty, heading, href, meter, table } from '../parts.js';
 import { recentJobs } from '../tables.js';
@@ -7,9 +7,9 @@ import { recentJobs } from '../tables.js';
 const nameOf = ({ provider, name, version }) => ({ provider, index: name, version });
 const titleOf = index => `“${visible(index.name)}” (version ${index.version})`;
 
-// In the address, column N has its value in equalN, or is marked by nullN. The API takes the values as a list.
+// In the address, column N has its value in equalN, or is marked by nullN or emptyN. The API takes the values as a list.
 function conditions(index, parameters) {
-  const isGiven = index.columns.map((_, at) => Boolean(parameters[`equal${at + 1}`] || parameters[`null${at + 1}`]));
+  const isGiven = index.columns.map((_, at) => Boolean(parameters[`equal${at + 1}`] || parameters[`null${at + 1}`] || parameters[`empty${at + 1}`]));
   const fixed = index.columns.slice(0, isGiven.lastIndexOf(true) + 1).map((_, at) => at + 1);
   const gap = fixed.find(position => !isGiven[position - 1]);
   if (gap) {
@@ -19,7 +19,7 @@ function conditions(index, parameters) {
   return {
     ...nameOf(index), from, to, prefix, skipFailed,
     null: fixed.filter(position => parameters[`null${position}`]),
-    equal: fixed.filter(position => !parameters[`null${position}`]).map(position => parameters[`equal${position}`]),
+    equal: fixed.filter(position => !parameters[`null${position}`]).map(position => parameters[`empty${position}`] ? emptyText : parameters[`equal${position}`]),
   };
 }
 
@@ -97,7 +97,7 @@ function renderForm(index, view) {
     view.set({ ...blank, ...nameOf(index), ...Object.fromEntries(new FormData(event.target)) });
   };
   return h('form.query', { onsubmit },
-    h('div.filters', index.columns.map((column, at) => [input(`${columnText(column)} equals`, `equal${at + 1}`, column.form), check('Null', `null${at + 1}`)])),
+    h('div.filters', index.columns.map((column, at) => [input(`${columnText(column)} equals`, `equal${at + 1}`, column.form), check('Null', `null${at + 1}`), column.form === 'any text' && check('Empty', `empty${at + 1}`)])),
     h('div.filters',
       input('Next column: from', 'from', 'Included'), input('Up to', 'to', 'Not included'), input('Or starts with', 'prefix', 'For text'),
       check('Count', 'count'), index.failures.length > 0 && check('Skip failed states', 'skipFailed'), h('button.primary', 'Search')));

@@ -11,6 +11,19 @@ public sealed class DeclarationTests
     private static readonly GrainId Id = GrainId.Create("post", "1");
     private static readonly RaftIndexBuilder<Post> Posts = RaftIndex.For<Post>(Id.Type, "post");
 
+    [Theory]
+    [InlineData(typeof(decimal), "1e-40")]
+    [InlineData(typeof(float), "-1e50")]
+    public void A_typed_number_is_not_rounded_to_zero_or_infinity(Type type, string text)
+    {
+        var column = RaftIndexColumn.Of(type, "Total", descending: false, each: false);
+
+        var error = Assert.Throws<ArgumentException>(() => ColumnText.Parse(column, text));
+
+        Assert.Contains("too large or too near zero", error.Message, StringComparison.Ordinal);
+        Assert.Equal("0", $"{ColumnText.Parse(column, "0e5")}");
+    }
+
     [Fact]
     public void A_column_over_a_collection_can_descend()
     {

@@ -160,7 +160,7 @@ internal sealed class IndexScan(
             : read.Wants(IndexReadFlags.SkipFailed) ? default
             : throw new RaftIndexNotReadyException(
                 $"{failure.Message.TrimEnd('.')}. So the query could miss that state. Write or clear the state, or "
-                    + $"correct the selector, or call {nameof(RaftQuery<>.SkipFailedStates)}.",
+                    + $"correct the selector, or skip such states ({nameof(RaftQuery<>.SkipFailedStates)}, --skip-failed).",
                 failure.InnerException
             );
     }

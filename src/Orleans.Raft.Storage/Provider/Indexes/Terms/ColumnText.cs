@@ -20,12 +20,12 @@ internal static class ColumnText
 
     /// <exception cref="ArgumentException">The text is no value of the column. The message shows the form.</exception>
     public static object Parse(RaftIndexColumn column, string text) =>
-        column.Kind == ColumnType.Text
-            ? text
-            : TryParse(column, text.Trim())
-                ?? throw new ArgumentException(
-                    $"'{text}' is no value for column {column.Name}. Type {FormOf(column)}."
-                );
+        column.Kind == ColumnType.Text ? text
+        : TryParse(column, text.Trim()) is not { } value
+            ? throw new ArgumentException($"'{text}' is no value for column {column.Name}. Type {FormOf(column)}.")
+        : IsOutOfRange(value, text)
+            ? throw new ArgumentException($"'{text}' is too large or too near zero for column {column.Name}.")
+        : value;
 
     /// <summary>A decoded value in a form that <see cref="Parse"/> reads; null for null.</summary>
     public static string? Format(RaftIndexColumn column, object? value) =>
@@ -87,6 +87,12 @@ internal static class ColumnText
                     && TimeSpan.TryParseExact(text, "c", Invariant, out var duration) => duration,
             _ => (object?)null,
         };
+
+    // Parsing rounds such numbers to infinity or zero, and the query would find those.
+    private static bool IsOutOfRange(object value, string text) =>
+        value is float or double or decimal
+        && Convert.ToDouble(value, Invariant) is 0 or double.PositiveInfinity or double.NegativeInfinity
+        && text.Split('e', 'E')[0].AsSpan().ContainsAnyInRange('1', '9');
 
     private static Int128? MemberOf(RaftIndexColumn column, string text)
     {
