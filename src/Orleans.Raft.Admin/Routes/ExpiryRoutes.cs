@@ -36,7 +36,7 @@ internal sealed class ExpiryRoutes : IAdminRoutes
             status.PauseReason,
             status.Time,
             Days = days,
-            Expiries = status.Expiries.Select(static one => new
+            Expiries = status.Expiries.Select(one => new
             {
                 one.Provider,
                 GrainType = one.GrainType.ToString(),
@@ -45,7 +45,11 @@ internal sealed class ExpiryRoutes : IAdminRoutes
                 one.Overdue,
                 one.Upcoming,
                 one.Total,
-                one.Problem,
+
+                // The reason may name a grain.
+                Problem = one.Problem is null || call.Caller.Rights.HasFlag(AdminRights.States)
+                    ? one.Problem
+                    : "The expiry's index is not ready, or a group does not answer.",
             }),
         };
     }

@@ -148,6 +148,12 @@ internal sealed class IndexManagement(
             return "An entry of the state is missing.";
         }
 
+        // Reading it would end the verification, with the grain's key in a message that every viewer sees.
+        if (state.Record.Damage is { } damage)
+        {
+            return $"The state can't be read: {damage}.";
+        }
+
         if (index.Stored.IsOfWriteTime)
         {
             return null;
