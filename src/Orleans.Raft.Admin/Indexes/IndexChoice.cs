@@ -7,10 +7,16 @@ namespace Orleans.Raft.Admin;
 internal sealed record IndexChoice(string Provider, IRaftIndexManagement Management, RaftIndexStatus Status)
 {
     /// <summary>The indexes of the provider that the request names, or of all providers.</summary>
-    public static async Task<List<IndexChoice>> ListAsync(AdminCall call)
+    /// <param name="call">The request.</param>
+    /// <param name="name">If providers declare an index of this name, the others are not asked: they may be down.</param>
+    public static async Task<List<IndexChoice>> ListAsync(AdminCall call, string? name = null)
     {
         var (services, all) = (call.Silo.Services, new List<IndexChoice>());
-        foreach (var store in StateStore.Select(services, call.Optional("provider")))
+        var stores = StateStore.Select(services, call.Optional("provider")).ToList();
+        var declaring = stores.FindAll(store =>
+            services.GetKeyedService<LocalIndexes>(store.Provider)?.All.Any(one => one.Stored.Name == name) is true
+        );
+        foreach (var store in declaring.Count > 0 ? declaring : stores)
         {
             var management = services.GetRequiredKeyedService<IRaftIndexManagement>(store.Provider);
             var indexes = await management.ListAsync(call.Aborted);
@@ -28,7 +34,7 @@ internal sealed record IndexChoice(string Provider, IRaftIndexManagement Managem
     public static async Task<IndexChoice> FindAsync(AdminCall call, bool isDrop = false)
     {
         var (name, version) = (call.Required("index"), call.Number("version", 1, int.MaxValue, fallback: 0));
-        var all = await ListAsync(call);
+        var all = await ListAsync(call, name);
         var found = all.Where(one => one.Status.Name == name && (version == 0 || one.Status.Version == version))
             .OrderBy(one => one.Status.IsDeclared == isDrop)
             .DistinctBy(one => (one.Provider, one.Status.Version));

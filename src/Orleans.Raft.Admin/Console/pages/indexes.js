@@ -24,7 +24,7 @@ function conditions(index, parameters) {
 }
 
 async function load({ parameters }) {
-  const [{ indexes }, jobs] = await Promise.all([get('indexes'), get('jobs')]);
+  const [{ indexes }, jobs] = await Promise.all([get('indexes', { provider: parameters.index && parameters.provider }), get('jobs')]);
   const index = indexes.find(one => one.name === parameters.index && one.provider === parameters.provider && `${one.version}` === parameters.version);
   if (!index) {
     return { indexes, jobs: jobs.jobs.filter(job => job.kind.startsWith('index-')) };

@@ -1,4 +1,5 @@
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -94,9 +95,24 @@ internal sealed class IndexSurvey(IndexGroups groups, LocalIndexes indexes)
         var failures = pending == 0 ? [] : await FindFailuresAsync(group, index, cancellationToken);
         reason ??=
             failures.Count > 0 ? $"a selector fails on the state of grain {failures[0].GrainId}"
-            : pending > IndexPage.MaxPending ? IndexGroups.WhyNotReady(group.Id, new(IndexVerdict.TooManyPending))
+            : pending > 0 ? await WhyQueriesFailAsync(group, index, cancellationToken)
             : null;
         return new Part(own.Index, reason, pending, failures);
+    }
+
+    // Only the group knows whether its pending states are too many or too large.
+    private static async Task<string?> WhyQueriesFailAsync(
+        IRaftGroup group,
+        StoredIndex index,
+        CancellationToken cancellationToken
+    )
+    {
+        var nothing = new KeyRange(IndexKeys.All.To, IndexKeys.All.To);
+        var read = new IndexRead(IndexReadKind.Count, index.Id, nothing, MaxRows: 1, Flags: IndexReadFlags.Complete);
+        var page = await IndexGroups.ReadAsync(group, read, cancellationToken);
+        return page.Verdict is IndexVerdict.Done or IndexVerdict.NotOwned
+            ? null
+            : IndexGroups.WhyNotReady(group.Id, page);
     }
 
     private async Task<List<RaftIndexFinding>> FindFailuresAsync(
