@@ -79,6 +79,7 @@ public sealed class RaftOptionsTests
             ["CheckQuorum"] = "true",
             ["ReadMode"] = "Lease",
             ["Hibernation"] = "false",
+            ["CheckWritesOnce"] = "false",
             ["LeaderBalancing"] = "false",
             ["LeaderBalancingInterval"] = "00:00:07",
             ["RequestTimeout"] = "00:00:08",
