@@ -26,7 +26,7 @@ internal sealed class SimClock(World world, SimProcess process, double rate) : T
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
-        var timer = new Timer(this, () => callback(state));
+        var timer = new Timer(this, () => callback(state), world.PeriodicWaits.Add(state));
         timer.Change(dueTime, period);
         return timer;
     }
@@ -35,7 +35,7 @@ internal sealed class SimClock(World world, SimProcess process, double rate) : T
     private void After(TimeSpan span, Action run) =>
         process.After((span / rate) + new TimeSpan(world.Random.Next(10, 5000)), run);
 
-    private sealed class Timer(SimClock clock, Action callback) : ITimer
+    private sealed class Timer(SimClock clock, Action callback, Action? onDisposed) : ITimer
     {
         private long _setting;
 
@@ -66,7 +66,11 @@ internal sealed class SimClock(World world, SimProcess process, double rate) : T
             }
         }
 
-        public void Dispose() => _callback = null;
+        public void Dispose()
+        {
+            _callback = null;
+            onDisposed?.Invoke();
+        }
 
         public ValueTask DisposeAsync()
         {

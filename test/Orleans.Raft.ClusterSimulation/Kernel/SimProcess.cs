@@ -69,6 +69,11 @@ internal sealed class SimProcess : Platform
         {
             var running = BeginAsync();
             await ((Task)running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (_world.Running != this)
+            {
+                _world.Fail($"a call in {Name} has ended outside its events, at {Environment.StackTrace}");
+            }
+
             call.List?.Remove(call);
             Answer(running);
         }

@@ -48,6 +48,8 @@ internal sealed class World : IThreadPoolWorkItem
 
     public SimProcess Running { get; private set; }
 
+    public PeriodicWaits PeriodicWaits { get; } = new();
+
     public long Events { get; private set; }
 
     /// <summary>Covers the time and order of all events, the bytes of all messages, and what the callers saw.</summary>
@@ -73,7 +75,7 @@ internal sealed class World : IThreadPoolWorkItem
     /// <summary>Runs a story outside the silos, until it ends or a rule is broken.</summary>
     public void Start(Func<Task> story, Action onEnded)
     {
-        _onEnded = onEnded;
+        _onEnded = PeriodicWaits.Abandon + onEnded;
         Outside.After(TimeSpan.Zero, () => Spawn(async () =>
             {
                 await story();

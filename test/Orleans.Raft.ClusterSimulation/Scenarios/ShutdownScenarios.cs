@@ -3,6 +3,29 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>A silo is shut down at an awkward time.</summary>
 internal static class ShutdownScenarios
 {
+    /// <summary>A silo is killed while a call waits for a periodic timer, and the garbage is collected.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task KilledDuringPeriodicWait(World world)
+    {
+        var (process, continued) = (new SimProcess(world, "s1"), new TaskCompletionSource());
+        _ = process.CallAsync(async () =>
+        {
+            using var timer = new PeriodicTimer(Seconds(1), process.Clock);
+            await timer.WaitForNextTickAsync();
+            continued.SetResult();
+        });
+        await world.WaitAsync(Millis(10));
+        process.Kill();
+        await world.WaitAsync(Seconds(2));
+
+        GC.Collect();
+        GC.WaitForPendingFinalizers();
+        if (continued.Task.IsCompleted)
+        {
+            throw new ViolationException("the code of a killed process has run");
+        }
+    }
+
     [Scenario]
     public static async Task A_stop_while_a_new_replica_waits_for_a_hanging_disk_logs_no_failure(World world)
     {
