@@ -134,7 +134,8 @@ public sealed class RaftEngineOptions
     /// <summary>
     /// Bytes per second that the state store's compactions may read, and so about what they write. The limit leaves the
     /// disk time for the log's fsyncs, for which every write waits. Set it to half of the volume's throughput. If
-    /// compactions fall behind, callers are slowed down.
+    /// compactions fall behind, callers are slowed down. If it is set, rows leave the cache when they are flushed, because
+    /// compactions would read cached rows beyond the limit.
     /// </summary>
     /// <value>
     /// Defaults to null: 64 MiB for each processor, up to 256 MiB, which all silos of the process share. At least 64 KiB.

@@ -57,8 +57,12 @@ internal sealed class RocksHandles : IDisposable
             .SetCacheIndexAndFilterBlocks(true)
             .SetPinL0FilterAndIndexBlocksInCache(true);
 
-        // Otherwise the rows of active grains would leave memory with each flush.
-        Native.Instance.rocksdb_block_based_options_set_prepopulate_block_cache(table.Handle, CacheFlushedBlocks);
+        // Otherwise the rows of active grains would leave memory with each flush. But compactions read cached blocks
+        // without regard to their limit, so a limit that the user has chosen for a slow disk takes precedence.
+        if (options.StateCompactionBytesPerSecond is null)
+        {
+            Native.Instance.rocksdb_block_based_options_set_prepopulate_block_cache(table.Handle, CacheFlushedBlocks);
+        }
 
         // In parts, so that a cache miss reads 4 KiB and not a whole file's filter or index.
         table.SetIndexType(BlockBasedTableIndexType.TwoLevelIndex);
