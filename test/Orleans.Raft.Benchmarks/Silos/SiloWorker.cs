@@ -105,7 +105,7 @@ internal sealed class SiloWorker
     private async Task SplitAsync(string silo, string family)
     {
         var target = await ManagementOf(silo).SplitGroupAsync(family, 0);
-        var groups = _hosts[silo].Services.GetRequiredService<LocalRaft>().Groups;
+        var groups = (RaftGroupFactory)_hosts[silo].Services.GetRequiredService<IRaftGroupFactory>();
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
         while (groups.Find(family) is not { } known || known.Count <= target || known.Unfinished.Any())
         {
