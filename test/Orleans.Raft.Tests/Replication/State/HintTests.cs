@@ -67,9 +67,15 @@ public sealed class HintTests
     public void A_row_that_changes_while_another_one_is_loaded_gives_no_hint()
     {
         var disk = _cluster.LateStates[_leader];
-        disk.IsCold = static key => key[1] == Other;
+        disk.IsCold = static _ => true;
         var first = WriteAsync(_leader, Row, 0);
+        _cluster.Settle();
+
+        // The row is read for the second write before the first one is proposed.
+        disk.IsCold = static key => key[1] == Other;
         Task<bool>[] waiting = [WriteAsync(_leader, Row, 0), WriteAsync(_leader, Other, 0)];
+        _cluster.Settle();
+        disk.Aside.Dequeue()();
         _cluster.Settle();
         Assert.Equal(1, _machines[_leader].Written[Row]);
 
