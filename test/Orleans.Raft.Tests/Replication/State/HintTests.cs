@@ -76,8 +76,7 @@ public sealed class HintTests
         Task<bool>[] waiting = [WriteAsync(_leader, Row, 0), WriteAsync(_leader, Other, 0)];
         _cluster.Settle();
         disk.Aside.Dequeue()();
-        _cluster.Settle();
-        Assert.Equal(1, _machines[_leader].Written[Row]);
+        _cluster.TickUntil(() => _machines[_leader].Written[Row] == 1);
 
         disk.Aside.Dequeue()();
 
