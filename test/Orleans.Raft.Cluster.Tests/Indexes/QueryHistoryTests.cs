@@ -13,6 +13,7 @@ public sealed class QueryHistoryTests(ITestOutputHelper output)
     private const string Indexed = "index=true";
 
     [Fact]
+    [Trait("Pace", "Alone")]
     public async Task Queries_keep_their_promise_through_a_rolling_deployment_kills_and_splits()
     {
         await using var cluster = new ProviderCluster(output, "reminders=2 settle=0 budget=3");
