@@ -43,13 +43,7 @@ internal sealed class RocksHandles : IDisposable
     {
         RocksLibrary.EnsureLoaded();
         _fileBytes = options.StateFileBytes;
-
-        // The LRU cache has shards, and keeps no row that is larger than one of them. This one needs no locks, and so only
-        // one shard. A charge of 0 lets its table grow with the number of blocks.
-        var cache = Native.Instance.rocksdb_hyper_clock_cache_options_create((nuint)options.StateMemoryBytes, 0);
-        Native.Instance.rocksdb_hyper_clock_cache_options_set_num_shard_bits(cache, 0);
-        _cache = Native.Instance.rocksdb_cache_create_hyper_clock_opts(cache);
-        Native.Instance.rocksdb_hyper_clock_cache_options_destroy(cache);
+        _cache = CreateCache(options.StateMemoryBytes);
         var table = new BlockBasedTableOptions()
             .SetBlockCache(_cache)
             .SetBlockSize(BlockSize)
@@ -142,5 +136,16 @@ internal sealed class RocksHandles : IDisposable
             Quota.Dispose();
             RocksThreads.OnClosed();
         }
+    }
+
+    // The LRU cache has shards, and keeps no row that is larger than one of them. This one needs no locks, and so only
+    // one shard. A charge of 0 lets its table grow with the number of blocks.
+    private static IntPtr CreateCache(long bytes)
+    {
+        var options = Native.Instance.rocksdb_hyper_clock_cache_options_create((nuint)bytes, 0);
+        Native.Instance.rocksdb_hyper_clock_cache_options_set_num_shard_bits(options, 0);
+        var cache = Native.Instance.rocksdb_cache_create_hyper_clock_opts(options);
+        Native.Instance.rocksdb_hyper_clock_cache_options_destroy(options);
+        return cache;
     }
 }
