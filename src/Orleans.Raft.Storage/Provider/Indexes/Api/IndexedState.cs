@@ -11,7 +11,7 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
 
     /// <summary>
     /// Checks the declaration against what the class shows of its states. An index on a misspelled state would be
-    /// ready at once, and empty for ever.
+    /// ready at once, and always empty.
     /// </summary>
     public static IndexedState OfClass(Type grainClass, string stateName, Type stateType)
     {
