@@ -1,90 +1,42 @@
-using Orleans.Raft.Cluster;
-using Orleans.Raft.Wire;
-
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>
-/// Takes the scheduled backups. It runs on every silo that has a schedule. When a backup is due, the silos try to write
-/// a <see cref="BackupTurn"/> into the catalog, and the one that succeeds takes it. A turn has no lease: another silo
-/// takes it over only if its owner says that it is not running it, or membership has declared the owner dead.
-/// </summary>
-internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers)
+/// <summary>Takes the scheduled backups, and deletes those that have expired.</summary>
+internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : TurnScheduler(silo, peers)
 {
-    private const int MaxFailureLength = 500;
+    protected override BackupTurn? TurnOf(BackupNotes notes) => notes.Turn;
 
-    public Task RunAsync(TimeSpan interval, CancellationToken stopping) =>
-        RoundLoop.RunAsync(
-            TimeSpan.FromSeconds(Math.Min(interval.TotalSeconds / 8, 5)),
-            silo.Time,
-            RunOnceAsync,
-            exception => BackupEvents.LogNotScheduled(silo.Logger, exception),
-            stopping
-        );
+    protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) => notes with { Turn = own };
 
-    private async Task RunOnceAsync(CancellationToken stopping)
+    protected override bool IsDue(BackupNotes notes, DateTimeOffset now) =>
+        notes.Turn is not { Ended: not null } last || BackupSchedule.IsDue(last, Silo.Name, now, Silo.Options);
+
+    protected override BackupTurn After(BackupTurn? last, DateTimeOffset now) =>
+        new(BackupSchedule.PeriodOf(now, Silo.Options), Silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure);
+
+    protected override async Task TakeAsync(BackupTurn own, CancellationToken stopping)
     {
-        var last = silo.Ledger.Known.Turn;
-        if (
-            silo.Opened.Catalog.Current is not { FeatureLevel: >= FeatureLevels.Backups }
-            || silo.Ledger.WhyClosed is not null
-            || !await IsDueAsync(last)
-        )
-        {
-            return;
-        }
-
-        var period = BackupSchedule.PeriodOf(silo.Time.GetUtcNow(), silo.Options);
-        var own = new BackupTurn(period, silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure);
-        silo.Runs[own.Run] = own.Run;
-        try
-        {
-            var (claimed, _) = await silo.Ledger.ChangeAsync(
-                notes => notes.Turn == last ? notes with { Turn = own } : notes,
-                stopping
-            );
-            if (claimed.Turn == own)
-            {
-                await TakeAsync(own, stopping);
-            }
-        }
-        finally
-        {
-            silo.Runs.TryRemove(own.Run, out _);
-        }
-    }
-
-    private async Task<bool> IsDueAsync(BackupTurn? last) =>
-        last switch
-        {
-            null => true,
-            { Ended: null } => await peers.IsRunningAsync(last.Silo, last.Run) is false,
-            _ => BackupSchedule.IsDue(last, silo.Name, silo.Time.GetUtcNow(), silo.Options),
-        };
-
-    private async Task TakeAsync(BackupTurn own, CancellationToken stopping)
-    {
-        using var limit = new CancellationTokenSource(silo.Options.Timeout, silo.Time);
+        using var limit = new CancellationTokenSource(Silo.Options.Timeout, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
-        var (name, backup, failure) = (BackupNames.New(silo.Time.GetUtcNow()), default(RaftBackup), default(string));
+        var (name, backup, failure) = (BackupNames.New(Silo.Time.GetUtcNow()), default(RaftBackup), default(string));
         try
         {
             // First, because a sink that is full would never get to the deletion after a success.
             await DeleteExpiredAsync(verified: null, own, either.Token);
-            var run = new BackupRun(silo, peers, silo.RequireSink(), progress: null);
+            var run = new BackupRun(Silo, Peers, Silo.RequireSink(), progress: null);
             backup = await run.RunAsync(name, isScheduled: true, either.Token).WaitAsync(limit.Token);
-            BackupEvents.LogTaken(silo.Logger, name, backup.Time, silo.Sink);
+            BackupEvents.LogTaken(Silo.Logger, name, backup.Time, Silo.Sink);
             await DeleteExpiredAsync(backup, own, either.Token);
         }
         catch (Exception exception) when (!stopping.IsCancellationRequested)
         {
-            BackupEvents.LogFailed(silo.Logger, exception, name);
+            BackupEvents.LogFailed(Silo.Logger, exception, name);
             failure = limit.IsCancellationRequested
-                ? $"It took longer than RaftBackupOptions.Timeout, {silo.Options.Timeout}."
-                : exception.Message[..Math.Min(exception.Message.Length, MaxFailureLength)];
+                ? $"It took longer than RaftBackupOptions.Timeout, {Silo.Options.Timeout}."
+                : Shorten(exception);
         }
 
-        var now = silo.Time.GetUtcNow();
-        await silo.Ledger.ChangeAsync(
+        var now = Silo.Time.GetUtcNow();
+        await Silo.Ledger.ChangeAsync(
             notes =>
                 notes.Turn == own
                     ? (backup is null ? notes : notes.With(backup, now).WithDamage(name, isDamaged: false)) with
@@ -98,21 +50,21 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers)
 
     private async Task DeleteExpiredAsync(RaftBackup? verified, BackupTurn own, CancellationToken cancellationToken)
     {
-        var sink = silo.RequireSink();
+        var sink = Silo.RequireSink();
         try
         {
-            var cluster = (await silo.RequireLevelAsync(cancellationToken)).Cluster;
+            var cluster = (await Silo.RequireLevelAsync(cancellationToken)).Cluster;
             var all = await sink.ListBackupsAsync(cancellationToken).WaitAsync(cancellationToken);
-            var notes = await silo.Ledger.ReadAsync(cancellationToken);
+            var notes = await Silo.Ledger.ReadAsync(cancellationToken);
             RaftBackup[] expired =
             [
-                .. BackupSchedule.Expired(all, cluster, verified?.Id ?? notes.LastGood?.Id, silo.Options.Keep, notes),
+                .. BackupSchedule.Expired(all, cluster, verified?.Id ?? notes.LastGood?.Id, Silo.Options.Keep, notes),
                 .. await FindAbandonedAsync(sink, all.Where(one => one.Cluster == cluster), cancellationToken),
             ];
             foreach (var backup in expired)
             {
                 // If this silo has lost its turn, the list may have the backup that its successor is writing.
-                if ((await silo.Ledger.ReadAsync(cancellationToken)).Turn != own)
+                if ((await Silo.Ledger.ReadAsync(cancellationToken)).Turn != own)
                 {
                     return;
                 }
@@ -122,7 +74,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers)
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
-            BackupEvents.LogNotExpired(silo.Logger, exception);
+            BackupEvents.LogNotExpired(Silo.Logger, exception);
         }
     }
 
@@ -132,11 +84,11 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers)
         try
         {
             await sink.DeleteFilesAsync(backup, cancellationToken).WaitAsync(cancellationToken);
-            BackupEvents.LogDeleted(silo.Logger, backup.Name);
+            BackupEvents.LogDeleted(Silo.Logger, backup.Name);
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
-            BackupEvents.LogNotExpired(silo.Logger, exception);
+            BackupEvents.LogNotExpired(Silo.Logger, exception);
         }
     }
 
@@ -151,7 +103,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers)
         foreach (var backup in own.Where(static one => one is { IsScheduled: false, Problem: not null }))
         {
             if (
-                await peers.IsRunningAsync(backup.Silo, backup.Id) is false
+                await Peers.IsRunningAsync(backup.Silo, backup.Id) is false
                 && !await sink.HasAsync(backup.Name, BackupManifest.Complete, cancellationToken)
                     .WaitAsync(cancellationToken)
             )

@@ -293,45 +293,9 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         : new SplitProgress { Stage = SplitStage.Receiving };
 
     /// <summary>Rows that note each change in the slots that are being copied.</summary>
-    private sealed class NotingRows(IScannedRows rows, IRowLayout layout, SplitProgress progress)
-        : IScannedRows,
-            IRowsOfGeneration
+    private sealed class NotingRows(IScannedRows rows, IRowLayout layout, SplitProgress progress) : WatchedRows(rows)
     {
-        private static readonly byte[] Noted = [1];
-
-        public long Generation => rows.Generation;
-
-        public byte[]? Get(ReadOnlySpan<byte> key) => rows.Get(key);
-
-        public RowHint HintFor(ReadOnlySpan<byte> key) => rows.HintFor(key);
-
-        public List<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int maxRows, long maxBytes) =>
-            rows.Scan(from, to, maxRows, maxBytes);
-
-        public void Put(ReadOnlySpan<byte> key, byte[] value)
-        {
-            rows.Put(key, value);
-            Note(key);
-        }
-
-        public void Delete(ReadOnlySpan<byte> key)
-        {
-            rows.Delete(key);
-            Note(key);
-        }
-
-        public void Delete(ReadOnlySpan<byte> key, int valueBytes)
-        {
-            rows.Delete(key, valueBytes);
-            Note(key);
-        }
-
-        private void Note(ReadOnlySpan<byte> key)
-        {
-            if (SplitPages.IsCopied(layout.SlotOf(key), progress))
-            {
-                rows.Put(SplitPages.NoteOf(progress.Round, key), Noted);
-            }
-        }
+        protected override byte[]? NoteOf(ReadOnlySpan<byte> key) =>
+            SplitPages.IsCopied(layout.SlotOf(key), progress) ? SplitPages.NoteOf(progress.Round, key) : null;
     }
 }

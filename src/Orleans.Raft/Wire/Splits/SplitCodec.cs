@@ -3,10 +3,7 @@ using Google.Protobuf;
 
 namespace Orleans.Raft.Wire;
 
-/// <summary>
-/// Frames the messages of <c>splits.proto</c>. They share logs and queries with those of a family's own state machine,
-/// whose first byte is a small format number.
-/// </summary>
+/// <summary>Frames the messages of <c>splits.proto</c>.</summary>
 internal static class SplitCodec
 {
     private const byte Prefix = 0xFF;
@@ -20,27 +17,11 @@ internal static class SplitCodec
     public static bool IsMessage(ReadOnlyMemory<byte> bytes) => bytes.Span is [Prefix, ..];
 
     /// <summary>Encodes a message.</summary>
-    public static byte[] Encode(IMessage message)
-    {
-        var bytes = new byte[1 + message.CalculateSize()];
-        bytes[0] = Prefix;
-        message.WriteTo(bytes.AsSpan(1));
-        return bytes;
-    }
+    public static byte[] Encode(IMessage message) => PrefixedMessages.Encode(Prefix, message);
 
     /// <summary>Decodes a message; null if the bytes are none.</summary>
     public static T? TryRead<T>(MessageParser<T> parser, ReadOnlyMemory<byte> bytes)
-        where T : class, IMessage<T>
-    {
-        try
-        {
-            return IsMessage(bytes) ? parser.ParseFrom(bytes.Span[1..]) : null;
-        }
-        catch (InvalidProtocolBufferException)
-        {
-            return null;
-        }
-    }
+        where T : class, IMessage<T> => PrefixedMessages.TryRead(Prefix, parser, bytes);
 
     /// <summary>Decodes an answer.</summary>
     /// <exception cref="WireFormatException">The group's state machine knows no splits.</exception>

@@ -1,0 +1,80 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// Lets one silo at a time do scheduled work. It runs on every silo that has a schedule. When the work is due, the silos
+/// try to write a <see cref="BackupTurn"/> into the catalog, and the one that succeeds does it. A turn has no lease: another
+/// silo takes it over only if its owner says that it is not running it, or membership has declared the owner dead.
+/// </summary>
+internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
+{
+    private const int MaxFailureLength = 500;
+
+    protected BackupSilo Silo => silo;
+
+    protected BackupPeers Peers => peers;
+
+    /// <summary>Looks for due work several times in each interval.</summary>
+    public Task RunAsync(TimeSpan interval, CancellationToken stopping) =>
+        RoundLoop.RunAsync(
+            TimeSpan.FromSeconds(Math.Min(interval.TotalSeconds / 8, 5)),
+            silo.Time,
+            RunOnceAsync,
+            exception => BackupEvents.LogNotScheduled(silo.Logger, exception),
+            stopping
+        );
+
+    /// <summary>What a turn says about a failure. The catalog has no room for a long text.</summary>
+    protected static string Shorten(Exception failure) =>
+        failure.Message[..Math.Min(failure.Message.Length, MaxFailureLength)];
+
+    /// <summary>The latest turn for this work.</summary>
+    protected abstract BackupTurn? TurnOf(BackupNotes notes);
+
+    /// <summary>The notes with a turn that has just been claimed.</summary>
+    protected abstract BackupNotes Claim(BackupNotes notes, BackupTurn own);
+
+    /// <summary>Whether the work is due, provided that no silo is doing it.</summary>
+    protected abstract bool IsDue(BackupNotes notes, DateTimeOffset now);
+
+    /// <summary>The turn that this silo claims after another one.</summary>
+    protected abstract BackupTurn After(BackupTurn? last, DateTimeOffset now);
+
+    /// <summary>Does the work, and records its end in the turn.</summary>
+    protected abstract Task TakeAsync(BackupTurn own, CancellationToken stopping);
+
+    private async Task RunOnceAsync(CancellationToken stopping)
+    {
+        var known = silo.Ledger.Known;
+        var last = TurnOf(known);
+        if (
+            silo.Opened.Catalog.Current is not { FeatureLevel: >= FeatureLevels.Backups }
+            || silo.Ledger.WhyClosed is not null
+            || !IsDue(known, silo.Time.GetUtcNow())
+            || (last is { Ended: null } && await peers.IsRunningAsync(last.Silo, last.Run) is not false)
+        )
+        {
+            return;
+        }
+
+        var own = After(last, silo.Time.GetUtcNow());
+        silo.Runs[own.Run] = own.Run;
+        try
+        {
+            var (claimed, _) = await silo.Ledger.ChangeAsync(
+                notes => TurnOf(notes) == last ? Claim(notes, own) : notes,
+                stopping
+            );
+            if (TurnOf(claimed) == own)
+            {
+                await TakeAsync(own, stopping);
+            }
+        }
+        finally
+        {
+            silo.Runs.TryRemove(own.Run, out _);
+        }
+    }
+}
