@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Admin;
@@ -22,8 +23,15 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
     {
         var (type, place) = (GrainType.Create(choice.Type), $" in the backup '{backup.Name}'");
         var (found, hasOther) = (new List<(StateId, (StateId, RaftStateRecord))>(), false);
-        var parts = backup with { Parts = [.. backup.Parts.Where(part => _stores.ContainsKey(part.Name))] };
-        await source.ReadPartsAsync(parts, "Searching", SearchAsync, progress, cancellationToken);
+        var keys = services.GetRequiredService<BackupSilo>().Keys;
+        keys.RequireAuthentic(backup);
+        RaftBackupPart[] parts = [.. backup.Parts.Where(part => _stores.ContainsKey(part.Name))];
+        var reader = new PartReader(source, "Searching", parts.Sum(static part => part.Bytes), progress);
+        foreach (var part in parts)
+        {
+            await SearchAsync(part, reader.ReadRecordsAsync(backup, part, keys, cancellationToken));
+        }
+
         try
         {
             var (id, record) = choice.Single(found, place);
@@ -38,9 +46,9 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
             return new { Problem = new AdminProblem(exception.Status, exception.Message) };
         }
 
-        async Task SearchAsync(RaftBackupPart part, Stream content)
+        async Task SearchAsync(RaftBackupPart part, IAsyncEnumerable<RaftStateRecord> records)
         {
-            await foreach (var record in new BackupReader(content).ReadAsync(part.Name, cancellationToken))
+            await foreach (var record in records)
             {
                 if (record.GrainId.Type != type || (choice.Name ?? record.StateName) != record.StateName)
                 {

@@ -52,4 +52,12 @@ internal static partial class BackupEvents
 
     [LoggerMessage(12, LogLevel.Warning, "The restore of '{Name}' ended before it wrote anything, and is given up")]
     public static partial void LogGivenUp(ILogger logger, string name);
+
+    [LoggerMessage(
+        13,
+        LogLevel.Warning,
+        "This silo has keys for backups, but does not encrypt new ones. Set Orleans:Raft:Backup:EncryptWith once all silos "
+            + "have the key"
+    )]
+    public static partial void LogNotEncrypted(ILogger logger);
 }

@@ -55,7 +55,8 @@ internal sealed class BackupRun(
             if (plan.IsScheduled)
             {
                 // Older backups are deleted for this one, so it has no manifest until it has been read back.
-                await sink.ReadPartsAsync(backup, "Verifying", use: null, progress, cancellationToken);
+                var reader = new PartReader(sink, "Verifying", backup.Bytes, progress);
+                await reader.VerifyAsync(backup, silo.Keys, cancellationToken);
             }
 
             if (showsFiles && !await IsListedAsync())
@@ -97,10 +98,11 @@ internal sealed class BackupRun(
         _groups = await _owners.ListAsync(cancellationToken);
         string[] leftOut = [.. catalog.Families.Select(one => one.Name).Except(silo.Families.Select(one => one.Name))];
         await RequireUnknownElsewhereAsync(leftOut);
+        var id = Platform.Current.NewGuid();
         return new RaftBackup
         {
             Name = name,
-            Id = Platform.Current.NewGuid(),
+            Id = id,
             Time = silo.Time.GetUtcNow(),
             ServiceId = silo.ServiceId,
             Cluster = catalog.Cluster,
@@ -108,6 +110,7 @@ internal sealed class BackupRun(
             IsScheduled = isScheduled,
             Parts = parts,
             LeftOut = leftOut,
+            Encryption = silo.Keys.Describe(id),
         };
 
         static RaftBackupPart PartOf(IBackupFamily family, int place) =>
@@ -229,14 +232,10 @@ internal sealed class BackupRun(
             var parts = new List<RaftBackupPart>();
             foreach (var (family, part) in silo.Families.Zip(plan.Parts))
             {
-                parts.Add(await WritePartAsync(plan.Name, family, part, moment.Mark, cancellationToken));
+                parts.Add(await WritePartAsync(plan, family, part, moment.Mark, cancellationToken));
             }
 
-            return plan with
-            {
-                Time = moment.Time,
-                Parts = parts,
-            };
+            return silo.Keys.Sign(plan with { Time = moment.Time, Parts = parts });
         }
         finally
         {
@@ -246,7 +245,7 @@ internal sealed class BackupRun(
 
     // The family writes into a pipe while the sink reads from it.
     private async Task<RaftBackupPart> WritePartAsync(
-        string name,
+        RaftBackup plan,
         IBackupFamily family,
         RaftBackupPart part,
         Guid mark,
@@ -262,11 +261,13 @@ internal sealed class BackupRun(
             )
         );
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        await using var content = new ChecksumStream(pipe.Reader.AsStream());
+        var plain = pipe.Reader.AsStream();
+        await using var encrypted = silo.Keys.Encrypt(plan, part, plain);
+        await using var content = new ChecksumStream(encrypted ?? plain);
         var producing = ProduceAsync(family, mark, pipe.Writer, stop.Token);
         try
         {
-            await sink.WriteAsync(name, part.File, content, cancellationToken);
+            await sink.WriteAsync(plan.Name, part.File, content, cancellationToken);
             if (content.Sha256 is null)
             {
                 throw new IOException($"The backup sink {sink} returned before it had read all of {part.File}.");

@@ -103,7 +103,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         var sink = await Peers.FindAsync(name, id, cancellationToken);
         try
         {
-            var backup = await sink.VerifyAsync(name, progress, cancellationToken);
+            var backup = await sink.CheckAsync(name, silo.Keys, progress, cancellationToken);
             if (silo.Ledger.Known.IsDamaged(name))
             {
                 var isOwn = backup.Cluster == silo.Opened.Catalog.Current?.Cluster;
@@ -208,6 +208,11 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     private Task AnnounceAsync(CancellationToken cancellationToken)
     {
         ShowAge();
+        if (silo.Options.Keys.Count > 0 && !silo.Keys.Encrypts)
+        {
+            BackupEvents.LogNotEncrypted(silo.Logger);
+        }
+
         if (silo.Options.Interval is { } interval)
         {
             BackupEvents.LogScheduled(silo.Logger, interval.TotalHours, silo.Sink, silo.Options.Keep);

@@ -27,6 +27,8 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
 
     public RaftBackupOptions Options { get; } = services.GetRequiredService<IOptions<RaftBackupOptions>>().Value;
 
+    public BackupKeys Keys => field ??= new(Options);
+
     public TimeProvider Time { get; } = services.GetRequiredService<TimeProvider>();
 
     public ILogger Logger { get; } = services.GetRequiredService<ILogger<BackupService>>();

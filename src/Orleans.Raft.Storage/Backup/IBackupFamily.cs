@@ -38,22 +38,23 @@ internal interface IBackupFamily
     /// <summary>Why this cluster can't take a part, with the remedy; null if it can.</summary>
     string? WhyUnfit(RaftBackupPart part);
 
-    /// <summary>Reads a part without writing anything, and returns the number of its records.</summary>
-    /// <exception cref="InvalidDataException">This release can't read it.</exception>
-    Task<long> CountAsync(Stream source, CancellationToken cancellationToken);
+    /// <summary>Reads all records of a part, without writing anything.</summary>
+    /// <exception cref="RaftException">They do not fit this cluster.</exception>
+    Task CheckAsync(IAsyncEnumerable<RaftStateRecord> records, CancellationToken cancellationToken) =>
+        records.LongCountAsync(cancellationToken).AsTask();
 
     /// <summary>
     /// Writes the records that the family lacks, so it can be repeated. It overwrites only a record that differs from the
     /// backup's, and only the version that it found before the approval, so a late write of an earlier run does no harm.
     /// </summary>
     /// <param name="part">What the manifest says.</param>
-    /// <param name="source">The family's file.</param>
+    /// <param name="records">The part's records.</param>
     /// <param name="onProgress">Gets the number of records so far, and may throw to end the restore.</param>
     /// <param name="approve">Gets the description of a record before it is overwritten, and may throw.</param>
     /// <param name="cancellationToken">Ends the restore.</param>
     Task RestoreAsync(
         RaftBackupPart part,
-        Stream source,
+        IAsyncEnumerable<RaftStateRecord> records,
         Action<long> onProgress,
         Func<string, Task> approve,
         CancellationToken cancellationToken

@@ -58,4 +58,23 @@ public sealed class RaftBackupOptions
     /// cluster whose application would otherwise write states before you can restore. The default is false.
     /// </summary>
     public bool WaitForRestore { get; set; }
+
+    /// <summary>
+    /// The keys with which backups can be read, by their names. A key is 32 random bytes, in Base64 or in hexadecimal. A
+    /// name has up to 31 ASCII letters, digits, dots, hyphens and underscores. Keep a key for as long as a backup needs it,
+    /// and keep a copy outside the cluster: without its key, a backup is lost. The default is empty.
+    /// </summary>
+    public IDictionary<string, string> Keys { get; } = new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>
+    /// The name of the key in <see cref="Keys"/> with which new backups are encrypted. Null, the default, leaves them
+    /// unencrypted.
+    /// </summary>
+    public string? EncryptWith { get; set; }
+
+    /// <summary>
+    /// Whether a silo with <see cref="EncryptWith"/> verifies and restores backups that are not encrypted. The default is
+    /// false, because anybody who can write to the backups' place can make such a backup.
+    /// </summary>
+    public bool AcceptUnencrypted { get; set; }
 }

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Raft;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Configuration;
 
@@ -29,6 +30,7 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
     /// <summary>What is wrong with the options, beginning with the option's name; null if they are valid.</summary>
     public static string? FindMistake(RaftBackupOptions options, bool hasSink, string? dataDirectory) =>
         FindMistakeInPlace(options, hasSink, dataDirectory)
+        ?? FindMistakeInKeys(options)
         ?? Outside(nameof(options.Interval), options.Interval, Second, TimeSpan.FromDays(366))
         ?? Outside(nameof(options.MaxHold), options.MaxHold, TimeSpan.FromMilliseconds(1), Second)
         ?? Outside(nameof(options.RetryTimeout), options.RetryTimeout, Second, TimeSpan.FromDays(1))
@@ -57,6 +59,14 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
                     + "another directory.",
             _ => null,
         };
+
+    private static string? FindMistakeInKeys(RaftBackupOptions options) =>
+        options.Keys.Select(static key => BackupKeys.FindMistake(key.Key, key.Value)).OfType<string>().FirstOrDefault()
+            is { } mistake
+            ? $"Keys: {mistake}"
+        : options.EncryptWith is not { Length: > 0 } name || options.Keys.ContainsKey(name) ? null
+        : BackupKeys.IsName(name) ? $"EncryptWith is '{name}', and there is no such key. Set {Section}:Keys:{name}."
+        : $"EncryptWith must be the name of a key. The key itself belongs in {Section}:Keys:NAME.";
 
     private static bool IsWithin(string inner, string outer) =>
         Path.GetRelativePath(outer, inner) is var path

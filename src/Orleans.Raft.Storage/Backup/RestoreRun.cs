@@ -57,6 +57,7 @@ internal sealed class RestoreRun(
     {
         await silo.RequireLevelAsync(cancellationToken);
         var whole = await sink.GetCompleteAsync(name, cancellationToken);
+        silo.Keys.RequireAuthentic(whole);
         var backup = whole with { Parts = Choose(whole, skip) };
         await RequireLevelAsync(backup, cancellationToken);
         var former = (await silo.Ledger.ReadAsync(cancellationToken)).Restore;
@@ -135,16 +136,13 @@ internal sealed class RestoreRun(
         silo.Families.FirstOrDefault(family => family.Name == part.Name && family.Kind == part.Kind);
 
     // The checksums alone don't show that this release can read the parts.
-    private Task VerifyAsync(RaftBackup backup, CancellationToken cancellationToken)
+    private async Task VerifyAsync(RaftBackup backup, CancellationToken cancellationToken)
     {
-        return sink.ReadPartsAsync(backup, "Verifying", CountAsync, progress, cancellationToken);
-
-        async Task CountAsync(RaftBackupPart part, Stream content)
+        var reader = new PartReader(sink, "Verifying", backup.Bytes, progress);
+        foreach (var part in backup.Parts)
         {
-            if (await FamilyOf(part)!.CountAsync(content, cancellationToken) is var count && count != part.Records)
-            {
-                throw BackupManifest.Damaged(backup.Name, $"{part.File} has {count} records instead of {part.Records}");
-            }
+            await FamilyOf(part)!
+                .CheckAsync(reader.ReadRecordsAsync(backup, part, silo.Keys, cancellationToken), cancellationToken);
         }
     }
 
@@ -263,10 +261,10 @@ internal sealed class RestoreRun(
     private async Task WriteAsync(RaftBackup backup, CancellationToken cancellationToken)
     {
         var (done, total) = (0L, backup.Parts.Sum(static part => part.Records));
-        await sink.ReadPartsAsync(backup, "Restoring", WritePartAsync, progress: null, cancellationToken);
-
-        async Task WritePartAsync(RaftBackupPart part, Stream content)
+        var reader = new PartReader(sink, "Restoring", backup.Bytes, progress: null);
+        foreach (var part in backup.Parts)
         {
+            var content = reader.ReadRecordsAsync(backup, part, silo.Keys, cancellationToken);
             var message = $"Restoring the {part.Kind} of '{part.Name}'.";
             await FamilyOf(part)!.RestoreAsync(part, content, Report, ApproveAsync, cancellationToken);
             done += part.Records;

@@ -38,12 +38,11 @@ internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : 
 
     /// <inheritdoc/>
     /// <exception cref="RaftException">The backup has another number of queues.</exception>
-    public async Task<long> CountAsync(Stream source, CancellationToken cancellationToken)
+    public async Task CheckAsync(IAsyncEnumerable<RaftStateRecord> records, CancellationToken cancellationToken)
     {
-        var (queues, count) = ((await family.OwnersAsync(cancellationToken)).Family.Groups.Length, 0L);
-        await foreach (var record in new BackupReader(source).ReadAsync(Name, cancellationToken))
+        var queues = (await family.OwnersAsync(cancellationToken)).Family.Groups.Length;
+        await foreach (var record in records.WithCancellation(cancellationToken))
         {
-            count++;
             if (
                 QueueKeys.IsHead(record.GrainId.Key.AsSpan())
                 && QueueHead.Decode(record.Payload).Queues is var had
@@ -57,18 +56,16 @@ internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : 
                 );
             }
         }
-
-        return count;
     }
 
     /// <inheritdoc/>
     public Task RestoreAsync(
         RaftBackupPart part,
-        Stream source,
+        IAsyncEnumerable<RaftStateRecord> records,
         Action<long> onProgress,
         Func<string, Task> approve,
         CancellationToken cancellationToken
-    ) => _rows.RestoreAsync(part, source, onProgress, approve, cancellationToken);
+    ) => _rows.RestoreAsync(part, records, onProgress, approve, cancellationToken);
 
     /// <inheritdoc/>
     public void OnRestored()

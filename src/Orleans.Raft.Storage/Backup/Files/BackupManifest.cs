@@ -22,6 +22,9 @@ internal static class BackupManifest
 
     // A part names a feature level. Releases that would ignore that level reject this format.
     private const int LevelFormat = 2;
+
+    // The parts are not plain records of all states, which earlier releases would take them for.
+    private const int LatestFormat = 3;
     private const int MaxBytes = 1 << 20;
 
     public static JsonSerializerOptions Json { get; } =
@@ -41,7 +44,10 @@ internal static class BackupManifest
     )
     {
         var text = JsonSerializer.Serialize(backup, Json);
-        var format = backup.Parts.Any(static part => part.FeatureLevel > 0) ? LevelFormat : FirstFormat;
+        var format =
+            backup.Encryption is not null ? LatestFormat
+            : backup.Parts.Any(static part => part.FeatureLevel > 0) ? LevelFormat
+            : FirstFormat;
         var whole = $"{{\"format\": {format}, \"sha256\": \"{ChecksumOf(text)}\", \"backup\": {text}}}\n";
         using var content = new MemoryStream(Encoding.UTF8.GetBytes(whole), writable: false);
         await sink.WriteAsync(backup.Name, file, content, cancellationToken);
@@ -86,10 +92,10 @@ internal static class BackupManifest
     {
         using var document = JsonDocument.Parse(bytes);
         var root = document.RootElement;
-        if (root.GetProperty("format").GetInt32() is not (FirstFormat or LevelFormat) and var format)
+        if (root.GetProperty("format").GetInt32() is (< FirstFormat or > LatestFormat) and var format)
         {
             throw new InvalidDataException(
-                $"The backup '{name}' has format {format}, and this release reads formats up to {LevelFormat}. Use the "
+                $"The backup '{name}' has format {format}, and this release reads formats up to {LatestFormat}. Use the "
                     + "release that wrote it."
             );
         }
@@ -99,8 +105,9 @@ internal static class BackupManifest
                 ? throw new JsonException("it does not match its checksum")
             : JsonSerializer.Deserialize<RaftBackup>(text, Json) is { } backup
             && backup.Parts.All(static part => BackupNames.IsValid(part?.File))
+            && (backup.Encryption is null || BackupKeys.IsName(backup.Encryption.Key))
                 ? backup
-            : throw new JsonException("it names a file outside the backup");
+            : throw new JsonException("it has an invalid name of a file or a key");
     }
 
     private static string ChecksumOf(string text) =>

@@ -37,6 +37,26 @@ public sealed record RaftBackup
     /// null. Only a verification finds damage in the parts.
     /// </summary>
     public string? Problem { get; init; }
+
+    /// <summary>How its parts are encrypted; null if they are not.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public RaftBackupEncryption? Encryption { get; init; }
+
+    /// <summary>The length of all its parts.</summary>
+    internal long Bytes => Parts.Sum(static part => part.Bytes);
+}
+
+/// <summary>What the manifest of an encrypted <see cref="RaftBackup"/> says about its key. None of it is secret.</summary>
+public sealed record RaftBackupEncryption
+{
+    /// <summary>The name that the key had in <see cref="Configuration.RaftBackupOptions.Keys"/>.</summary>
+    public string Key { get; init; } = "";
+
+    /// <summary>A value that is derived from the key, and tells a wrong key from a damaged backup.</summary>
+    public string KeyCheck { get; init; } = "";
+
+    /// <summary>The HMAC-SHA256 of the manifest's content, in lower-case hexadecimal.</summary>
+    public string Signature { get; init; } = "";
 }
 
 /// <summary>The part of a <see cref="RaftBackup"/> that holds one family of groups.</summary>

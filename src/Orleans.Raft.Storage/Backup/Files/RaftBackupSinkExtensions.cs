@@ -21,24 +21,42 @@ public static class RaftBackupSinkExtensions
         return [.. backups.OrderByDescending(static backup => backup.Time)];
     }
 
-    /// <summary>Reads a whole backup, and compares each file's length and checksum with the manifest.</summary>
+    /// <summary>
+    /// Reads every record of a backup, and compares each file's length and checksum with the manifest. Of an encrypted
+    /// backup it compares only the lengths and checksums; see <see cref="VerifyWithKeysAsync"/>.
+    /// </summary>
     /// <param name="sink">Where it is.</param>
     /// <param name="name">Its name.</param>
     /// <param name="progress">Counts bytes.</param>
     /// <param name="cancellationToken">Ends the verification.</param>
     /// <exception cref="InvalidDataException">The backup is damaged or incomplete.</exception>
     /// <exception cref="RaftException">It does not exist.</exception>
-    public static async Task<RaftBackup> VerifyAsync(
+    public static Task<RaftBackup> VerifyAsync(
         this IRaftBackupSink sink,
         string name,
         IProgress<RaftBackupProgress>? progress = null,
         CancellationToken cancellationToken = default
+    ) => sink.CheckAsync(name, keys: null, progress, cancellationToken);
+
+    /// <summary>Does what <see cref="VerifyAsync"/> does, and also authenticates and decrypts an encrypted backup.</summary>
+    /// <param name="sink">Where it is.</param>
+    /// <param name="name">Its name.</param>
+    /// <param name="keys">Keys by their names, as in <see cref="Configuration.RaftBackupOptions.Keys"/>.</param>
+    /// <param name="progress">Counts bytes.</param>
+    /// <param name="cancellationToken">Ends the verification.</param>
+    /// <exception cref="ArgumentException">A key is invalid.</exception>
+    /// <exception cref="InvalidDataException">The backup is damaged or incomplete, or has been changed.</exception>
+    /// <exception cref="RaftException">It does not exist, or its key is not among the keys.</exception>
+    public static Task<RaftBackup> VerifyWithKeysAsync(
+        this IRaftBackupSink sink,
+        string name,
+        IEnumerable<KeyValuePair<string, string>> keys,
+        IProgress<RaftBackupProgress>? progress = null,
+        CancellationToken cancellationToken = default
     )
     {
-        ArgumentNullException.ThrowIfNull(sink);
-        var backup = await sink.GetCompleteAsync(name, cancellationToken);
-        await sink.ReadPartsAsync(backup, "Verifying", use: null, progress, cancellationToken);
-        return backup;
+        ArgumentNullException.ThrowIfNull(keys);
+        return sink.CheckAsync(name, new BackupKeys(keys), progress, cancellationToken);
     }
 
     /// <summary>Deletes a backup's manifest and the files that it names. Other files are kept.</summary>
@@ -203,49 +221,34 @@ public static class RaftBackupSinkExtensions
     )
     {
         var backup = await source.GetCompleteAsync(name, cancellationToken);
-        await source.ReadPartsAsync(
-            backup,
-            "Copying",
-            (part, content) => target.WriteAsync(name, part.File, content, cancellationToken),
-            progress,
-            cancellationToken
-        );
+        var reader = new PartReader(source, "Copying", backup.Bytes, progress);
+        foreach (var part in backup.Parts)
+        {
+            await reader.ReadBytesAsync(
+                backup,
+                part,
+                content => target.WriteAsync(name, part.File, content, cancellationToken),
+                cancellationToken
+            );
+        }
+
         await BackupManifest.WriteAsync(target, backup, BackupManifest.Complete, cancellationToken);
         return backup;
     }
 
-    /// <summary>Hands each part to a function, and compares it with the manifest afterwards.</summary>
-    internal static async Task ReadPartsAsync(
+    /// <summary>Verifies a backup, as far as that is possible with these keys or with none.</summary>
+    internal static async Task<RaftBackup> CheckAsync(
         this IRaftBackupSink sink,
-        RaftBackup backup,
-        string activity,
-        Func<RaftBackupPart, Stream, Task>? use,
+        string name,
+        BackupKeys? keys,
         IProgress<RaftBackupProgress>? progress,
         CancellationToken cancellationToken
     )
     {
-        var (done, total) = (0L, backup.Parts.Sum(static part => part.Bytes));
-        foreach (var part in backup.Parts)
-        {
-            await using var file = await sink.OpenReadAsync(backup.Name, part.File, cancellationToken)
-                ?? throw BackupManifest.Damaged(backup.Name, $"{part.File} is missing");
-            var message = $"{activity} {part.File}.";
-            await using var content = new ChecksumStream(file, read =>
-                progress?.Report(new(done + read, total, message))
-            );
-            try
-            {
-                await (use?.Invoke(part, content) ?? Task.CompletedTask);
-            }
-            catch (InvalidDataException)
-            {
-                // If the file is damaged, that is the better explanation.
-                await content.RequireAsync(backup.Name, part, cancellationToken);
-                throw;
-            }
-
-            await content.RequireAsync(backup.Name, part, cancellationToken);
-            done += part.Bytes;
-        }
+        ArgumentNullException.ThrowIfNull(sink);
+        var backup = await sink.GetCompleteAsync(name, cancellationToken);
+        keys?.RequireAuthentic(backup);
+        await new PartReader(sink, "Verifying", backup.Bytes, progress).VerifyAsync(backup, keys, cancellationToken);
+        return backup;
     }
 }

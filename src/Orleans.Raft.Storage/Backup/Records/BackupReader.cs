@@ -146,6 +146,11 @@ internal sealed class BackupReader(Stream source)
     private void RequireMagic(byte[] found)
     {
         var magic = BackupFormat.Magic;
+        if (found.AsSpan().SequenceEqual(CipherFormat.Magic))
+        {
+            throw Wrong("it is encrypted, and can be read only as a part of its backup");
+        }
+
         if (!found.AsSpan(..^1).SequenceEqual(magic[..^1]))
         {
             throw Wrong($"it begins with '{Encoding.Latin1.GetString(found)}', which no backup does");

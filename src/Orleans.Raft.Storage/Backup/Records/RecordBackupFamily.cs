@@ -62,19 +62,15 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     }
 
     /// <inheritdoc/>
-    public async Task<long> CountAsync(Stream source, CancellationToken cancellationToken) =>
-        await RecordsOf(source, cancellationToken).LongCountAsync(cancellationToken);
-
-    /// <inheritdoc/>
     public async Task RestoreAsync(
         RaftBackupPart part,
-        Stream source,
+        IAsyncEnumerable<RaftStateRecord> records,
         Action<long> onProgress,
         Func<string, Task> approve,
         CancellationToken cancellationToken
     ) =>
         await ImportRun.RunAsync(
-            RecordsOf(source, cancellationToken),
+            records,
             (record, stopping) => AddAsync(record, approve, stopping),
             new ReadCount(onProgress),
             cancellationToken,
@@ -105,9 +101,6 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         Func<string, Task> approve,
         CancellationToken cancellationToken
     );
-
-    private IAsyncEnumerable<RaftStateRecord> RecordsOf(Stream source, CancellationToken cancellationToken) =>
-        new BackupReader(source).ReadAsync(name, cancellationToken);
 
     private async IAsyncEnumerable<MarkedPage> ReadAheadAsync(
         IReadOnlyList<MarkedGroup> groups,
