@@ -23,13 +23,16 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
     {
         var (type, place) = (GrainType.Create(choice.Type), $" in the backup '{backup.Name}'");
         var (found, hasOther) = (new List<(StateId, (StateId, RaftStateRecord))>(), false);
-        var keys = services.GetRequiredService<BackupSilo>().Keys;
-        keys.RequireAuthentic(backup);
-        RaftBackupPart[] parts = [.. backup.Parts.Where(part => _stores.ContainsKey(part.Name))];
+        var silo = services.GetRequiredService<BackupSilo>();
+        var chain = await BackupChain.ReadAsync(source, backup.Name, silo.Keys, progress, cancellationToken);
+        RaftBackupPart[] parts = [.. chain.Whole.Parts.Where(part => _stores.ContainsKey(part.Name))];
         var reader = new PartReader(source, "Searching", parts.Sum(static part => part.Bytes), progress);
         foreach (var part in parts)
         {
-            await SearchAsync(part, reader.ReadRecordsAsync(backup, part, keys, cancellationToken));
+            await SearchAsync(
+                part,
+                chain.ReadAsync(part, reader, silo.Keys, silo.Local.DataDirectory, cancellationToken)
+            );
         }
 
         try

@@ -60,4 +60,32 @@ internal static partial class BackupEvents
             + "have the key"
     )]
     public static partial void LogNotEncrypted(ILogger logger);
+
+    [LoggerMessage(14, LogLevel.Debug, "The increment '{Name}' as of {Time:u} is complete")]
+    public static partial void LogIncremented(ILogger logger, string name, DateTimeOffset time);
+
+    [LoggerMessage(
+        15,
+        LogLevel.Warning,
+        "The backup '{Name}' gets no more increments, because {Reason}. A full backup follows"
+    )]
+    public static partial void LogChainEnded(ILogger logger, string name, string reason);
+
+    [LoggerMessage(
+        16,
+        LogLevel.Warning,
+        "No increment has been taken for {Patience}, so the groups stop noting changes. Increments continue after the next "
+            + "scheduled full backup"
+    )]
+    public static partial void LogChainStalled(ILogger logger, TimeSpan patience);
+
+    [LoggerMessage(
+        17,
+        LogLevel.Warning,
+        "The full backup that is being taken will get no increments, because {Reason}"
+    )]
+    public static partial void LogNoChain(ILogger logger, string reason);
+
+    [LoggerMessage(18, LogLevel.Debug, "The old notes of changes in the group {Group} will be deleted later")]
+    public static partial void LogNotSwept(ILogger logger, Exception exception, RaftGroupId group);
 }

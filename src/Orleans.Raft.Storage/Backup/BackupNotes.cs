@@ -29,6 +29,13 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Guid? ExpiryResumedAfter { get; init; }
 
+    /// <summary>The chain of increments; null if the cluster has never had one.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ChainNotes? Chain { get; init; }
+
+    [JsonIgnore]
+    public ChainNotes ChainOrNone => Chain ?? ChainNotes.None;
+
     public static BackupNotes Parse(string text) =>
         text.Length == 0 ? None : JsonSerializer.Deserialize<BackupNotes>(text, JsonSerializerOptions.Web)!;
 
@@ -50,6 +57,10 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
         var others = Damaged.Split(' ', StringSplitOptions.RemoveEmptyEntries).Where(other => other != name);
         return this with { Damaged = string.Join(' ', isDamaged ? others.Append(name).TakeLast(MaxDamaged) : others) };
     }
+
+    /// <summary>The notes after a backup or increment was lost. If increments build on it, their chain ends.</summary>
+    public BackupNotes WithoutChainOf(string lost) =>
+        Chain?.Last?.Base == IncrementName.BaseOf(lost) ? this with { Chain = Chain.End() } : this;
 
     /// <summary>The notes with the newest usable one of some backups as the last good one, in place of a lost one.</summary>
     public BackupNotes Without(string lost, IEnumerable<RaftBackup> backups)
@@ -82,7 +93,12 @@ internal sealed record GoodBackup(Guid Id, string Name, DateTimeOffset Time, str
 /// <param name="Run">Tells the claim from the silo's others.</param>
 /// <param name="Ended">When the backup succeeded or failed; null while it runs, or if the silo has died.</param>
 /// <param name="Failure">Why the latest scheduled backup that has ended has failed; null if it succeeded.</param>
-internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, DateTimeOffset? Ended, string? Failure);
+internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, DateTimeOffset? Ended, string? Failure)
+{
+    /// <summary>How many backups were complete in the period before this one began.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int Extras { get; init; }
+}
 
 /// <summary>A restore.</summary>
 /// <param name="Backup">The backup's id.</param>

@@ -30,6 +30,9 @@ internal sealed class BackupPeers(BackupSilo silo)
     private static readonly TimeSpan WorkTimeout = TimeSpan.FromSeconds(25);
     private static readonly TimeSpan ApplyLimit = TimeSpan.FromSeconds(5);
 
+    // Earlier releases have no increments, and don't know the requests about them.
+    private bool KnowChains => silo.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Increments;
+
     /// <summary>Asks all running silos. The answer of a silo without Raft is null.</summary>
     public Task<(string Silo, PeerAnswer? Answer)[]> AskAllAsync(BackupRequest request, TimeSpan? timeout = null) =>
         Task.WhenAll(silo.Running.Select(async other => (other, await AskAsync(other, request, timeout))));
@@ -76,10 +79,29 @@ internal sealed class BackupPeers(BackupSilo silo)
     public async Task<IRaftBackupSink> FindAsync(string name, Guid? id, CancellationToken cancellationToken)
     {
         var (holder, _) = (await LocateAsync(name, id, cancellationToken))[0];
-        return holder == silo.Name ? silo.RequireSink() : new PeerSink(this, holder);
+        return holder == silo.Name ? silo.RequireSink() : new PeerSink(this, holder, IncrementName.BaseOf(name));
     }
 
-    /// <summary>The copies of one backup, usable ones first.</summary>
+    /// <summary>The mark to restore for a time, among those of all running silos; null if there is none up to then.</summary>
+    /// <exception cref="RaftException">The marks are of several other services, or no silo could look.</exception>
+    public async Task<RaftBackup?> FindAtAsync(DateTimeOffset time, CancellationToken cancellationToken)
+    {
+        // The own sink is asked directly, so that its failure is reported.
+        var marks = silo.Sink is { } sink ? await FindMarksAsync(sink, time, cancellationToken) : [];
+        var others = KnowChains ? silo.Running.Where(other => other != silo.Name) : [];
+        var request = new BackupRequest { Kind = Kind.At, Number = time.UtcTicks };
+        var answers = await Task.WhenAll(others.Select(other => AskAsync(other, request, ListTimeout)));
+        marks.AddRange(
+            answers
+                .Where(static answer => answer?.Backup is { HasData: true })
+                .SelectMany(static answer =>
+                    JsonSerializer.Deserialize<RaftBackup[]>(answer!.Backup.Data.Span, JsonSerializerOptions.Web)!
+                )
+        );
+        return ChainListing.Choose(marks, silo.ServiceId);
+    }
+
+    /// <summary>The copies of one backup, usable ones first. For an increment, those of its full backup.</summary>
     /// <exception cref="RaftException">No running silo has it, or there is no id and several have the name.</exception>
     public async Task<(string Silo, RaftBackup Backup)[]> LocateAsync(
         string name,
@@ -87,7 +109,10 @@ internal sealed class BackupPeers(BackupSilo silo)
         CancellationToken cancellationToken
     )
     {
-        BackupNames.Require(name);
+        if (IncrementName.Parse(BackupNames.Require(name)) is { } increment)
+        {
+            (name, id) = (increment.Base, null);
+        }
 
         // The own sink is asked for this one name, because a listing of a slow sink may time out.
         var own = silo.Sink is { } sink ? await sink.DescribeAsync(name, cancellationToken) : null;
@@ -136,8 +161,30 @@ internal sealed class BackupPeers(BackupSilo silo)
             Kind.List => await ListHereAsync(limit.Token),
             Kind.Read => await ReadHereAsync(request, limit.Token),
             Kind.Delete => await DeleteHereAsync(request.Backup, limit.Token),
+            Kind.Names => AnswerOf(
+                (await silo.RequireSink().ListAsync(limit.Token)).Where(name =>
+                    IncrementName.BaseOf(name) == request.Backup
+                )
+            ),
+            Kind.At => silo.Sink is { } sink
+                ? AnswerOf(await FindMarksAsync(sink, new DateTimeOffset(request.Number, TimeSpan.Zero), limit.Token))
+                : new BackupAnswer(),
         };
     }
+
+    private static BackupAnswer AnswerOf<T>(T value) =>
+        new()
+        {
+            Data = UnsafeByteOperations.UnsafeWrap(
+                JsonSerializer.SerializeToUtf8Bytes(value, JsonSerializerOptions.Web)
+            ),
+        };
+
+    private static async Task<List<RaftBackup>> FindMarksAsync(
+        IRaftBackupSink sink,
+        DateTimeOffset time,
+        CancellationToken cancellationToken
+    ) => await (await ChainListing.ReadAsync(sink, cancellationToken)).FindMarksAsync(time, cancellationToken);
 
     private static RaftException NotFound(string backup, SiloBackups[] places) =>
         new(
@@ -197,9 +244,7 @@ internal sealed class BackupPeers(BackupSilo silo)
             return new BackupAnswer();
         }
 
-        var backups = new SiloBackups(silo.Name, sink.ToString(), await sink.ListBackupsAsync(cancellationToken));
-        var json = JsonSerializer.SerializeToUtf8Bytes(backups, JsonSerializerOptions.Web);
-        return new BackupAnswer { Data = UnsafeByteOperations.UnsafeWrap(json) };
+        return AnswerOf(new SiloBackups(silo.Name, sink.ToString(), await sink.ListBackupsAsync(cancellationToken)));
     }
 
     private async Task<BackupAnswer> ReadHereAsync(BackupRequest request, CancellationToken cancellationToken)
@@ -241,8 +286,8 @@ internal sealed class BackupPeers(BackupSilo silo)
             );
     }
 
-    /// <summary>Another silo's sink, for reading.</summary>
-    private sealed class PeerSink(BackupPeers peers, string other) : IRaftBackupSink
+    /// <summary>Another silo's sink, for reading one full backup and its increments.</summary>
+    private sealed class PeerSink(BackupPeers peers, string other, string full) : IRaftBackupSink
     {
         public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
         {
@@ -265,8 +310,18 @@ internal sealed class BackupPeers(BackupSilo silo)
         public Task WriteAsync(string backup, string file, Stream content, CancellationToken cancellationToken) =>
             throw new NotSupportedException();
 
-        public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
-            throw new NotSupportedException();
+        public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+        {
+            if (!peers.KnowChains)
+            {
+                return [full];
+            }
+
+            var answer = await peers
+                .RequireAsync(other, new() { Kind = Kind.Names, Backup = full })
+                .WaitAsync(cancellationToken);
+            return JsonSerializer.Deserialize<string[]>(answer.Data.Span)!;
+        }
 
         public Task DeleteAsync(string backup, string file, CancellationToken cancellationToken) =>
             throw new NotSupportedException();

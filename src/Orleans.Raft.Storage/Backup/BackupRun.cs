@@ -9,13 +9,14 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>
 /// Takes one backup. A <see cref="BackupBarrier"/> gives every group a view as of one moment. Each family then writes its
 /// views into one file, and the manifest comes last. If all replicas of a group lose their view, the backup starts again
-/// with a new moment.
+/// with a new moment. With a <see cref="ChainStep"/> it is a link of a chain, and as an increment it has only changes.
 /// </summary>
 internal sealed class BackupRun(
     BackupSilo silo,
     BackupPeers peers,
     IRaftBackupSink sink,
-    IProgress<RaftBackupProgress>? progress
+    IProgress<RaftBackupProgress>? progress,
+    ChainStep? step = null
 )
 {
     private const int MaxStarts = 3;
@@ -111,6 +112,7 @@ internal sealed class BackupRun(
             Parts = parts,
             LeftOut = leftOut,
             Encryption = silo.Keys.Describe(id),
+            Increment = step?.Previous?.Successor,
         };
 
         static RaftBackupPart PartOf(IBackupFamily family, int place) =>
@@ -197,24 +199,40 @@ internal sealed class BackupRun(
 
     private async Task<(BackupMoment? Moment, string? Failure)> TryMarkAsync(CancellationToken cancellationToken)
     {
-        (BackupMoment? moment, string? failure) = (null, null);
+        (BackupMoment? moment, string? failure, var isUsed) = (null, null, false);
         try
         {
             _groups = await _owners.ListAsync(cancellationToken);
+            if (step is not null && await step.PrepareAsync(_groups, cancellationToken) is { } unprepared)
+            {
+                return (null, unprepared);
+            }
+
             (moment, failure) = await _barrier.TryAsync(_groups, silo.Options.MaxHold);
             failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.Mark, cancellationToken);
+            if (step is not null && failure is null)
+            {
+                failure = await step.CheckAsync(
+                    [.. _groups.Select(id => _owners.Open(id, moment!.Mark))],
+                    cancellationToken
+                );
+            }
+
+            isUsed = failure is null;
         }
         catch (RaftException exception) when (exception is RaftUnavailableException or RaftBusyException)
         {
             failure = exception.Message.TrimEnd('.');
         }
-
-        if (moment is not null && failure is not null)
+        finally
         {
-            _barrier.Keep(moment.Mark, []);
+            if (moment is not null && !isUsed)
+            {
+                _barrier.Keep(moment.Mark, []);
+            }
         }
 
-        return (failure is null ? moment : null, failure);
+        return (isUsed ? moment : null, failure);
     }
 
     private async Task<RaftBackup> WriteAsync(RaftBackup plan, BackupMoment moment, CancellationToken cancellationToken)
@@ -302,7 +320,10 @@ internal sealed class BackupRun(
         CancellationToken cancellationToken
     )
     {
-        MarkedGroup[] groups = [.. _groups.Where(id => id.Name == family.Name).Select(id => _owners.Open(id, mark))];
+        MarkedGroup[] groups =
+        [
+            .. _groups.Where(id => id.Name == family.Name).Select(id => _owners.Open(id, mark, step?.Previous?.Round)),
+        ];
         var (before, message) = (_done, $"Saving the {family.Kind} of '{family.Name}'.");
         var producing = family.WriteAsync(writer.AsStream(leaveOpen: true), groups, Report, cancellationToken);
 

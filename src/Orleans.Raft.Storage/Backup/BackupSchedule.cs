@@ -10,7 +10,7 @@ internal static class BackupSchedule
 
     /// <summary>The start of the period that a time is in.</summary>
     public static DateTimeOffset PeriodOf(DateTimeOffset now, RaftBackupOptions options) =>
-        now.AddTicks(-((now - DateTimeOffset.UnixEpoch - options.Offset).Ticks % options.Interval!.Value.Ticks));
+        IncrementSchedule.PeriodOf(now - options.Offset, options.Interval!.Value) + options.Offset;
 
     /// <summary>Whether a silo should claim a backup, after one that has ended.</summary>
     public static bool IsDue(BackupTurn last, string silo, DateTimeOffset now, RaftBackupOptions options)
@@ -30,6 +30,38 @@ internal static class BackupSchedule
     }
 
     /// <summary>
+    /// What the schedule deletes (docs/safety.md#backup-retention): full backups together with their increments, and only the
+    /// increments of others.
+    /// </summary>
+    public static (List<RaftBackup> Expired, List<RaftBackup> Trimmed) Retain(
+        IReadOnlyList<RaftBackup> all,
+        Guid cluster,
+        Guid? lastGood,
+        BackupNotes notes,
+        DateTimeOffset now,
+        RaftBackupOptions options
+    )
+    {
+        // A chain that ends early is followed by an extra backup, which must not push those of earlier periods out.
+        var periodOf = options.IncrementInterval is null
+            ? null
+            : (Func<RaftBackup, DateTimeOffset>)(one => PeriodOf(one.Time, options));
+        var unpromised = all.Where(one => !IncrementSchedule.IsPromised(one, notes, now, options.KeepIncrements))
+            .ToList();
+        List<RaftBackup> expired =
+        [
+            .. Expired(all, cluster, lastGood, options.Keep, notes, periodOf).Where(unpromised.Contains),
+        ];
+        var trimmed = unpromised.Where(one =>
+            one is { IsScheduled: true, Chain: not null }
+            && one.Cluster == cluster
+            && options.KeepIncrements is not null
+            && !expired.Contains(one)
+        );
+        return (expired, [.. trimmed]);
+    }
+
+    /// <summary>
     /// The backups to delete (docs/safety.md#backup-retention): scheduled ones of the cluster that are incomplete, or
     /// older than the newest <paramref name="keep"/> that are not known to be damaged.
     /// </summary>
@@ -38,34 +70,38 @@ internal static class BackupSchedule
     /// <param name="lastGood">The id of the last good backup, which is kept whatever its time says.</param>
     /// <param name="keep">How many are kept.</param>
     /// <param name="notes">Tell which backups are damaged.</param>
+    /// <param name="periodOf">If given, the backups of one period count as one.</param>
     public static IEnumerable<RaftBackup> Expired(
         IEnumerable<RaftBackup> all,
         Guid cluster,
         Guid? lastGood,
         int keep,
-        BackupNotes notes
+        BackupNotes notes,
+        Func<RaftBackup, DateTimeOffset>? periodOf = null
     )
     {
         // A cluster that replaces a lost one has the same configuration, and is empty until it is restored.
         var own = all.Where(backup => backup.IsScheduled && backup.Cluster == cluster)
             .ToLookup(static backup => backup.Problem is null);
-        var kept = own[true].Any(backup => backup.Id == lastGood) ? 1 : 0;
+        var kept = own[true].Where(backup => backup.Id == lastGood).Select(KeyOf).ToHashSet();
         foreach (
             var backup in own[true].Where(one => one.Id != lastGood).OrderByDescending(static backup => backup.Time)
         )
         {
-            if (kept >= keep)
+            if (kept.Count >= keep)
             {
                 yield return backup;
             }
 
-            kept += notes.IsDamaged(backup.Name) ? 0 : 1;
+            kept.UnionWith(notes.IsDamaged(backup.Name) ? [] : [KeyOf(backup)]);
         }
 
         foreach (var backup in own[false])
         {
             yield return backup;
         }
+
+        object KeyOf(RaftBackup backup) => periodOf is null ? backup.Id : periodOf(backup);
     }
 
     /// <summary>How things stand, for the health check and the console.</summary>
@@ -87,11 +123,17 @@ internal static class BackupSchedule
         // A time in the future is from a clock that was wrong, and must not make the backup look fresh.
         var age = TimeSpan.FromSeconds(Math.Floor((now - good.Time).Duration().TotalSeconds));
         var excess = age > limit ? $", and should be at most {limit} old" : "";
+        var late = options.IncrementInterval is { } interval
+            ? IncrementSchedule.WhyOverdue(notes.ChainOrNone, now, uptime, interval)
+            : null;
         return new(
             age,
-            age > limit,
-            $"The last good backup, '{good.Name}' by {good.Silo}, is {age} old{excess}.{failure}"
-        );
+            age > limit || late is not null,
+            $"The last good backup, '{good.Name}' by {good.Silo}, is {age} old{excess}.{failure} {late}".TrimEnd()
+        )
+        {
+            LacksOnlyIncrements = late is not null && !(age > limit),
+        };
     }
 
     private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
@@ -101,4 +143,8 @@ internal static class BackupSchedule
 /// <param name="Age">The age of the last good backup; null if there is none.</param>
 /// <param name="IsOverdue">Whether it is too old, or the first one has failed or is late.</param>
 /// <param name="Description">The same in words.</param>
-internal sealed record BackupCondition(TimeSpan? Age, bool IsOverdue, string Description);
+internal sealed record BackupCondition(TimeSpan? Age, bool IsOverdue, string Description)
+{
+    /// <summary>Whether it is overdue only because of the increments.</summary>
+    public bool LacksOnlyIncrements { get; init; }
+}

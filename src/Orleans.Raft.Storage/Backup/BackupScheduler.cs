@@ -1,28 +1,48 @@
+using Orleans.Raft.Wire;
+
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>Takes the scheduled backups, and deletes those that have expired.</summary>
 internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : TurnScheduler(silo, peers)
 {
+    // Null if backups are to get no increments, or some silos don't know them yet.
+    private TimeSpan? IncrementInterval =>
+        Silo.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Increments ? Silo.Options.IncrementInterval : null;
+
     protected override BackupTurn? TurnOf(BackupNotes notes) => notes.Turn;
 
-    protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) => notes with { Turn = own };
+    protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) =>
+        notes with
+        {
+            Turn = own,
+            Chain = notes.Chain?.Unpin(link: null),
+        };
 
     protected override bool IsDue(BackupNotes notes, DateTimeOffset now) =>
-        notes.Turn is not { Ended: not null } last || BackupSchedule.IsDue(last, Silo.Name, now, Silo.Options);
+        notes.Turn is not { Ended: not null } last
+        || BackupSchedule.IsDue(last, Silo.Name, now, Silo.Options)
+        || (IncrementInterval is { } interval && IncrementSchedule.NeedsBase(notes, Silo.Name, now, interval));
 
-    protected override BackupTurn After(BackupTurn? last, DateTimeOffset now) =>
-        new(BackupSchedule.PeriodOf(now, Silo.Options), Silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure);
+    protected override BackupTurn After(BackupTurn? last, DateTimeOffset now)
+    {
+        var period = BackupSchedule.PeriodOf(now, Silo.Options);
+        return new(period, Silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure)
+        {
+            Extras = last?.Period == period ? last.Extras + (last is { Ended: not null, Failure: null } ? 1 : 0) : 0,
+        };
+    }
 
     protected override async Task TakeAsync(BackupTurn own, CancellationToken stopping)
     {
         using var limit = new CancellationTokenSource(Silo.Options.Timeout, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
         var (name, backup, failure) = (BackupNames.New(Silo.Time.GetUtcNow()), default(RaftBackup), default(string));
+        var step = IncrementInterval is null ? null : new ChainStep(Silo, previous: null, own);
         try
         {
             // First, because a sink that is full would never get to the deletion after a success.
             await DeleteExpiredAsync(verified: null, own, either.Token);
-            var run = new BackupRun(Silo, Peers, Silo.RequireSink(), progress: null);
+            var run = new BackupRun(Silo, Peers, Silo.RequireSink(), progress: null, step);
             backup = await run.RunAsync(name, isScheduled: true, either.Token).WaitAsync(limit.Token);
             BackupEvents.LogTaken(Silo.Logger, name, backup.Time, Silo.Sink);
             await DeleteExpiredAsync(backup, own, either.Token);
@@ -35,13 +55,14 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
                 : Shorten(exception);
         }
 
-        var now = Silo.Time.GetUtcNow();
+        var (now, link) = (Silo.Time.GetUtcNow(), backup is null ? null : step?.LinkOf(backup));
         await Silo.Ledger.ChangeAsync(
             notes =>
                 notes.Turn == own
                     ? (backup is null ? notes : notes.With(backup, now).WithDamage(name, isDamaged: false)) with
                     {
                         Turn = own with { Ended = now, Failure = failure },
+                        Chain = notes.Chain?.Unpin(link),
                     }
                     : notes,
             stopping
@@ -54,14 +75,22 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         try
         {
             var cluster = (await Silo.RequireLevelAsync(cancellationToken)).Cluster;
-            var all = await sink.ListBackupsAsync(cancellationToken).WaitAsync(cancellationToken);
+            var listing = await ChainListing.ReadAsync(sink, cancellationToken).WaitAsync(cancellationToken);
+            var all = await listing.ListAsync(cancellationToken).WaitAsync(cancellationToken);
             var notes = await Silo.Ledger.ReadAsync(cancellationToken);
-            RaftBackup[] expired =
-            [
-                .. BackupSchedule.Expired(all, cluster, verified?.Id ?? notes.LastGood?.Id, Silo.Options.Keep, notes),
-                .. await FindAbandonedAsync(sink, all.Where(one => one.Cluster == cluster), cancellationToken),
-            ];
-            foreach (var backup in expired)
+            var now = Silo.Time.GetUtcNow();
+            var (expired, trimmed) = BackupSchedule.Retain(
+                all,
+                cluster,
+                verified?.Id ?? notes.LastGood?.Id,
+                notes,
+                now,
+                Silo.Options
+            );
+            expired.AddRange(
+                await FindAbandonedAsync(sink, all.Where(one => one.Cluster == cluster), cancellationToken)
+            );
+            foreach (var backup in expired.Concat(trimmed))
             {
                 // If this silo has lost its turn, the list may have the backup that its successor is writing.
                 if ((await Silo.Ledger.ReadAsync(cancellationToken)).Turn != own)
@@ -69,7 +98,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
                     return;
                 }
 
-                await DeleteAsync(sink, backup, cancellationToken);
+                await DeleteAsync(sink, listing, backup, isWhole: expired.Contains(backup), cancellationToken);
             }
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
@@ -79,12 +108,22 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
     }
 
     // A backup that cannot be deleted must not keep the others from making room.
-    private async Task DeleteAsync(IRaftBackupSink sink, RaftBackup backup, CancellationToken cancellationToken)
+    private async Task DeleteAsync(
+        IRaftBackupSink sink,
+        ChainListing listing,
+        RaftBackup backup,
+        bool isWhole,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
-            await sink.DeleteFilesAsync(backup, cancellationToken).WaitAsync(cancellationToken);
-            BackupEvents.LogDeleted(Silo.Logger, backup.Name);
+            await listing.DeleteIncrementsAsync(backup, cancellationToken).WaitAsync(cancellationToken);
+            if (isWhole)
+            {
+                await sink.DeleteFilesAsync(backup, cancellationToken).WaitAsync(cancellationToken);
+                BackupEvents.LogDeleted(Silo.Logger, backup.Name);
+            }
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {

@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
@@ -38,6 +39,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     public Remedy Remedy =>
         Sink is null ? Remedies.BackupWithoutPlace()
         : silo.Options.Interval is not null && silo.Ledger.Known.Turn?.Failure is not null ? Remedies.BackupFailing()
+        : Condition is { LacksOnlyIncrements: true } ? Remedies.IncrementsOverdue()
         : Remedies.BackupOverdue();
 
     /// <inheritdoc/>
@@ -59,6 +61,11 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             async token =>
             {
                 sink ??= silo.RequireSink();
+                if (name is not null && IncrementName.Parse(name) is not null)
+                {
+                    throw new ArgumentException($"'{name}' has the form of an increment's name. Choose another name.");
+                }
+
                 if (name is not null && sink == silo.Sink)
                 {
                     await RequireNewNameAsync(name);
@@ -106,7 +113,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             var backup = await sink.CheckAsync(name, silo.Keys, progress, cancellationToken);
             if (silo.Ledger.Known.IsDamaged(name))
             {
-                var isOwn = backup.Cluster == silo.Opened.Catalog.Current?.Cluster;
+                var isOwn = backup.Cluster == silo.Opened.Catalog.Current?.Cluster && backup.Increment is null;
                 await NoteAsync(name, notes =>
                     (isOwn ? notes.With(backup, silo.Time.GetUtcNow()) : notes).WithDamage(name, isDamaged: false)
                 );
@@ -114,9 +121,9 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
 
             return backup;
         }
-        catch (InvalidDataException)
+        catch (InvalidDataException exception)
         {
-            await ForgetAsync(name, isDamaged: true);
+            await ForgetAsync(BackupManifest.NameIn(exception) ?? name, isDamaged: true);
             throw;
         }
     }
@@ -124,6 +131,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     /// <summary>Deletes a backup from the sinks of all running silos, unless it is in use.</summary>
     public async Task DeleteAsync(string name, Guid? id, CancellationToken cancellationToken)
     {
+        RaftBackupSinkExtensions.RequireNoIncrement(name);
         var copies = await Peers.LocateAsync(name, id, cancellationToken);
         var backup = copies.Select(static copy => copy.Backup.Id).Max();
         if (await Peers.FindUserAsync(backup) is { } user)
@@ -133,20 +141,55 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             );
         }
 
-        if (silo.Ledger.Known.Restore is { Stage: not RestoreStage.Complete } restore && restore.Backup == backup)
+        if (
+            silo.Ledger.Known.Restore is { Stage: not RestoreStage.Complete } restore
+            && (restore.Backup == backup || IncrementName.Parse(restore.Name)?.Base == name)
+        )
         {
             throw new RaftException(
                 $"The restore of '{name}' is not complete, and only this backup can complete it. Restore it first."
             );
         }
 
+        await RequireUnpromisedAsync(copies.Select(static copy => copy.Backup), cancellationToken);
         foreach (var (holder, _) in copies)
         {
-            await Peers.DeleteAsync(holder, name);
+            // A long chain may take more time than a request between silos has.
+            await (
+                holder == silo.Name
+                    ? silo.RequireSink().DeleteBackupAsync(name, cancellationToken)
+                    : Peers.DeleteAsync(holder, name)
+            );
         }
 
         BackupEvents.LogDeleted(silo.Logger, name);
         await ForgetAsync(name, isDamaged: false);
+    }
+
+    private async Task RequireUnpromisedAsync(IEnumerable<RaftBackup> copies, CancellationToken cancellationToken)
+    {
+        if (silo.Options.IncrementInterval is null)
+        {
+            return;
+        }
+
+        var (notes, now) = (await silo.Ledger.ReadAsync(cancellationToken), silo.Time.GetUtcNow());
+        foreach (
+            var backup in copies.Where(one =>
+                one.Problem is null && one.Cluster == silo.Opened.Catalog.Current?.Cluster
+            )
+        )
+        {
+            if (IncrementSchedule.IsPromised(backup, notes, now, silo.Options.KeepIncrements))
+            {
+                throw new RaftException(
+                    backup.Name == notes.Chain?.Last?.Base
+                        ? $"The current increments build on '{backup.Name}'. It can be deleted after the next scheduled backup."
+                        : $"The backup '{backup.Name}' has marks of the last {silo.Options.KeepIncrements}, which stay "
+                            + $"restorable. To delete it, lower {RaftBackupOptionsValidator.Section}:KeepIncrements."
+                );
+            }
+        }
     }
 
     // If the backup was the last good one, the newest other one of this cluster takes its place.
@@ -154,7 +197,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     {
         var cluster = silo.Opened.Catalog.Current?.Cluster;
         var own = (await Peers.ListAsync()).SelectMany(place => place.Backups).Where(one => one.Cluster == cluster);
-        await NoteAsync(name, notes => notes.WithDamage(name, isDamaged).Without(name, own));
+        await NoteAsync(name, notes => notes.WithDamage(name, isDamaged).Without(name, own).WithoutChainOf(name));
     }
 
     // Commands find a backup by its name, whichever silo has it.
@@ -189,15 +232,33 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         return await Task.Run(() => work(either.Token), either.Token);
     }
 
-    private void ShowAge() =>
-        meters
-            .Create(RaftMetrics.Name)
-            .CreateObservableGauge(
-                "orleans-raft-backup-age",
-                MeasureAge,
-                "s",
-                "Age of the cluster's last good backup; the time since 1970 if there is none."
+    private void ShowAge()
+    {
+        var meter = meters.Create(RaftMetrics.Name);
+        meter.CreateObservableGauge(
+            "orleans-raft-backup-age",
+            MeasureAge,
+            "s",
+            "Age of the cluster's last good backup; the time since 1970 if there is none."
+        );
+        meter.CreateObservableGauge(
+            "orleans-raft-backup-increments-overdue",
+            MeasureIncrements,
+            unit: null,
+            "1 if the cluster's last increment is older than three of their intervals, else 0; absent without increments."
+        );
+    }
+
+    private IEnumerable<Measurement<double>> MeasureIncrements()
+    {
+        if (silo.Options.IncrementInterval is { } interval && silo.Opened.Catalog.Current is not null)
+        {
+            var (chain, uptime) = (silo.Ledger.Known.ChainOrNone, silo.Time.GetElapsedTime(_started));
+            yield return new(
+                IncrementSchedule.WhyOverdue(chain, silo.Time.GetUtcNow(), uptime, interval) is null ? 0 : 1
             );
+        }
+    }
 
     // Without a backup the age is huge, so that an alert on it fires.
     private IEnumerable<Measurement<double>> MeasureAge() =>
@@ -224,8 +285,12 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     private Task RunRoundsAsync() =>
         Task.WhenAll(
             RestoreRun.WatchAsync(silo, Peers, _work.Stopping),
+            new NoteSweeper(silo, Peers).RunAsync(_work.Stopping),
             silo.Options.Interval is { } interval
-                ? new BackupScheduler(silo, Peers).RunAsync(interval, _work.Stopping)
+                ? new BackupScheduler(silo, Peers).RunAsync(silo.Options.IncrementInterval ?? interval, _work.Stopping)
+                : Task.CompletedTask,
+            silo.Options.IncrementInterval is { } shorter
+                ? new IncrementScheduler(silo, Peers, shorter).RunAsync(shorter, _work.Stopping)
                 : Task.CompletedTask
         );
 }

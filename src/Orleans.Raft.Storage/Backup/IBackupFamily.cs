@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// A family of groups that is part of every backup. A family joins by registering this service; its state machine only
-/// has to answer queries from the view whose id is <see cref="MarkedGroup.Mark"/>. The moment, the manifest, checksums,
+/// has to note its changes, and answer queries from the view whose id is <see cref="MarkedGroup.Mark"/>. The moment, the manifest, checksums,
 /// sinks and the schedule are the same for all families.
 /// </summary>
 internal interface IBackupFamily
@@ -22,7 +22,8 @@ internal interface IBackupFamily
 
     /// <summary>Writes the groups' records in a form that does not depend on the number of groups.</summary>
     /// <param name="destination">The family's file.</param>
-    /// <param name="groups">All its groups, in order.</param>
+    /// <param name="groups">All its groups, in order. With <see cref="MarkedGroup.Since"/>, only their changes are
+    /// written.</param>
     /// <param name="onProgress">Gets the number of finished groups.</param>
     /// <param name="cancellationToken">Ends the backup.</param>
     Task<(long Records, int Largest)> WriteAsync(
@@ -81,6 +82,9 @@ internal sealed class MarkedGroup(IReplicaReads group, Guid mark, TimeProvider t
 
     /// <summary>The id of the view.</summary>
     public Guid Mark => mark;
+
+    /// <summary>For an increment, the first round whose changes are wanted; null if all rows are.</summary>
+    public uint? Since { get; init; }
 
     /// <summary>Answers a query that names the view.</summary>
     /// <exception cref="RaftUnavailableException">No replica that has the view answers.</exception>

@@ -33,6 +33,20 @@ public sealed class RaftBackupOptions
     public int Keep { get; set; } = 7;
 
     /// <summary>
+    /// The time between increments, which add to each scheduled backup what has changed since. It is at least one second and
+    /// less than <see cref="Interval"/>; a minute or more is usual. Null, the default, takes none. All silos should share
+    /// their place for backups.
+    /// </summary>
+    public TimeSpan? IncrementInterval { get; set; }
+
+    /// <summary>
+    /// For how long the marks of increments stay restorable, from <see cref="IncrementInterval"/> to ten years. The full
+    /// backups that they need are kept, even beyond <see cref="Keep"/>, and older backups lose their increments. Null, the
+    /// default, keeps increments for as long as their full backup.
+    /// </summary>
+    public TimeSpan? KeepIncrements { get; set; }
+
+    /// <summary>
     /// The age of the last good backup beyond which the health check <c>raft-backup</c> fails. It must be positive.
     /// Null, the default, means twice <see cref="Interval"/>, or no limit without a schedule.
     /// </summary>

@@ -32,6 +32,7 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
         FindMistakeInPlace(options, hasSink, dataDirectory)
         ?? FindMistakeInKeys(options)
         ?? Outside(nameof(options.Interval), options.Interval, Second, TimeSpan.FromDays(366))
+        ?? FindMistakeInIncrements(options)
         ?? Outside(nameof(options.MaxHold), options.MaxHold, TimeSpan.FromMilliseconds(1), Second)
         ?? Outside(nameof(options.RetryTimeout), options.RetryTimeout, Second, TimeSpan.FromDays(1))
         ?? Outside(nameof(options.Timeout), options.Timeout, Second, TimeSpan.FromDays(30))
@@ -58,6 +59,22 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
                 $"Directory is '{directory}', which is inside the data directory, and would be lost with it. Choose "
                     + "another directory.",
             _ => null,
+        };
+
+    private static string? FindMistakeInIncrements(RaftBackupOptions options) =>
+        options.IncrementInterval switch
+        {
+            null => options.KeepIncrements is null ? null : "KeepIncrements is set, but IncrementInterval is not.",
+            _ when options.Interval is null =>
+                "IncrementInterval is set, but Interval is not. Increments build on scheduled full backups.",
+            { } interval when interval < Second || interval >= options.Interval =>
+                $"IncrementInterval is {interval}, and must be at least {Second} and less than Interval.",
+            { } interval => Outside(
+                nameof(options.KeepIncrements),
+                options.KeepIncrements,
+                interval,
+                TimeSpan.FromDays(3660)
+            ),
         };
 
     private static string? FindMistakeInKeys(RaftBackupOptions options) =>

@@ -4,7 +4,7 @@ using Orleans.Raft.Cluster;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Restores one backup into an empty cluster (docs/safety.md#restoring). It verifies the backup, notes the restore in the
+/// Restores one backup or increment into an empty cluster (docs/safety.md#restoring). It verifies the backup, notes the restore in the
 /// catalog, waits until every silo rejects grains, checks that the cluster is still empty, writes all records, and notes
 /// that it is complete. The note outlasts this silo, so grains stay away until some run has finished. A later run of the
 /// same backup writes what is missing.
@@ -56,22 +56,21 @@ internal sealed class RestoreRun(
     )
     {
         await silo.RequireLevelAsync(cancellationToken);
-        var whole = await sink.GetCompleteAsync(name, cancellationToken);
-        silo.Keys.RequireAuthentic(whole);
-        var backup = whole with { Parts = Choose(whole, skip) };
+        var chain = await BackupChain.ReadAsync(sink, name, silo.Keys, progress, cancellationToken);
+        var backup = chain.Whole with { Parts = Choose(chain.Whole, skip) };
         await RequireLevelAsync(backup, cancellationToken);
         var former = (await silo.Ledger.ReadAsync(cancellationToken)).Restore;
         await RequireVacantAsync(former, backup, cancellationToken);
-        silo.Runs[_run] = backup.Id;
+        silo.Runs[_run] = chain.Base.Id;
         try
         {
-            await VerifyAsync(backup, cancellationToken);
+            await VerifyAsync(chain, backup, cancellationToken);
             await CloseAsync(former, backup, cancellationToken);
             await DeactivateGrainsAsync(cancellationToken);
-            await WriteAsync(backup, cancellationToken);
+            var restored = await WriteAsync(chain, backup, cancellationToken);
             await DeactivateGrainsAsync(cancellationToken);
-            await OpenAsync(backup, cancellationToken);
-            return backup;
+            await OpenAsync(chain, cancellationToken);
+            return restored;
         }
         finally
         {
@@ -136,13 +135,13 @@ internal sealed class RestoreRun(
         silo.Families.FirstOrDefault(family => family.Name == part.Name && family.Kind == part.Kind);
 
     // The checksums alone don't show that this release can read the parts.
-    private async Task VerifyAsync(RaftBackup backup, CancellationToken cancellationToken)
+    private async Task VerifyAsync(BackupChain chain, RaftBackup backup, CancellationToken cancellationToken)
     {
         var reader = new PartReader(sink, "Verifying", backup.Bytes, progress);
-        foreach (var part in backup.Parts)
+        foreach (var (link, part) in backup.Parts.SelectMany(chain.PartsOf))
         {
             await FamilyOf(part)!
-                .CheckAsync(reader.ReadRecordsAsync(backup, part, silo.Keys, cancellationToken), cancellationToken);
+                .CheckAsync(reader.ReadRecordsAsync(link, part, silo.Keys, cancellationToken), cancellationToken);
         }
     }
 
@@ -258,19 +257,26 @@ internal sealed class RestoreRun(
         }
     }
 
-    private async Task WriteAsync(RaftBackup backup, CancellationToken cancellationToken)
+    // Returns the backup with the numbers of the records that it has written.
+    private async Task<RaftBackup> WriteAsync(BackupChain chain, RaftBackup backup, CancellationToken cancellationToken)
     {
         var (done, total) = (0L, backup.Parts.Sum(static part => part.Records));
         var reader = new PartReader(sink, "Restoring", backup.Bytes, progress: null);
+        var parts = new List<RaftBackupPart>();
         foreach (var part in backup.Parts)
         {
-            var content = reader.ReadRecordsAsync(backup, part, silo.Keys, cancellationToken);
+            var (content, written) = (
+                chain.ReadAsync(part, reader, silo.Keys, silo.Local.DataDirectory, cancellationToken),
+                0L
+            );
             var message = $"Restoring the {part.Kind} of '{part.Name}'.";
             await FamilyOf(part)!.RestoreAsync(part, content, Report, ApproveAsync, cancellationToken);
             done += part.Records;
+            parts.Add(part with { Records = written });
 
             void Report(long records)
             {
+                written = records;
                 progress?.Report(new(done + records, total, message));
                 if (silo.Ledger.Known.Restore?.Run != _run)
                 {
@@ -278,6 +284,11 @@ internal sealed class RestoreRun(
                 }
             }
         }
+
+        return backup with
+        {
+            Parts = parts,
+        };
 
         // The record was found before this read, so it is not one that a grain wrote after the restore.
         async Task ApproveAsync(string record)
@@ -291,14 +302,19 @@ internal sealed class RestoreRun(
         }
     }
 
-    private async Task OpenAsync(RaftBackup backup, CancellationToken cancellationToken)
+    private async Task OpenAsync(BackupChain chain, CancellationToken cancellationToken)
     {
+        var good = GoodBackup.Of(chain.Base) with { Time = chain.Newest.Time };
+
         // Backups of the cluster while it was empty are no good any more, and the schedule takes a new one at once.
         var (_, version) = await silo.Ledger.ChangeAsync(
             notes =>
                 notes.Restore is { Stage: RestoreStage.Complete } done && done.Run == _run
                     ? notes
-                    : new BackupNotes(GoodBackup.Of(backup), Turn: null, Advance(notes, RestoreStage.Complete).Restore),
+                    : new BackupNotes(good, Turn: null, Advance(notes, RestoreStage.Complete).Restore)
+                    {
+                        Chain = notes.Chain?.End() is { } ended ? new(ended.Round, ended.Kept) : null,
+                    },
             cancellationToken
         );
 
@@ -325,6 +341,7 @@ internal sealed class RestoreRun(
             ? notes with
             {
                 Restore = own with { Stage = stage, Before = null },
+                Chain = notes.Chain?.End(),
             }
             : throw Superseded();
 

@@ -42,6 +42,13 @@ internal sealed class ReminderBackupFamily(
                 page.IsLast
             ));
 
+    /// <inheritdoc/>
+    protected override IAsyncEnumerable<MarkedPage> ReadChangesAsync(
+        MarkedGroup group,
+        uint since,
+        CancellationToken cancellationToken
+    ) => ChangePages.ReadAsync(group, since, RaftReminderCatalog.RecordOf, cancellationToken);
+
     /// <summary>
     /// Keeps a reminder that exists. Registering one does not depend on what was there, so the result is the same as if
     /// it had been registered after the restore.

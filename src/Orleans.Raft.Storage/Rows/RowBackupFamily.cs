@@ -53,6 +53,13 @@ internal sealed class RowBackupFamily(RowFamily family, TimeProvider time)
             .Select(static page => new MarkedPage([.. page.Rows.Select(RecordOf)], page.Index, page.IsLast));
 
     /// <inheritdoc/>
+    protected override IAsyncEnumerable<MarkedPage> ReadChangesAsync(
+        MarkedGroup group,
+        uint since,
+        CancellationToken cancellationToken
+    ) => ChangePages.ReadAsync(group, since, RecordOf, cancellationToken);
+
+    /// <inheritdoc/>
     protected override async Task<ImportOutcome> AddAsync(
         RaftStateRecord record,
         Func<string, Task> approve,

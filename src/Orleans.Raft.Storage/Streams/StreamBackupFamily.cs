@@ -44,7 +44,8 @@ internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : 
         await foreach (var record in records.WithCancellation(cancellationToken))
         {
             if (
-                QueueKeys.IsHead(record.GrainId.Key.AsSpan())
+                !record.IsDeleted
+                && QueueKeys.IsHead(record.GrainId.Key.AsSpan())
                 && QueueHead.Decode(record.Payload).Queues is var had
                 && had != queues
             )

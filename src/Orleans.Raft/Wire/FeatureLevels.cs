@@ -67,8 +67,11 @@ internal static class FeatureLevels
     /// <summary>Groups of grain states keep indexes: writes carry terms, and builders have commands of their own.</summary>
     public const int Indexes = 10;
 
+    /// <summary>Groups note which rows change, and the catalog records a chain of increments.</summary>
+    public const int Increments = 11;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = Indexes;
+    public const int Known = Increments;
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

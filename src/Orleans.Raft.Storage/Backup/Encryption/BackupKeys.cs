@@ -47,7 +47,8 @@ internal sealed class BackupKeys
 
     /// <summary>What is wrong with a key; null if nothing. The text never repeats the key, nor a name that may be one.</summary>
     public static string? FindMistake(string name, string? text) =>
-        !IsName(name) ? "The name of a key has up to 31 ASCII letters, digits, dots, hyphens and underscores, such as 2027."
+        !IsName(name)
+            ? "The name of a key has up to 31 ASCII letters, digits, dots, hyphens and underscores, such as 2027."
         : Parse(text) is null
             ? $"The key '{name}' must be {KeyBytes} random bytes, in Base64 or in hexadecimal. "
                 + $"'openssl rand -base64 {KeyBytes}' makes one."
@@ -103,10 +104,8 @@ internal sealed class BackupKeys
     public Stream? Decrypt(RaftBackup backup, RaftBackupPart part, Stream stored) =>
         backup.Encryption is null
             ? null
-            : new DecryptingStream(
-                stored,
-                CiphersOf(backup, part),
-                () => BackupManifest.Damaged(backup.Name, $"{part.File} was cut, changed or put in another file's place")
+            : new DecryptingStream(stored, CiphersOf(backup, part), () =>
+                BackupManifest.Damaged(backup.Name, $"{part.File} was cut, changed or put in another file's place")
             );
 
     // Files of secrets often have a byte order mark or a line break.
@@ -167,6 +166,12 @@ internal sealed class BackupKeys
         {
             Array.ForEach([part.Name, part.Kind, part.File, part.Sha256], signed.Write);
             Array.ForEach<long>([part.Records, part.LargestRecord, part.Bytes, part.FeatureLevel], signed.Write);
+        }
+
+        if (backup.Increment is { } increment)
+        {
+            Array.ForEach([increment.Base, increment.Previous, $"{increment.PreviousId:N}"], signed.Write);
+            Array.ForEach<long>([increment.Number, increment.RecordsBefore, increment.BytesBefore], signed.Write);
         }
 
         var key = Derive(KeyOf(backup), [], backup.Id, "manifest");

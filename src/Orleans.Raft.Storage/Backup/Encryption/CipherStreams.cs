@@ -95,7 +95,10 @@ internal sealed class DecryptingStream(Stream source, Func<byte[], AesGcm> ciphe
 {
     protected override async ValueTask<ReadOnlyMemory<byte>> NextAsync(CancellationToken cancellationToken)
     {
-        var wanted = Buffer.AsMemory(0, Cipher is null ? CipherFormat.Magic.Length + CipherFormat.SaltBytes : Buffer.Length);
+        var wanted = Buffer.AsMemory(
+            0,
+            Cipher is null ? CipherFormat.Magic.Length + CipherFormat.SaltBytes : Buffer.Length
+        );
         var read = await source.ReadAtLeastAsync(wanted, wanted.Length, false, cancellationToken).ConfigureAwait(false);
         if (Cipher is null)
         {

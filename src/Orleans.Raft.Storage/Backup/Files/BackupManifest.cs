@@ -43,9 +43,9 @@ internal static class BackupManifest
         CancellationToken cancellationToken
     )
     {
-        var text = JsonSerializer.Serialize(backup, Json);
+        var text = JsonSerializer.Serialize(backup with { Chain = null }, Json);
         var format =
-            backup.Encryption is not null ? LatestFormat
+            backup.Encryption is not null || backup.Increment is not null ? LatestFormat
             : backup.Parts.Any(static part => part.FeatureLevel > 0) ? LevelFormat
             : FirstFormat;
         var whole = $"{{\"format\": {format}, \"sha256\": \"{ChecksumOf(text)}\", \"backup\": {text}}}\n";
@@ -86,7 +86,17 @@ internal static class BackupManifest
     }
 
     public static InvalidDataException Damaged(string name, string what) =>
-        new($"The backup '{name}' is damaged: {what}. Copy it again, or use another backup.");
+        new(
+            IncrementName.Parse(name) is null
+                ? $"The backup '{name}' is damaged: {what}. Copy it again, or use another backup."
+                : $"The increment '{name}' is damaged: {what}. Copy it again, or choose a time before it."
+        )
+        {
+            Data = { [nameof(RaftBackup)] = name },
+        };
+
+    /// <summary>The backup or increment in which damage was found, which may be a predecessor of the one that was read.</summary>
+    public static string? NameIn(InvalidDataException damage) => damage.Data[nameof(RaftBackup)] as string;
 
     private static RaftBackup Parse(string name, byte[] bytes)
     {
@@ -105,9 +115,10 @@ internal static class BackupManifest
                 ? throw new JsonException("it does not match its checksum")
             : JsonSerializer.Deserialize<RaftBackup>(text, Json) is { } backup
             && backup.Parts.All(static part => BackupNames.IsValid(part?.File))
+            && (backup.Increment is null || BackupNames.IsValid(backup.Increment.Previous))
             && (backup.Encryption is null || BackupKeys.IsName(backup.Encryption.Key))
                 ? backup
-            : throw new JsonException("it has an invalid name of a file or a key");
+            : throw new JsonException("it has an invalid name of a file, a backup or a key");
     }
 
     private static string ChecksumOf(string text) =>

@@ -43,7 +43,7 @@ internal sealed class PartReader(
         await using var file = await OpenAsync(backup, part, cancellationToken);
         await using var stored = Count(part, file);
         await using var decrypted = keys.Decrypt(backup, part, stored);
-        var reader = new BackupReader(decrypted ?? stored);
+        var reader = new BackupReader(decrypted ?? stored, backup.Increment is not null);
         await using var records = reader.ReadAsync(part.Name, cancellationToken).GetAsyncEnumerator(cancellationToken);
         var count = 0L;
         for (; await MoveNextAsync(); count++)

@@ -42,8 +42,57 @@ public sealed record RaftBackup
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public RaftBackupEncryption? Encryption { get; init; }
 
+    /// <summary>
+    /// Its place in a chain, if it is an increment; null for a full backup. The parts of an increment have only the records
+    /// that have changed or were deleted since its predecessor.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public RaftBackupIncrement? Increment { get; init; }
+
+    /// <summary>In a listing or after a verification: the increments that follow this full backup; null if there are none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public RaftBackupChain? Chain { get; init; }
+
     /// <summary>The length of all its parts.</summary>
     internal long Bytes => Parts.Sum(static part => part.Bytes);
+}
+
+/// <summary>The place of an increment in its chain, which is a full backup and the increments that follow it.</summary>
+public sealed record RaftBackupIncrement
+{
+    /// <summary>The name of the full backup.</summary>
+    public string Base { get; init; } = "";
+
+    /// <summary>Counts the chain's increments from 1.</summary>
+    public int Number { get; init; }
+
+    /// <summary>The name of the increment before it, or of the full backup.</summary>
+    public string Previous { get; init; } = "";
+
+    /// <summary>The id of that predecessor.</summary>
+    public Guid PreviousId { get; init; }
+
+    /// <summary>The number of records in the full backup and in all increments before this one.</summary>
+    public long RecordsBefore { get; init; }
+
+    /// <summary>The length of their files.</summary>
+    public long BytesBefore { get; init; }
+}
+
+/// <summary>The increments that follow a full backup. The cluster can be restored as of each of them.</summary>
+public sealed record RaftBackupChain
+{
+    /// <summary>How many there are.</summary>
+    public int Increments { get; init; }
+
+    /// <summary>The name of the newest one.</summary>
+    public string Newest { get; init; } = "";
+
+    /// <summary>The moment of the newest one.</summary>
+    public DateTimeOffset Until { get; init; }
+
+    /// <summary>The length of the files of all increments.</summary>
+    public long Bytes { get; init; }
 }
 
 /// <summary>What the manifest of an encrypted <see cref="RaftBackup"/> says about its key. None of it is secret.</summary>

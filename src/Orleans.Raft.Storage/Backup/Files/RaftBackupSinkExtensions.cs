@@ -5,25 +5,44 @@ namespace Orleans.Raft;
 /// <summary>Lists, verifies and deletes the backups in a sink. None of this needs a cluster.</summary>
 public static class RaftBackupSinkExtensions
 {
-    /// <summary>Reads the manifests of all backups, newest first. Folders without a manifest are left out.</summary>
+    /// <summary>
+    /// Reads the manifests of all full backups, newest first. Folders without a manifest are left out. Increments are not
+    /// listed one by one, but as the <see cref="RaftBackup.Chain"/> of their full backup.
+    /// </summary>
     public static async Task<IReadOnlyList<RaftBackup>> ListBackupsAsync(
         this IRaftBackupSink sink,
         CancellationToken cancellationToken = default
     )
     {
         ArgumentNullException.ThrowIfNull(sink);
-        var backups = new List<RaftBackup>();
-        foreach (var name in (await sink.ListAsync(cancellationToken)).Where(BackupNames.IsValid).Distinct())
-        {
-            backups.AddRange(await sink.DescribeAsync(name, cancellationToken) is { } found ? [found] : []);
-        }
-
-        return [.. backups.OrderByDescending(static backup => backup.Time)];
+        return await (await ChainListing.ReadAsync(sink, cancellationToken)).ListAsync(cancellationToken);
     }
 
     /// <summary>
-    /// Reads every record of a backup, and compares each file's length and checksum with the manifest. Of an encrypted
-    /// backup it compares only the lengths and checksums; see <see cref="VerifyWithKeysAsync"/>.
+    /// Finds the newest backup or increment whose moment is at or before a time; null if there is none. Its name can be
+    /// verified and restored. Backups of an empty cluster are passed over if there are others.
+    /// </summary>
+    /// <param name="sink">Where the backups are.</param>
+    /// <param name="time">The latest acceptable moment.</param>
+    /// <param name="serviceId">If the sink has backups of this service, those of other services are passed over.</param>
+    /// <param name="cancellationToken">Ends the search.</param>
+    /// <exception cref="RaftException">The backups are of several services, and none of them is the given one.</exception>
+    public static async Task<RaftBackup?> FindBackupAtAsync(
+        this IRaftBackupSink sink,
+        DateTimeOffset time,
+        string? serviceId = null,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(sink);
+        var listing = await ChainListing.ReadAsync(sink, cancellationToken);
+        return ChainListing.Choose(await listing.FindMarksAsync(time, cancellationToken), serviceId);
+    }
+
+    /// <summary>
+    /// Reads every record of a backup, and compares each file's length and checksum with the manifest. A full backup is
+    /// read with its increments, and an increment with all that it builds on. Of an encrypted backup only the lengths and
+    /// checksums are compared; see <see cref="VerifyWithKeysAsync"/>.
     /// </summary>
     /// <param name="sink">Where it is.</param>
     /// <param name="name">Its name.</param>
@@ -59,7 +78,8 @@ public static class RaftBackupSinkExtensions
         return sink.CheckAsync(name, new BackupKeys(keys), progress, cancellationToken);
     }
 
-    /// <summary>Deletes a backup's manifest and the files that it names. Other files are kept.</summary>
+    /// <summary>Deletes a backup's manifest, the files that it names, and its increments. Other files are kept.</summary>
+    /// <exception cref="RaftException">The name is that of an increment, which is deleted only with its full backup.</exception>
     /// <exception cref="InvalidDataException">The manifest is unreadable, so nothing was deleted.</exception>
     public static async Task DeleteBackupAsync(
         this IRaftBackupSink sink,
@@ -68,10 +88,13 @@ public static class RaftBackupSinkExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(sink);
+        RequireNoIncrement(BackupNames.Require(name));
+        var listing = await ChainListing.ReadAsync(sink, name, cancellationToken);
         RaftBackup? backup;
         try
         {
-            backup = await sink.FindAsync(name, cancellationToken);
+            backup = await sink.FindAsync(name, cancellationToken)
+                ?? await listing.DescribeLostAsync(name, cancellationToken);
         }
         catch (InvalidDataException exception)
         {
@@ -87,7 +110,20 @@ public static class RaftBackupSinkExtensions
 
         if (backup is not null)
         {
+            await listing.DeleteIncrementsAsync(backup, cancellationToken);
             await sink.DeleteFilesAsync(backup, cancellationToken);
+        }
+    }
+
+    /// <exception cref="RaftException">The name is that of an increment.</exception>
+    internal static void RequireNoIncrement(string name)
+    {
+        if (IncrementName.Parse(name) is { } increment)
+        {
+            throw new RaftException(
+                $"'{name}' is an increment, on which later ones may build. Increments are deleted together with their full "
+                    + $"backup, which is '{increment.Base}'."
+            );
         }
     }
 
@@ -211,7 +247,7 @@ public static class RaftBackupSinkExtensions
             var backup => backup,
         };
 
-    /// <summary>Copies a backup, and verifies it on the way.</summary>
+    /// <summary>Copies a backup with its chain, and compares it with its checksums on the way.</summary>
     internal static async Task<RaftBackup> CopyAsync(
         this IRaftBackupSink source,
         string name,
@@ -220,23 +256,27 @@ public static class RaftBackupSinkExtensions
         CancellationToken cancellationToken
     )
     {
-        var backup = await source.GetCompleteAsync(name, cancellationToken);
-        var reader = new PartReader(source, "Copying", backup.Bytes, progress);
-        foreach (var part in backup.Parts)
+        var (backup, chain) = await source.FollowAsync(name, keys: null, progress, cancellationToken);
+        var reader = new PartReader(source, "Copying", chain.Whole.Bytes, progress);
+        foreach (var link in chain.Links.Reverse())
         {
-            await reader.ReadBytesAsync(
-                backup,
-                part,
-                content => target.WriteAsync(name, part.File, content, cancellationToken),
-                cancellationToken
-            );
+            foreach (var part in link.Parts)
+            {
+                await reader.ReadBytesAsync(
+                    link,
+                    part,
+                    content => target.WriteAsync(link.Name, part.File, content, cancellationToken),
+                    cancellationToken
+                );
+            }
+
+            await BackupManifest.WriteAsync(target, link, BackupManifest.Complete, cancellationToken);
         }
 
-        await BackupManifest.WriteAsync(target, backup, BackupManifest.Complete, cancellationToken);
         return backup;
     }
 
-    /// <summary>Verifies a backup, as far as that is possible with these keys or with none.</summary>
+    /// <summary>Verifies a backup with its chain, as far as that is possible with these keys or with none.</summary>
     internal static async Task<RaftBackup> CheckAsync(
         this IRaftBackupSink sink,
         string name,
@@ -246,9 +286,40 @@ public static class RaftBackupSinkExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(sink);
-        var backup = await sink.GetCompleteAsync(name, cancellationToken);
-        keys?.RequireAuthentic(backup);
-        await new PartReader(sink, "Verifying", backup.Bytes, progress).VerifyAsync(backup, keys, cancellationToken);
+        var (backup, chain) = await sink.FollowAsync(name, keys, progress, cancellationToken);
+        var reader = new PartReader(sink, "Verifying", chain.Whole.Bytes, progress);
+
+        // The oldest first, so that all before the damage is known to be intact.
+        foreach (var link in chain.Links.Reverse())
+        {
+            await reader.VerifyAsync(link, keys, cancellationToken);
+        }
+
         return backup;
+    }
+
+    // The chain of an increment ends with it, and that of a full backup with its newest complete increment.
+    private static async Task<(RaftBackup Backup, BackupChain Chain)> FollowAsync(
+        this IRaftBackupSink sink,
+        string name,
+        BackupKeys? keys,
+        IProgress<RaftBackupProgress>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var listing = await ChainListing.ReadAsync(sink, name, cancellationToken);
+        var newest = name;
+        foreach (var increment in listing.Increments[name])
+        {
+            // Not the listing's choice, which passes over what is damaged or lies behind a gap.
+            if (await sink.FindAsync(increment.Text, cancellationToken) is { Problem: null })
+            {
+                newest = increment.Text;
+                break;
+            }
+        }
+
+        var chain = await BackupChain.ReadAsync(sink, newest, keys, progress, cancellationToken);
+        return (newest == name ? chain.Newest : ChainListing.WithChain(chain.Base, chain.Newest), chain);
     }
 }

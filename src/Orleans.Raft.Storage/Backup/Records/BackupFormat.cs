@@ -21,6 +21,9 @@ internal enum BackupBlockKind : byte
 
     /// <summary>Ends the backup. No content.</summary>
     End = 4,
+
+    /// <summary>Only in an increment: states that no longer exist, each as <see cref="RecordKey"/> (4 + n).</summary>
+    Deletions = 5,
 }
 
 /// <summary>A part of an export.</summary>
@@ -50,6 +53,9 @@ internal static class BackupFormat
 {
     /// <summary>Bytes before the first block.</summary>
     public static ReadOnlySpan<byte> Magic => "RAFTBAK\u0001"u8;
+
+    /// <summary>The same for an increment, which no release may take for all of a family's states.</summary>
+    public static ReadOnlySpan<byte> IncrementMagic => "RAFTINC\u0001"u8;
 
     /// <summary>Kind and length.</summary>
     public const int PrefixSize = 1 + sizeof(int);

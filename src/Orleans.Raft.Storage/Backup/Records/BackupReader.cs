@@ -6,7 +6,9 @@ using Orleans.Raft.Cluster;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>Reads a backup front to back and accepts only what its checksums confirm.</summary>
-internal sealed class BackupReader(Stream source)
+/// <param name="source">The file.</param>
+/// <param name="isIncrement">Whether it must be a part of an increment; otherwise it must not.</param>
+internal sealed class BackupReader(Stream source, bool isIncrement = false)
 {
     private readonly long _start = source.CanSeek ? source.Position : 0;
 
@@ -46,12 +48,12 @@ internal sealed class BackupReader(Stream source)
                 RequireKind(block.Content, family);
             }
 
-            if (block.Kind is not BackupBlockKind.States)
+            if (block.Kind is not (BackupBlockKind.States or BackupBlockKind.Deletions))
             {
                 continue;
             }
 
-            foreach (var record in StatesOf(block.Content))
+            foreach (var record in StatesOf(block.Content, block.Kind is BackupBlockKind.Deletions))
             {
                 yield return record;
             }
@@ -107,14 +109,17 @@ internal sealed class BackupReader(Stream source)
         return new BackupBlock((BackupBlockKind)block[0], block[prefix.Length..^sizeof(ulong)]);
     }
 
-    private IEnumerable<RaftStateRecord> StatesOf(byte[] content)
+    private IEnumerable<RaftStateRecord> StatesOf(byte[] content, bool areDeleted)
     {
         var reader = new ByteReader(content);
         while (!reader.IsAtEnd)
         {
-            var (key, mark, payload) = (reader.Bytes(), (uint)reader.Int32(), reader.Bytes());
+            var key = reader.Bytes();
+            var (mark, payload) = areDeleted ? default : ((uint)reader.Int32(), reader.Bytes());
             yield return !reader.IsBroken && RecordKey.TryParse(key.Span, out var grain, out var state)
-                ? new RaftStateRecord(grain, state, new SerializerMark(mark), payload)
+                ? areDeleted
+                    ? RaftStateRecord.Deletion(grain, state)
+                    : new RaftStateRecord(grain, state, new SerializerMark(mark), payload)
                 : throw Wrong(
                     "the block before has states that this release can't read; restore with the one that wrote it"
                 );
@@ -145,10 +150,15 @@ internal sealed class BackupReader(Stream source)
 
     private void RequireMagic(byte[] found)
     {
-        var magic = BackupFormat.Magic;
+        var magic = isIncrement ? BackupFormat.IncrementMagic : BackupFormat.Magic;
         if (found.AsSpan().SequenceEqual(CipherFormat.Magic))
         {
             throw Wrong("it is encrypted, and can be read only as a part of its backup");
+        }
+
+        if (!isIncrement && found.AsSpan().SequenceEqual(BackupFormat.IncrementMagic))
+        {
+            throw Wrong("it has only the changes of an increment, and can be read only with its full backup");
         }
 
         if (!found.AsSpan(..^1).SequenceEqual(magic[..^1]))

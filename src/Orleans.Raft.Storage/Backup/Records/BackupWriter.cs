@@ -24,6 +24,9 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
 
     private ulong _checksum;
 
+    /// <summary>Whether the records are changes, which may include deletions.</summary>
+    public bool IsIncrement { get; init; }
+
     /// <summary>Writes what the stream still lacks, and returns the totals of the whole backup.</summary>
     /// <param name="pagesAfter">Exports the groups that follow the completed ones.</param>
     /// <param name="progress">Reported to after each page.</param>
@@ -81,7 +84,10 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         }
 
         Unfinished.AddOrUpdate(destination, new(start));
-        await destination.WriteAsync(BackupFormat.Magic.ToArray(), cancellationToken);
+        await destination.WriteAsync(
+            (IsIncrement ? BackupFormat.IncrementMagic : BackupFormat.Magic).ToArray(),
+            cancellationToken
+        );
         var writer = new ByteWriter(content);
         writer.Int32(groups);
         writer.UInt64((ulong)time.GetUtcNow().ToUnixTimeMilliseconds());
@@ -166,9 +172,13 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     /// <summary>Adds a part of an export.</summary>
     private async Task AddAsync(RecordsPage page, CancellationToken cancellationToken)
     {
-        if (page.Records.Count > 0)
+        foreach (var same in page.Records.GroupBy(static record => record.IsDeleted))
         {
-            await WriteAsync(BackupBlockKind.States, ContentOf(page.Records), cancellationToken);
+            await (
+                same.Key
+                    ? WriteAsync(BackupBlockKind.Deletions, KeysOf(same), cancellationToken)
+                    : WriteAsync(BackupBlockKind.States, ContentOf([.. same]), cancellationToken)
+            );
         }
 
         if (page.IsGroupEnd)
@@ -190,7 +200,20 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         }
     }
 
-    private static byte[] ContentOf(IReadOnlyList<RaftStateRecord> records)
+    private static byte[] KeysOf(IEnumerable<RaftStateRecord> records)
+    {
+        var keys = records.Select(static record => RecordKey.Create(record.GrainId, record.StateName)).ToArray();
+        var content = new byte[keys.Sum(static key => sizeof(int) + key.Length)];
+        var writer = new ByteWriter(content);
+        foreach (var key in keys)
+        {
+            writer.Bytes(key);
+        }
+
+        return content;
+    }
+
+    private static byte[] ContentOf(RaftStateRecord[] records)
     {
         var keys = records.Select(record => RecordKey.Create(record.GrainId, record.StateName)).ToArray();
         var content = new byte[

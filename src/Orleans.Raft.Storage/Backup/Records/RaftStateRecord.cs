@@ -53,6 +53,9 @@ public sealed class RaftStateRecord
     /// <summary>Which serializer wrote it; none in a record that a user made from parts.</summary>
     internal SerializerMark Mark { get; }
 
+    /// <summary>In an increment: the state no longer exists.</summary>
+    internal bool IsDeleted { get; private init; }
+
     /// <summary>The state, read with the serializer that wrote it.</summary>
     /// <typeparam name="T">The type that the grain declares.</typeparam>
     /// <exception cref="InvalidOperationException">The record was made from parts, and knows no serializer.</exception>
@@ -60,6 +63,10 @@ public sealed class RaftStateRecord
         _serializers is null
             ? throw new InvalidOperationException($"{this} comes from no provider; read its {nameof(Payload)}.")
             : _serializers.SerializerOf(Mark).Deserialize<T>(new BinaryData(Payload));
+
+    /// <summary>The record by which an increment says that a state no longer exists.</summary>
+    internal static RaftStateRecord Deletion(GrainId grainId, string stateName) =>
+        new(grainId, stateName, mark: default, payload: default) { IsDeleted = true };
 
     /// <inheritdoc/>
     public override string ToString() => $"{GrainId} {StateName} {ETag} {Payload.Length} bytes";

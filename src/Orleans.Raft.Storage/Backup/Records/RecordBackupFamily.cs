@@ -35,7 +35,10 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     )
     {
         var largest = 0;
-        var writer = new BackupWriter(destination, name, groups.Count, time);
+        var writer = new BackupWriter(destination, name, groups.Count, time)
+        {
+            IsIncrement = groups[0].Since is not null,
+        };
         return ((await writer.RunAsync(PagesAsync, progress: null, cancellationToken)).States, largest);
 
         async IAsyncEnumerable<RecordsPage> PagesAsync(
@@ -95,6 +98,13 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     /// <summary>The pages of a group's view, at least one.</summary>
     protected abstract IAsyncEnumerable<MarkedPage> ReadAsync(MarkedGroup group, CancellationToken cancellationToken);
 
+    /// <summary>The records of a group's view that have changed from a round on, each once, in at least one page.</summary>
+    protected abstract IAsyncEnumerable<MarkedPage> ReadChangesAsync(
+        MarkedGroup group,
+        uint since,
+        CancellationToken cancellationToken
+    );
+
     /// <summary>Writes one record, as <see cref="IBackupFamily.RestoreAsync"/> describes.</summary>
     protected abstract Task<ImportOutcome> AddAsync(
         RaftStateRecord record,
@@ -140,7 +150,10 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     {
         try
         {
-            await foreach (var page in ReadAsync(group, cancellationToken))
+            var read = group.Since is { } since
+                ? ReadChangesAsync(group, since, cancellationToken)
+                : ReadAsync(group, cancellationToken);
+            await foreach (var page in read)
             {
                 await pages.WriteAsync(page, cancellationToken);
             }

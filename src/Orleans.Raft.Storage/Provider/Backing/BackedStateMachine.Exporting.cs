@@ -1,6 +1,8 @@
 using System.Buffers.Binary;
+using Google.Protobuf;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -76,6 +78,51 @@ internal sealed partial class BackedStateMachine
 
         async Task<KeyedRecord> WithPayloadAsync(KeyedRecord item) =>
             new(item.Key, await FillAsOfViewAsync(place, item).ConfigureAwait(false));
+    }
+
+    private async Task<ChangeAnswer> ReadChangesAsync(ReplicaPlace place, ReadOnlyMemory<byte> query)
+    {
+        var answer = Changes.Query(place.Rows, query);
+        if (answer.Page is not { } facts)
+        {
+            return answer;
+        }
+
+        var (page, bytes) = (
+            new ChangePage
+            {
+                Index = facts.Index,
+                Next = facts.Next,
+                IsLast = facts.IsLast,
+            },
+            0L
+        );
+        answer.Page = page;
+        foreach (var chunk in facts.Rows.Chunk(Parallelism))
+        {
+            foreach (var row in await Task.WhenAll(chunk.Select(WithPayloadAsync)).ConfigureAwait(false))
+            {
+                if (!ChangePages.TryAdd(page, row, RangeReading.PageBytes, ref bytes))
+                {
+                    page.Next = page.Rows[^1].Key;
+                    return answer;
+                }
+            }
+        }
+
+        return answer;
+
+        async Task<ChangedRow> WithPayloadAsync(ChangedRow row)
+        {
+            if (RecordRow.IsRecord(row.Key.Span) && row.HasValue && RecordRow.LacksPayload(row.Value.Span))
+            {
+                var item = new KeyedRecord(row.Key.Memory[1..], RecordRow.Decode(row.Value.ToByteArray()));
+                var record = await FillAsOfViewAsync(place, item).ConfigureAwait(false);
+                row.Value = UnsafeByteOperations.UnsafeWrap(RecordRow.Encode(record));
+            }
+
+            return row;
+        }
     }
 
     // A batch that began before the view was reserved may overwrite payloads without keeping them. So the view is

@@ -1,4 +1,5 @@
 using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -11,6 +12,11 @@ internal sealed partial class BackedStateMachine
         if (IndexRead.TryDecode(query, out var read))
         {
             return (await ReadIndexAsync(place, read).ConfigureAwait(false)).Encode();
+        }
+
+        if (ChangeCodec.IsMessage(query))
+        {
+            return ChangeCodec.Encode(await ReadChangesAsync(place, query).ConfigureAwait(false));
         }
 
         if (!GrainQuery.TryDecode(query, out var decoded))

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -83,12 +84,15 @@ internal sealed partial class BackedStateMachine(
     // Ends the pause between two searches.
     private TaskCompletionSource _searchNow = new();
 
-    /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
-        _machine.Apply(rows, position, command);
+    private ChangeNotes Changes => field ??= new(_machine);
 
     /// <inheritdoc/>
-    public byte[]? RowOf(ReadOnlyMemory<byte> command) => _machine.RowOf(command);
+    public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
+        Changes.Apply(rows, position, command);
+
+    /// <inheritdoc/>
+    public byte[]? RowOf(ReadOnlyMemory<byte> command) =>
+        ChangeCodec.IsMessage(command) ? null : _machine.RowOf(command);
 
     /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) => _machine.ReachOf(query);

@@ -200,7 +200,7 @@ internal sealed class RaftStorageCatalog(
         {
             await foreach (var page in GroupExport.ReadAsync(group, PageBytes, cancellationToken).OneAheadAsync())
             {
-                var records = await ToRecordsAsync(group.Id, page, cancellationToken);
+                var records = await ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
                 yield return new MarkedPage(records, page.Index, page.Page.IsLast);
             }
         }
@@ -209,12 +209,12 @@ internal sealed class RaftStorageCatalog(
     /// <summary>The grain states of an exported page.</summary>
     internal async ValueTask<List<RaftStateRecord>> ToRecordsAsync(
         RaftGroupId group,
-        ExportPage page,
+        IReadOnlyList<KeyedRecord> page,
         CancellationToken cancellationToken
     )
     {
-        var records = new List<RaftStateRecord>(page.Page.Records.Count);
-        foreach (var item in page.Page.Records)
+        var records = new List<RaftStateRecord>(page.Count);
+        foreach (var item in page)
         {
             if (
                 await _records.ToRecordAsync(group, item, RaftReadOptions.Linearizable, cancellationToken) is { } record

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -32,7 +33,7 @@ internal sealed class StateBackupFamily(
     {
         await foreach (var page in GroupExport.ReadAsync(group, RaftStorageCatalog.PageBytes, cancellationToken))
         {
-            var records = await catalog.ToRecordsAsync(group.Id, page, cancellationToken);
+            var records = await catalog.ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
             if (page.Page.IsLast)
             {
                 await foreach (var events in OutboxBackup.ReadAsync(group, cancellationToken))
@@ -42,6 +43,38 @@ internal sealed class StateBackupFamily(
             }
 
             yield return new MarkedPage(records, page.Index, page.Page.IsLast);
+        }
+    }
+
+    /// <inheritdoc/>
+    protected override async IAsyncEnumerable<MarkedPage> ReadChangesAsync(
+        MarkedGroup group,
+        uint since,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        await foreach (var page in ChangePages.ReadAsync(group, since, cancellationToken))
+        {
+            var (records, existing) = (new List<RaftStateRecord>(), new List<KeyedRecord>());
+            foreach (var row in page.Rows)
+            {
+                var key = row.Key.Memory[1..];
+                if (!RecordRow.IsRecord(row.Key.Span))
+                {
+                    records.Add(ChangePages.RecordOf(row, OutboxBackup.RecordOf));
+                }
+                else if (row.HasValue && RecordRow.Decode(row.Value.ToByteArray()) is { Exists: true } record)
+                {
+                    existing.Add(new(key, record));
+                }
+                else if (RecordKey.TryParse(key.Span, out var grain, out var state))
+                {
+                    records.Add(RaftStateRecord.Deletion(grain, state));
+                }
+            }
+
+            records.AddRange(await catalog.ToRecordsAsync(group.Id, existing, cancellationToken));
+            yield return new MarkedPage(records, page.Index, page.IsLast);
         }
     }
 

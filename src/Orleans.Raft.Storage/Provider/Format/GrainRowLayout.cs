@@ -15,6 +15,10 @@ internal sealed class GrainRowLayout(string serviceId, GroupOrigin origin) : IRo
         : GrainSlot.Of(origin.SlotRule, serviceId, origin.Id.Name, grain, state);
 
     /// <inheritdoc/>
+    public bool IsBackedUp(ReadOnlySpan<byte> key) =>
+        RecordRow.IsRecord(key) || key[0] == OutboxKeys.Events.From.Span[0];
+
+    /// <inheritdoc/>
     public string? WhyIncomplete(StateRow row) =>
         RecordRow.IsRecord(row.Key) && RecordRow.LacksPayload(row.Value)
             ? $"its payload is in the storage that {nameof(RaftGrainStorageOptions.BackingStorageName)} once named"

@@ -54,7 +54,8 @@ internal static class OutboxBackup
         }
     }
 
-    private static RaftStateRecord RecordOf(Row row) =>
+    /// <summary>The record of an event's row.</summary>
+    public static RaftStateRecord RecordOf(Row row) =>
         new(GrainId.Create(Type, new IdSpan(row.Key.ToArray())), "", default(SerializerMark), row.Value);
 
     private sealed class Format : IViewFormat<RaftStateRecord[]>

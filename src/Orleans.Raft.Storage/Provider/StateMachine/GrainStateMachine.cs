@@ -80,6 +80,10 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
     public void ForgetSharedRows(IScannedRows rows) => IndexRows.Forget(rows);
 
     /// <inheritdoc/>
+    /// <remarks>The builder of an index changes only the terms in a record.</remarks>
+    public bool AffectsBackups(ReadOnlyMemory<byte> command) => !IndexCommand.Is(command);
+
+    /// <inheritdoc/>
     public bool TakesHints => true;
 
     /// <inheritdoc/>

@@ -16,6 +16,9 @@ internal interface ISlotMachine : IScanningStateMachine, IViewingStateMachine, I
     /// vouch for other rows.
     /// </summary>
     void ForgetSharedRows(IScannedRows rows) { }
+
+    /// <summary>False for a command that may rewrite rows, but changes nothing that a backup has of them.</summary>
+    bool AffectsBackups(ReadOnlyMemory<byte> command) => true;
 }
 
 /// <summary>Tells the slot of a row from its key. The keys 0 and 255 and all that begin with them are the layer's own.</summary>
@@ -35,6 +38,9 @@ internal interface IRowLayout
 
     /// <summary>Why a copy of a row would be incomplete; null if it can be copied.</summary>
     string? WhyIncomplete(StateRow row) => null;
+
+    /// <summary>Whether backups have a row.</summary>
+    bool IsBackedUp(ReadOnlySpan<byte> key) => key[0] is not (0 or byte.MaxValue);
 }
 
 /// <summary>The layout of <see cref="RowKey"/>.</summary>

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
 /// Lets a group take part in splits, whatever its family stores. It applies the commands of a <see cref="SplitDriver"/>,
-/// which explains the steps, and passes all others on. Rows are copied byte for byte, so ETags stay valid.
+/// which explains the steps, and passes all others on, through the group's <see cref="ChangeNotes"/>. Rows are copied byte for byte, so ETags stay valid.
 /// </summary>
 /// <param name="origin">The group.</param>
 /// <param name="machine">The family's own state machine.</param>
@@ -21,6 +21,9 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
 {
     private static readonly byte[] ProgressKey = [0, 1];
 
+    private readonly ChangeNotes _changes = new(machine);
+    private readonly IRowLayout _layout = ChangeKeys.AddTo(machine.Layout);
+
     // The progress as of the commands so far. Queries read it from the rows.
     private (long Generation, SplitProgress? Progress) _applied;
 
@@ -30,10 +33,11 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         var progress = ProgressOf(rows);
         if (!SplitCodec.IsMessage(command))
         {
-            var noted = progress.Stage is SplitStage.Sending ? new NotingRows(rows, machine.Layout, progress) : rows;
-            return machine.Apply(noted, position, command);
+            var noted = progress.Stage is SplitStage.Sending ? new NotingRows(rows, _layout, progress) : rows;
+            return _changes.Apply(noted, position, command);
         }
 
+        _changes.Reload();
         var decoded = SplitCodec.TryRead(SplitCommand.Parser, command);
         if (decoded is null || decoded.Kind is <= Kind.None or > Kind.Recovered)
         {
@@ -66,6 +70,11 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
             return AnswerOwn(rows, query);
         }
 
+        if (ChangeCodec.IsMessage(query))
+        {
+            return ChangeCodec.Encode(_changes.Query(rows, query));
+        }
+
         // The facts and the rows must be of one moment. That needs no view as long as the facts stay the same.
         if (machine.Facts.Cached(rows) is { } facts)
         {
@@ -80,7 +89,8 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     }
 
     /// <inheritdoc/>
-    public byte[]? RowOf(ReadOnlyMemory<byte> command) => SplitCodec.IsMessage(command) ? null : machine.RowOf(command);
+    public byte[]? RowOf(ReadOnlyMemory<byte> command) =>
+        SplitCodec.IsMessage(command) || ChangeCodec.IsMessage(command) ? null : machine.RowOf(command);
 
     /// <inheritdoc/>
     public bool TakesHints => machine.TakesHints;
@@ -97,7 +107,8 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
 
     /// <inheritdoc/>
     public QueryReach ReachOf(ReadOnlyMemory<byte> query) =>
-        !SplitCodec.IsMessage(query) ? machine.ReachOf(query)
+        ChangeCodec.IsMessage(query) ? QueryReach.Page
+        : !SplitCodec.IsMessage(query) ? machine.ReachOf(query)
         : query.Length == SplitCodec.Status.Length ? QueryReach.Ranges
         : QueryReach.Page;
 
@@ -195,7 +206,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         {
             if (
                 SplitPages.IsNote(row.Key.Span)
-                || (machine.Layout.SlotOf(row.Key.Span) is var slot and >= 0 && !facts.Owns((ushort)slot))
+                || (_layout.SlotOf(row.Key.Span) is var slot and >= 0 && !facts.Owns((ushort)slot))
             )
             {
                 rows.Delete(row.Key.Span, row.Size);
@@ -260,7 +271,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     {
         var progress = Decode(rows.Get(ProgressKey));
         var answer = AnswerOf(progress, machine.Facts.Of(rows));
-        var pages = new SplitPages(rows, machine.Layout, query.PageBytes);
+        var pages = new SplitPages(rows, _layout, query.PageBytes);
         answer.Page = (query.Kind, progress.Stage) switch
         {
             (SplitQuery.Types.Kind.Rows, SplitStage.Sending or SplitStage.Sealed) => pages.ReadRows(

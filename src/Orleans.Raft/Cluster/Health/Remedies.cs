@@ -333,6 +333,14 @@ internal static class Remedies
                 + "enlarge it or lower Orleans:Raft:Backup:Keep."
         );
 
+    /// <summary>The full backups are recent, and their increments are not.</summary>
+    public static Remedy IncrementsOverdue() =>
+        new(
+            "increments-overdue",
+            "Fix the cause that the status or the silos' log names, and the increments continue by themselves. They need "
+                + "this release on all silos, a leader in every group, and a place for backups that all silos share."
+        );
+
     /// <summary>The cluster rejects grains until a backup has been restored, or its restore has been completed.</summary>
     public static Remedy Restore(string backup) =>
         new(

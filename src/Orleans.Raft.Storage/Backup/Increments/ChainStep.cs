@@ -1,0 +1,157 @@
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// What a <see cref="BackupRun"/> does around its mark to become a link of a chain (docs/safety.md#increments). Before the
+/// mark it raises the round of all groups. Afterwards it reads from the views whether the groups are noting changes, and for
+/// an increment, whether they have noted all since its predecessor.
+/// </summary>
+/// <param name="silo">This silo.</param>
+/// <param name="previous">The increment's predecessor; null for a full backup.</param>
+/// <param name="turn">The turn in which the backup is taken.</param>
+internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn turn)
+{
+    // A full backup is worth more than its increments, so it then goes on without beginning a chain.
+    private const int MaxFailures = 3;
+
+    private const int GroupsAtOnce = 32;
+
+    private ChainHistory? _history;
+    private uint? _round;
+    private int _failures;
+
+    public ChainLink? Previous => previous;
+
+    /// <summary>The link that a complete backup is; null if it can't have increments.</summary>
+    public ChainLink? LinkOf(RaftBackup backup) => _round is { } round ? ChainLink.Of(backup, round, _history!) : null;
+
+    /// <summary>Raises the groups' round. Returns why the attempt to take a mark must be repeated, or null.</summary>
+    public async Task<string?> PrepareAsync(RaftGroupId[] groups, CancellationToken cancellationToken)
+    {
+        (_history, _round) = (null, null);
+        if (_failures >= MaxFailures)
+        {
+            return null;
+        }
+
+        try
+        {
+            return Count(await RaiseAsync(groups, cancellationToken));
+        }
+        catch (Exception exception) when (exception is RaftException or OutcomeUnknownException)
+        {
+            return Count($"the groups could not be told to note changes: {exception.Message.TrimEnd('.')}");
+        }
+    }
+
+    /// <summary>Looks at the views of a mark. Returns why the attempt must be repeated, or null.</summary>
+    /// <exception cref="ChainEndedException">No increment can follow the predecessor any more.</exception>
+    public async Task<string?> CheckAsync(MarkedGroup[] groups, CancellationToken cancellationToken)
+    {
+        if (_history is null)
+        {
+            return null;
+        }
+
+        var rounds = new ChangeRounds[groups.Length];
+        await ForAllAsync(groups.Length, cancellationToken, async (index, stopping) =>
+        {
+            var query = ChangeCodec.Encode(new ChangeQuery { View = groups[index].Mark.ToBytes() });
+            rounds[index] = ChangeCodec.ReadAnswer(await groups[index].ReadAsync(query, stopping)).Rounds;
+        });
+        var least = rounds.Min(static one => one.Round);
+        if (Array.FindIndex(rounds, one => !one.Cover(previous?.Round ?? least)) is >= 0 and var lacking)
+        {
+            var reason = $"the group {groups[lacking].Id} has not noted all changes";
+            return previous is null ? Count(reason) : throw new ChainEndedException(reason);
+        }
+
+        if (previous is not null)
+        {
+            // Read after the mark, so that it shows every recovery that the views reflect.
+            await silo.Ledger.ReadAsync(cancellationToken);
+            _history = HistoryNow();
+            if (_history.WhyNotAfter(previous.History) is { } reason)
+            {
+                throw new ChainEndedException(reason);
+            }
+        }
+
+        _round = least;
+        return null;
+    }
+
+    private static Task ForAllAsync(
+        int count,
+        CancellationToken cancellationToken,
+        Func<int, CancellationToken, ValueTask> body
+    ) =>
+        Parallel.ForAsync(
+            0,
+            count,
+            new ParallelOptions { MaxDegreeOfParallelism = GroupsAtOnce, CancellationToken = cancellationToken },
+            body
+        );
+
+    private string? Count(string? failure)
+    {
+        if (failure is not null && previous is null && ++_failures == MaxFailures)
+        {
+            BackupEvents.LogNoChain(silo.Logger, failure);
+        }
+
+        return failure;
+    }
+
+    private async Task<string?> RaiseAsync(RaftGroupId[] groups, CancellationToken cancellationToken)
+    {
+        var patience = IncrementSchedule.PatienceOf(silo.Options);
+        var (notes, _) = await silo.Ledger.ChangeAsync(
+            now => previous is null && now.Turn == turn ? now with { Chain = now.ChainOrNone.Pin(patience) } : now,
+            cancellationToken
+        );
+
+        // Read before the mark, so that a recovery after the mark changes it.
+        var (chain, history) = (notes.ChainOrNone, HistoryNow());
+        if (!chain.IsNoting)
+        {
+            return previous is null
+                ? "another silo has taken the turn"
+                : throw new ChainEndedException("it was ended meanwhile");
+        }
+
+        var command = ChangeCodec.Encode(
+            new ChangeCommand
+            {
+                Rounds = new() { Round = chain.Round, Kept = chain.Kept },
+            }
+        );
+        var kept = new uint[groups.Length];
+        await ForAllAsync(groups.Length, cancellationToken, async (index, stopping) =>
+            kept[index] = ChangeCodec
+                .ReadAnswer(await silo.Local.Groups.Get(groups[index]).ProposeAsync(command, stopping))
+                .Rounds.Kept
+        );
+
+        // A recovery of the catalog may have taken it back to earlier rounds than the groups have.
+        if (previous is null && kept.Max() is var ahead && ahead > chain.Round)
+        {
+            await silo.Ledger.ChangeAsync(
+                now => now.ChainOrNone.Round < ahead ? now with { Chain = now.ChainOrNone.End(ahead) } : now,
+                cancellationToken
+            );
+            return "the groups were ahead of the catalog";
+        }
+
+        _history = history;
+        return null;
+    }
+
+    private ChainHistory HistoryNow() =>
+        ChainHistory.Of(silo.Opened.Catalog.Current!, silo.Families.Select(static one => one.Name), silo.Keys.Encrypts);
+}
+
+/// <summary>No increment can follow the chain's last link. The message says why, as a clause.</summary>
+internal sealed class ChainEndedException(string reason) : Exception(reason);

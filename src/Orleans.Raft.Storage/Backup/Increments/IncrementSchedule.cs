@@ -1,0 +1,92 @@
+using Orleans.Configuration;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>The decisions about increments: when one is due, when they are given up, which are kept, and when they are late.</summary>
+internal static class IncrementSchedule
+{
+    // One increment may fail, and its repetition may be slow, before anybody is alarmed.
+    private const int LateIntervals = 3;
+
+    private static readonly TimeSpan UsualPatience = TimeSpan.FromHours(1);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// For how long the groups go on noting changes while no increment succeeds. After a whole
+    /// <see cref="RaftBackupOptions.Interval"/>, a full backup is due anyway.
+    /// </summary>
+    public static TimeSpan PatienceOf(RaftBackupOptions options) =>
+        Longer(LateIntervals * options.IncrementInterval!.Value, Shorter(UsualPatience, options.Interval!.Value));
+
+    /// <summary>The start of the period that a time is in.</summary>
+    public static DateTimeOffset PeriodOf(DateTimeOffset now, TimeSpan interval) =>
+        now.AddTicks(-((now - DateTimeOffset.UnixEpoch).Ticks % interval.Ticks));
+
+    /// <summary>Whether a silo should claim an increment, provided that no silo is taking one.</summary>
+    public static bool IsDue(ChainNotes chain, string silo, DateTimeOffset now, TimeSpan interval)
+    {
+        if (chain.Last is not { } link)
+        {
+            return false;
+        }
+
+        // The writer of the last link goes first, because only it may have the chain in its directory. If it has just failed,
+        // the others go first, since the cause may be its own.
+        var (pause, period) = (Shorter(interval / 2, MaxPause), PeriodOf(now, interval));
+        return chain.Turn switch
+        {
+            { Ended: { } ended } when ended > now + interval + pause => true,
+            { Ended: { } ended, Failure: not null } last => now - ended
+                >= pause
+                    * (
+                        last.Silo == silo ? 2
+                        : link.Silo == silo ? 1
+                        : 1.5
+                    ),
+            { Ended: not null } last => period > last.Period && (link.Silo == silo || now - period >= pause),
+            _ => true,
+        };
+    }
+
+    /// <summary>
+    /// Whether a full backup is due before its time, because increments have nothing to build on. Each further one in a
+    /// period waits twice as long, so a cause that persists can't fill the sink.
+    /// </summary>
+    public static bool NeedsBase(BackupNotes notes, string silo, DateTimeOffset now, TimeSpan interval) =>
+        notes is { Chain: null or { Last: null }, Turn: { Ended: { } ended, Failure: null } last }
+        && (now - ended) / Shorter(interval, MaxPause) >= Math.Pow(2, last.Extras) * (last.Silo == silo ? 1 : 1.5);
+
+    /// <summary>
+    /// Whether the schedule must keep a full backup with its increments: it is extending that chain, or has promised one of
+    /// its marks (docs/safety.md#backup-retention).
+    /// </summary>
+    public static bool IsPromised(RaftBackup full, BackupNotes notes, DateTimeOffset now, TimeSpan? keep) =>
+        full.Name == notes.Chain?.Last?.Base
+        || (
+            full is { Problem: null, IsScheduled: true }
+            && !notes.IsDamaged(full.Name)
+            && now - (full.Chain?.Until ?? full.Time) <= keep
+        );
+
+    /// <summary>Why increments are overdue, as sentences; null if they are not.</summary>
+    public static string? WhyOverdue(ChainNotes chain, DateTimeOffset now, TimeSpan uptime, TimeSpan interval)
+    {
+        var failure = chain.Turn?.Failure is { } reason ? $" The last one failed: {reason}" : "";
+        if (chain.Reached is not { } reached)
+        {
+            // The first full backup may take hours.
+            return uptime > LateIntervals * interval && chain.Pinned is null
+                ? $"No increment has been taken yet.{failure}"
+                : null;
+        }
+
+        var age = TimeSpan.FromSeconds(Math.Floor((now - reached).Duration().TotalSeconds));
+        return age > LateIntervals * interval
+            ? $"The last increment is {age} old, and one is due every {interval}.{failure}"
+            : null;
+    }
+
+    private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
+
+    private static TimeSpan Longer(TimeSpan one, TimeSpan other) => one > other ? one : other;
+}

@@ -1,0 +1,151 @@
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>Takes the increments. It has a turn of its own, so that they continue while a full backup is being written.</summary>
+internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, TimeSpan interval)
+    : TurnScheduler(silo, peers)
+{
+    // Whether the turn before this silo's claim may have left files.
+    private bool _followsFailure;
+
+    protected override BackupTurn? TurnOf(BackupNotes notes) => notes.Chain?.Turn;
+
+    protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) =>
+        notes with
+        {
+            Chain = notes.ChainOrNone with { Turn = own },
+        };
+
+    protected override bool IsDue(BackupNotes notes, DateTimeOffset now) =>
+        IncrementSchedule.IsDue(notes.ChainOrNone, Silo.Name, now, interval);
+
+    protected override BackupTurn After(BackupTurn? last, DateTimeOffset now)
+    {
+        _followsFailure = last is { Ended: null } or { Failure: not null };
+        return new(
+            IncrementSchedule.PeriodOf(now, interval),
+            Silo.Name,
+            Platform.Current.NewGuid(),
+            Ended: null,
+            last?.Failure
+        );
+    }
+
+    protected override async Task TakeAsync(BackupTurn own, CancellationToken stopping)
+    {
+        var previous = Silo.Ledger.Known.Chain?.Last;
+        var (change, failure) = previous is null ? (null, own.Failure) : await TryAsync(previous, own, stopping);
+        var ended = own with { Ended = Silo.Time.GetUtcNow(), Failure = failure };
+        await Silo.Ledger.ChangeAsync(
+            notes =>
+                notes.Chain is { } chain && chain.Turn == own
+                    ? notes with
+                    {
+                        Chain = (change?.Invoke(chain) ?? chain) with { Turn = ended },
+                    }
+                    : notes,
+            stopping
+        );
+    }
+
+    private async Task<(Func<ChainNotes, ChainNotes>? Change, string? Failure)> TryAsync(
+        ChainLink previous,
+        BackupTurn own,
+        CancellationToken stopping
+    )
+    {
+        // The chain ends after this time anyway, and a sink that hangs must not keep the turn.
+        var patience = IncrementSchedule.PatienceOf(Silo.Options);
+        using var limit = new CancellationTokenSource(patience, Silo.Time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
+        var name = IncrementName.New(previous.Base, previous.Number + 1, Silo.Time.GetUtcNow());
+        try
+        {
+            var link = await WriteAsync(name, previous, own, either.Token).WaitAsync(limit.Token);
+            BackupEvents.LogIncremented(Silo.Logger, name, link.Time);
+            return (chain => chain.Extend(previous, link), null);
+        }
+        catch (ChainEndedException exception)
+        {
+            BackupEvents.LogChainEnded(Silo.Logger, previous.Base, exception.Message);
+            return (
+                chain => chain.Last == previous ? chain.End() : chain,
+                $"Its chain has ended, because {exception.Message}."
+            );
+        }
+        catch (Exception exception) when (!stopping.IsCancellationRequested)
+        {
+            BackupEvents.LogFailed(Silo.Logger, exception, name);
+            return (null, limit.IsCancellationRequested ? $"It took longer than {patience}." : Shorten(exception));
+        }
+    }
+
+    private async Task<ChainLink> WriteAsync(
+        string name,
+        ChainLink previous,
+        BackupTurn own,
+        CancellationToken cancellationToken
+    )
+    {
+        var sink = Silo.RequireSink();
+        var full = await RequireAsync(sink, previous.Base, previous, cancellationToken);
+        var last = previous.Number == 0 ? full : await RequireAsync(sink, previous.Name, previous, cancellationToken);
+        if (last.Id != previous.Id)
+        {
+            throw new ChainEndedException($"another backup has taken the place of '{previous.Name}'");
+        }
+
+        await (_followsFailure ? DeleteRemainsAsync(sink, full, own, cancellationToken) : Task.CompletedTask);
+        var step = new ChainStep(Silo, previous, own);
+        var run = new BackupRun(Silo, Peers, sink, progress: null, step);
+        return step.LinkOf(await run.RunAsync(name, isScheduled: true, cancellationToken))!;
+    }
+
+    // An increment is of use only beside what it builds on.
+    private async Task<RaftBackup> RequireAsync(
+        IRaftBackupSink sink,
+        string name,
+        ChainLink previous,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            return await sink.FindAsync(name, cancellationToken) is { Problem: null } found ? found
+                : previous.Silo == Silo.Name || Silo.IsGone(previous.Silo)
+                    ? throw new ChainEndedException($"'{name}' is not in {sink}")
+                : throw new RaftException(
+                    $"The silo {Silo.Name} does not find '{name}', which {previous.Silo} has written, in {sink}. Give all "
+                        + "silos the same place for backups."
+                );
+        }
+        catch (InvalidDataException)
+        {
+            throw new ChainEndedException($"the manifest of '{name}' is damaged");
+        }
+    }
+
+    // A complete increment that the catalog has missed stays: it is a good mark, though none will build on it.
+    private async Task DeleteRemainsAsync(
+        IRaftBackupSink sink,
+        RaftBackup full,
+        BackupTurn own,
+        CancellationToken cancellationToken
+    )
+    {
+        var listing = await ChainListing.ReadAsync(sink, cancellationToken);
+
+        // If this silo has lost its turn, the listing may have the increment that its successor is writing.
+        if ((await Silo.Ledger.ReadAsync(cancellationToken)).Chain is not { Last: { } last } chain || chain.Turn != own)
+        {
+            return;
+        }
+
+        foreach (var name in listing.Increments[last.Base].TakeWhile(one => one.Number > last.Number))
+        {
+            if (!await sink.HasAsync(name.Text, BackupManifest.Complete, cancellationToken))
+            {
+                await sink.DeleteIncompleteAsync(full with { Name = name.Text }, cancellationToken);
+            }
+        }
+    }
+}

@@ -1,0 +1,46 @@
+using System.Buffers.Binary;
+
+namespace Orleans.Raft.Storage.Rows;
+
+/// <summary>
+/// The keys of <see cref="ChangeNotes"/>, which must never change. They begin with 0, so no listing or export meets them.
+/// A note's key is 0, 4, its round (4, big-endian) and the key of the changed row.
+/// </summary>
+internal static class ChangeKeys
+{
+    private const byte NoteTable = 4;
+    private const int NoteHeader = 2 + sizeof(uint);
+
+    /// <summary>The row with the group's rounds. It sorts before the others.</summary>
+    public static byte[] Rounds { get; } = [0, 2];
+
+    /// <summary>The row with the key before which no note is left to be deleted.</summary>
+    public static byte[] Swept { get; } = [0, 3];
+
+    public static byte[] NoteOf(uint round, ReadOnlySpan<byte> key)
+    {
+        var note = new byte[NoteHeader + key.Length];
+        note[1] = NoteTable;
+        BinaryPrimitives.WriteUInt32BigEndian(note.AsSpan(2), round);
+        key.CopyTo(note.AsSpan(NoteHeader));
+        return note;
+    }
+
+    /// <summary>The key of the row that a note is about.</summary>
+    public static ReadOnlySpan<byte> RowOf(ReadOnlySpan<byte> note) => note[NoteHeader..];
+
+    /// <summary>A family's layout with these rows: a split moves each note with its row, and copies the rounds.</summary>
+    public static IRowLayout AddTo(IRowLayout layout) => new Layout(layout);
+
+    private sealed class Layout(IRowLayout family) : IRowLayout
+    {
+        public int SlotOf(ReadOnlySpan<byte> key) =>
+            key is [0, NoteTable, ..] ? family.SlotOf(RowOf(key))
+            : key.SequenceEqual(Rounds) ? IRowLayout.Shared
+            : family.SlotOf(key);
+
+        public byte[]? Seek(ReadOnlySpan<byte> key, SlotRange slots) => key[0] == 0 ? null : family.Seek(key, slots);
+
+        public string? WhyIncomplete(StateRow row) => family.WhyIncomplete(row);
+    }
+}

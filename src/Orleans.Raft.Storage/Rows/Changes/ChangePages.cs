@@ -1,0 +1,132 @@
+using Google.Protobuf;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Storage.Rows;
+
+/// <summary>
+/// The rows that <see cref="ChangeNotes"/> name, as of a backup's mark. The notes of all rounds are merged, so the rows come
+/// in the order of their keys, and each once.
+/// </summary>
+internal static class ChangePages
+{
+    // A page looks at about so many notes, in all rounds together.
+    private const int Notes = 1024;
+    private const int LeastNotesPerRound = 16;
+
+    /// <summary>Reads all pages of a group, at least one.</summary>
+    /// <exception cref="RaftException">The view is gone, or its notes are not complete.</exception>
+    public static IAsyncEnumerable<ChangePage> ReadAsync(
+        MarkedGroup group,
+        uint since,
+        CancellationToken cancellationToken
+    ) => ViewReader.ReadAsync(group, new Format(since), cancellationToken);
+
+    /// <summary>The same for a family in which each row is a record.</summary>
+    public static IAsyncEnumerable<MarkedPage> ReadAsync(
+        MarkedGroup group,
+        uint since,
+        Func<Row, RaftStateRecord> recordOf,
+        CancellationToken cancellationToken
+    ) =>
+        ReadAsync(group, since, cancellationToken)
+            .Select(page => new MarkedPage(
+                [.. page.Rows.Select(row => RecordOf(row, recordOf))],
+                page.Index,
+                page.IsLast
+            ));
+
+    /// <summary>The record of a changed row, or its deletion.</summary>
+    public static RaftStateRecord RecordOf(ChangedRow row, Func<Row, RaftStateRecord> recordOf)
+    {
+        var record = recordOf(new Row(row.Key.Memory, row.Value.Memory));
+        return row.HasValue ? record : RaftStateRecord.Deletion(record.GrainId, record.StateName);
+    }
+
+    /// <summary>Makes one page, on a replica.</summary>
+    /// <param name="view">The view at the mark.</param>
+    /// <param name="query">What is asked for.</param>
+    /// <param name="lastRound">The view's round.</param>
+    /// <param name="owns">Whether the group owns a row. It may still have notes of slots that it has given up.</param>
+    public static ChangePage Read(QueryView view, ChangeQuery query, uint lastRound, Func<byte[], bool> owns)
+    {
+        var (keys, isAll) = NextKeys(view, query, lastRound);
+        var (page, bytes) = (new ChangePage { Index = view.Index, IsLast = isAll }, 0L);
+        foreach (var key in keys)
+        {
+            if (owns(key))
+            {
+                var row = new ChangedRow { Key = UnsafeByteOperations.UnsafeWrap(key) };
+                if (view.Get(key) is { } value)
+                {
+                    row.Value = UnsafeByteOperations.UnsafeWrap(value);
+                }
+
+                if (!TryAdd(page, row, query.PageBytes, ref bytes))
+                {
+                    break;
+                }
+            }
+
+            page.Next = UnsafeByteOperations.UnsafeWrap(key);
+        }
+
+        return page;
+    }
+
+    /// <summary>Adds a row, unless the page is full. The page is then not the last one.</summary>
+    public static bool TryAdd(ChangePage page, ChangedRow row, int pageBytes, ref long bytes)
+    {
+        bytes += row.Key.Length + row.Value.Length;
+        if (page.Rows.Count > 0 && bytes > pageBytes)
+        {
+            page.IsLast = false;
+            return false;
+        }
+
+        page.Rows.Add(row);
+        return true;
+    }
+
+    // If the notes of a round are cut off, the keys are known only up to the last one that was read there.
+    private static (IEnumerable<byte[]> Keys, bool IsAll) NextKeys(QueryView view, ChangeQuery query, uint lastRound)
+    {
+        var perRound = Math.Max(LeastNotesPerRound, Notes / (lastRound - query.Since + 1L));
+        var (keys, bound) = (new SortedSet<byte[]>(KeyComparer.Instance), default(byte[]));
+        byte[] from = query.After.IsEmpty ? [] : [.. query.After.Span, 0];
+        for (var round = query.Since; round <= lastRound; round++)
+        {
+            var count = 0;
+            var end = bound is null ? ChangeKeys.NoteOf(round + 1, []) : ChangeKeys.NoteOf(round, bound);
+            view.Scan(ChangeKeys.NoteOf(round, from), end, note =>
+            {
+                var key = ChangeKeys.RowOf(note.Key).ToArray();
+                keys.Add(key);
+                bound = ++count == perRound ? key : bound;
+                return count < perRound;
+            });
+        }
+
+        return (keys.TakeWhile(key => bound is null || KeyComparer.Instance.Compare(key, bound) <= 0), bound is null);
+    }
+
+    private sealed class Format(uint since) : IViewFormat<ChangePage>
+    {
+        public byte[] EncodeQuery(Guid view, ReadOnlyMemory<byte> after) =>
+            ChangeCodec.Encode(
+                new ChangeQuery
+                {
+                    View = view.ToBytes(),
+                    Since = since,
+                    After = UnsafeByteOperations.UnsafeWrap(after),
+                    PageBytes = RangeReading.PageBytes,
+                }
+            );
+
+        public ViewPage<ChangePage> DecodePage(RaftGroupId group, ReadOnlyMemory<byte> answer) =>
+            ChangeCodec.ReadAnswer(answer).Page is { } page
+                ? new(page, page.Next.Memory, page.IsLast)
+                : throw new RaftException($"Group {group} has not noted all changes since the last backup.");
+    }
+}

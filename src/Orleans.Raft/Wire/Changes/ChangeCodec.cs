@@ -1,0 +1,51 @@
+using Google.Protobuf;
+
+namespace Orleans.Raft.Wire;
+
+/// <summary>Frames the messages of <c>changes.proto</c>.</summary>
+internal static class ChangeCodec
+{
+    private const byte Prefix = 0xFD;
+
+    /// <summary>The query for a group's rounds as they are now.</summary>
+    public static ReadOnlyMemory<byte> Status { get; } = Encode(new ChangeQuery());
+
+    /// <summary>Whether bytes are a message about noted changes.</summary>
+    public static bool IsMessage(ReadOnlyMemory<byte> bytes) => bytes.Span is [Prefix, ..];
+
+    public static byte[] Encode(IMessage message) => PrefixedMessages.Encode(Prefix, message);
+
+    /// <summary>Decodes a message; null if the bytes are none.</summary>
+    public static T? TryRead<T>(MessageParser<T> parser, ReadOnlyMemory<byte> bytes)
+        where T : class, IMessage<T> => PrefixedMessages.TryRead(Prefix, parser, bytes);
+
+    /// <exception cref="WireFormatException">The group's state machine notes no changes.</exception>
+    public static ChangeAnswer ReadAnswer(ReadOnlyMemory<byte> bytes) =>
+        TryRead(ChangeAnswer.Parser, bytes) is { Rounds: not null } answer
+            ? answer
+            : throw new WireFormatException(
+                "Expected the rounds of a group's noted changes, and found another answer."
+            );
+}
+
+/// <content>What the numbers mean.</content>
+internal sealed partial class ChangeRounds
+{
+    /// <summary>The rounds of a group that has never noted a change.</summary>
+    public static ChangeRounds Never => new() { Kept = 1 };
+
+    /// <summary>Whether changes are noted.</summary>
+    public bool IsNoting => Kept <= Round;
+
+    /// <summary>Whether every change since the group was in a round is noted.</summary>
+    public bool Cover(uint since) => Kept <= since && since <= Round;
+
+    /// <summary>The rounds after a command. A late or repeated command changes nothing.</summary>
+    public ChangeRounds RaisedTo(ChangeRounds asked)
+    {
+        var (round, kept) = (Math.Max(Round, asked.Round), Math.Max(Kept, asked.Kept));
+
+        // A group that was not noting throughout the kept rounds must not claim to have their notes.
+        return new() { Round = round, Kept = Cover(kept) ? kept : Math.Max(kept, round) };
+    }
+}
