@@ -14,6 +14,8 @@ internal static class RarePaths
     public const string DamagedBackupRejected = "a damaged backup is rejected";
     public const string StrayImported = "a state is imported during a restore";
     public const string BackupExpired = "the schedule deletes a file";
+    public const string IncrementCompared = "an increment is compared with a full backup";
+    public const string IncrementRestored = "an increment is restored";
     public const string TurnLost = "a silo loses its turn for backups";
     public const string BarrierDelayed = "a request of a backup's barrier is late";
     public const string BackupMeetsSplit = "a backup waits for a split to seal";
@@ -38,6 +40,9 @@ internal static class RarePaths
             DamagedBackupRejected,
             StrayImported,
             BackupExpired,
+            IncrementCompared,
+            IncrementRestored,
+            "BackupEvents.LogChainEnded",
             TurnLost,
             BarrierDelayed,
             BackupMeetsSplit,

@@ -22,7 +22,7 @@ internal sealed class Restores
     {
         foreach (var (place, (name, files, moment)) in _complete.OrderBy(_ => _world.Random.Next()).Index())
         {
-            var backup = await files.VerifyAsync(name);
+            var backup = await files.CheckAsync(name, _source.Mix.GetKeys(), progress: null, default);
             var notes = await ReadNotesAsync(backup, files);
             CheckLevel(backup);
             workloads.OfType<StateWorkload>().Single().CheckBackup(notes, moment);
@@ -49,17 +49,23 @@ internal sealed class Restores
                 await workload.CheckRestoredAsync(cluster, moment);
             }
 
-            _world.Count(RarePaths.BackupRestored);
+            _world.Count(backup.Increment is null ? RarePaths.BackupRestored : RarePaths.IncrementRestored);
             cluster.Destroy();
         }
     }
 
-    private static async Task<List<RaftStateRecord>> ReadNotesAsync(RaftBackup backup, SimSink files)
+    private async Task<List<RaftStateRecord>> ReadNotesAsync(RaftBackup backup, SimSink files)
     {
         var part = backup.Parts.Single(static one => one.Name == SiloServices.Storage);
-        await using var content = await files.OpenReadAsync(backup.Name, part.File, default);
-        return await new BackupReader(content!)
-            .ReadAsync(part.Name, default)
+        var chain = await BackupChain.ReadAsync(files, backup.Name, keys: null, progress: null, default);
+        return await chain
+            .ReadAsync(
+                part,
+                new PartReader(files, "", 0, progress: null),
+                _source.Mix.GetKeys(),
+                scratch: null,
+                default
+            )
             .Where(static one => one.StateName == StateWorkload.Name)
             .ToListAsync();
     }

@@ -21,6 +21,8 @@ internal sealed class RetentionWatch
         _cluster.Sink.Deleted += OnDeleted;
     }
 
+    private BackupNotes Notes => BackupNotes.Parse(_cluster.Catalog!.BackupNotes);
+
     /// <summary>Stores an old scheduled backup of the cluster that this one replaces.</summary>
     public Task AddForeignBackupAsync()
     {
@@ -58,6 +60,10 @@ internal sealed class RetentionWatch
             { Plan.IsScheduled: false, IsFinished: true } => "an operator has taken it",
             { IsUnderWay: true } when (written.Plan.IsScheduled ? HasTurn(written) : IsMember(written.Writer)) =>
                 $"{written.Writer.Name} is writing it",
+            { IsFinished: true } when Notes.Chain?.Last?.Base == IncrementName.BaseOf(name) =>
+                "the current increments need it",
+            { IsFinished: true } when file == BackupManifest.Complete && FindPromised(name) is { } mark =>
+                $"the mark {mark} needs it, and is within KeepIncrements",
             { IsFinished: true } when file == BackupManifest.Complete && !_backups.Keys.Any(IsComplete) =>
                 "it is the only complete one",
             _ => null,
@@ -76,7 +82,19 @@ internal sealed class RetentionWatch
         && _cluster.Membership.Table.Members[silo.SiloAddress].Status is SiloStatus.Active;
 
     private bool HasTurn(Written written) =>
-        BackupNotes.Parse(_cluster.Catalog!.BackupNotes).Turn is { } turn && written.Runs(turn.Run);
+        (written.Plan.Increment is null ? Notes.Turn : Notes.Chain?.Turn) is { } turn && written.Runs(turn.Run);
+
+    // A mark of the same chain that is recent by the clock of the deleting silo.
+    private string? FindPromised(string name) =>
+        _backups.Keys.FirstOrDefault(mark =>
+            _cluster.Mix.HasIncrements
+            && !_cluster.Mix.Has(Fault.WrongClocks)
+            && IncrementName.BaseOf(mark) == IncrementName.BaseOf(name)
+            && _backups[mark].IsFinished
+            && (mark == name || IsComplete(mark))
+            && _world.Running.Time.GetUtcNow() - _cluster.Sink.ManifestOf(mark, BackupManifest.Complete).Time
+                < _cluster.Mix.KeepIncrements
+        );
 
     private sealed record Written(RaftBackup Plan, SimSilo Writer)
     {

@@ -27,7 +27,11 @@ internal static class SiloServices
         machine.Mix.Configure(builder, machine);
         machine.Mix.ConfigureMore?.Invoke(builder);
         IServiceCollection services = new ServiceCollection();
-        builder.Services.Where(IsSimulated).ToList().ForEach(services.Add);
+        builder
+            .Services.Where(IsSimulated)
+            .Select(service => TwinFamily.Wrap(service, silo))
+            .ToList()
+            .ForEach(services.Add);
         services.Configure<SiloOptions>(options => options.SiloName = silo.Name);
         services.AddSingleton<ILocalSiloDetails>(silo).AddSingleton(silo).AddSingleton(silo.Process.Time);
         services.AddSingleton<IClusterMembershipService>(silo.Membership).AddSingleton<ISiloLinks, SimLinks>();

@@ -47,6 +47,9 @@ internal sealed class SimSilo : ILocalSiloDetails, ISiloLifecycle
 
     public string Name => Machine.Name;
 
+    /// <summary>By family, what a full backup would have had at the mark of this process's latest increment.</summary>
+    public Dictionary<string, byte[]> Twins { get; } = [];
+
     public SiloAddress SiloAddress { get; }
 
     string ILocalSiloDetails.ClusterId => "simulation";

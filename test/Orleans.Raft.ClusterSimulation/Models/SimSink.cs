@@ -16,6 +16,9 @@ internal sealed class SimSink(World world) : IRaftBackupSink
 {
     private readonly Dictionary<(string Backup, string File), byte[]> _files = [];
 
+    // Also the files that were deleted since.
+    private readonly Dictionary<(string Backup, string File), byte[]> _stored = [];
+
     public int FailurePercent { get; set; }
 
     /// <summary>Is told the backup and the name of each file that is stored.</summary>
@@ -27,12 +30,16 @@ internal sealed class SimSink(World world) : IRaftBackupSink
     /// <summary>Holds up an access to a file, just before it takes effect. It runs in the process that makes the access.</summary>
     public Func<SinkAccess, string, Task>? Delay { get; set; }
 
+    /// <summary>Holds up the write of a file, by the names of its backup and its own.</summary>
+    public Func<string, string, Task>? Hold { get; set; }
+
     public async Task WriteAsync(string backup, string file, Stream content, CancellationToken cancellationToken)
     {
         using var bytes = new MemoryStream();
         await ArriveAsync(SinkAccess.Write, file, cancellationToken);
+        await (Hold?.Invoke(backup, file) ?? Task.CompletedTask).WaitAsync(cancellationToken);
         await content.CopyToAsync(bytes, cancellationToken);
-        _files[(backup, file)] = bytes.ToArray();
+        _files[(backup, file)] = _stored[(backup, file)] = bytes.ToArray();
         Stored?.Invoke(backup, file);
         await TravelAsync(cancellationToken);
     }
@@ -46,7 +53,7 @@ internal sealed class SimSink(World world) : IRaftBackupSink
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
         await ArriveAsync(SinkAccess.List, "", cancellationToken);
-        return [.. _files.Keys.Select(static key => key.Backup).Distinct()];
+        return [.. Names];
     }
 
     public async Task DeleteAsync(string backup, string file, CancellationToken cancellationToken)
@@ -58,10 +65,12 @@ internal sealed class SimSink(World world) : IRaftBackupSink
         }
     }
 
+    public IEnumerable<string> Names => _files.Keys.Select(static key => key.Backup).Distinct();
+
     public bool Has(string backup, string file) => _files.ContainsKey((backup, file));
 
     public RaftBackup ManifestOf(string backup, string file) =>
-        JsonElement.Parse(_files[(backup, file)]).GetProperty("backup").Deserialize<RaftBackup>(BackupManifest.Json)!;
+        JsonElement.Parse(_stored[(backup, file)]).GetProperty("backup").Deserialize<RaftBackup>(BackupManifest.Json)!;
 
     /// <summary>Flips a bit of a file.</summary>
     public void Damage(string backup, string file)
@@ -70,11 +79,18 @@ internal sealed class SimSink(World world) : IRaftBackupSink
         bytes[world.Random.Next(bytes.Length)] ^= 1;
     }
 
-    /// <summary>Another store with the files of one backup.</summary>
+    /// <summary>Another store with the files of one complete backup, or of an increment and all that it builds on.</summary>
     public SimSink CopyOf(string backup)
     {
         var copy = new SimSink(world);
-        _files.Where(file => file.Key.Backup == backup).ToList().ForEach(file => copy._files.Add(file.Key, file.Value));
+        for (var name = backup; name is not null; name = ManifestOf(name, BackupManifest.Complete).Increment?.Previous)
+        {
+            foreach (var (key, bytes) in _stored.Where(file => file.Key.Backup == name))
+            {
+                copy._files[key] = copy._stored[key] = bytes;
+            }
+        }
+
         return copy;
     }
 

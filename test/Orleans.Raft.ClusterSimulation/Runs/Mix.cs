@@ -1,4 +1,5 @@
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.ClusterSimulation;
 
@@ -15,6 +16,10 @@ internal enum Work
     ScheduledBackups = 32,
     Expiry = 64,
     Indexes = 1 << 10,
+
+    /// <summary>Has an effect only with <see cref="ScheduledBackups"/>.</summary>
+    Increments = 1 << 11,
+    Encryption = 1 << 12,
 }
 
 /// <summary>
@@ -56,6 +61,9 @@ internal sealed record Mix
     public TimeSpan SettleTime { get; init; } = Seconds(5);
     public TimeSpan AuditInterval { get; init; } = TimeSpan.FromDays(1);
     public bool WaitsForRestore { get; init; }
+    public TimeSpan? KeepIncrements { get; init; }
+
+    public bool HasIncrements => Has(Work.ScheduledBackups | Work.Increments);
 
     /// <summary>What a scenario adds to the configuration, at each start of a silo.</summary>
     public Action<ISiloBuilder>? ConfigureMore { get; init; }
@@ -81,7 +89,7 @@ internal sealed record Mix
                 ? random.Next(FeatureLevels.Autopilot, FeatureLevels.Known)
                 : FeatureLevels.Known,
             Work = Enum.GetValues<Work>()
-                .Where(one => random.Percent(one is Work.Bank or Work.Listings ? 60 : 25))
+                .Where(one => random.Percent(one is Work.Bank or Work.Listings or Work.Increments ? 60 : 25))
                 .Aggregate(Work.None, static (all, one) => all | one),
             Faults = faults,
             Duration = Seconds(random.OneOf(20, 40, 40, 90)),
@@ -105,8 +113,17 @@ internal sealed record Mix
             AuditInterval = faults.HasFlag(Fault.WrongRow) || random.Percent(30) ? Seconds(20) : TimeSpan.FromDays(1),
             HasLongHolds = random.Percent(50),
             AimedPercent = random.OneOf(0, 20, 50),
+            KeepIncrements = random.Percent(50) ? Seconds(20) : null,
         };
         return mix with { HasTinyReserves = mix.HasTinyQueues && !mix.Has(Work.LargeValues) && random.Percent(30) };
+    }
+
+    /// <summary>The keys that the silos have.</summary>
+    public BackupKeys GetKeys()
+    {
+        var options = new RaftBackupOptions();
+        Configure(options);
+        return new(options);
     }
 
     public bool Has(Fault fault) => Faults.HasFlag(fault);
@@ -126,18 +143,7 @@ internal sealed record Mix
             ExpiringGrain.Declare(Has(Work.Expiry) ? storage.Indexes : []);
             Array.ForEach(indexes, index => storage.Indexes.Add(index.Declaration));
         });
-        silo.ConfigureRaftBackups(backups =>
-        {
-            (backups.MaxHold, backups.RetryTimeout, backups.Keep) = (
-                HasLongHolds ? Seconds(1) : Millis(50) + (8 * NetworkLatency),
-                Seconds(10),
-                1
-            );
-            (backups.Interval, backups.WaitForRestore) = (
-                Has(Work.ScheduledBackups) ? Seconds(12) : null,
-                WaitsForRestore
-            );
-        });
+        silo.ConfigureRaftBackups(Configure);
         if (Has(Work.Reminders))
         {
             silo.UseRaftReminderService(reminders =>
@@ -166,6 +172,19 @@ internal sealed record Mix
                     : HasTinyQueues ? 16 << 10
                     : streams.MaxQueueBytes;
             });
+        }
+    }
+
+    public void Configure(RaftBackupOptions backups)
+    {
+        backups.MaxHold = HasLongHolds ? Seconds(1) : Millis(50) + (8 * NetworkLatency);
+        (backups.RetryTimeout, backups.Keep, backups.WaitForRestore) = (Seconds(10), 1, WaitsForRestore);
+        backups.Interval = Has(Work.ScheduledBackups) ? Seconds(12) : null;
+        backups.IncrementInterval = HasIncrements ? Seconds(2) : null;
+        backups.KeepIncrements = HasIncrements ? KeepIncrements : null;
+        if (Has(Work.Encryption))
+        {
+            (backups.Keys["simulated"], backups.EncryptWith) = (new string('7', 64), "simulated");
         }
     }
 

@@ -41,6 +41,7 @@ internal static class Scenarios
                 : FeatureScenarios.RecoveryFromBehind(world),
             9 or 10 => FeatureScenarios.BusyIndexes(world),
             11 => ExpiryScenarios.BusyExpiry(world),
+            12 => IncrementScenarios.BusyIncrements(world),
             _ => new Story(world, Mix.Choose(world.Random)).RunAsync(),
         };
 

@@ -17,11 +17,14 @@ internal sealed class Story
         world.Tell(mix.ToString());
         (_world, _cluster) = (world, new SimCluster(world, mix, new SimSink(world)));
         (_rows, _retention) = (new RowWatch(_cluster), new RetentionWatch(_cluster));
+        Increments = new IncrementWatch(_cluster);
         _rows.SplitStep += _ => _load?.OnStep();
         _cluster.Asked += request => (request.Barrier is null ? null : _load)?.OnStep();
     }
 
     public SimCluster Cluster => _cluster;
+
+    public IncrementWatch Increments { get; }
 
     /// <summary>Runs with the faults of the mix, at random times.</summary>
     public Task RunAsync() =>
@@ -65,6 +68,7 @@ internal sealed class Story
             );
         }
 
+        await (_cluster.Mix.HasIncrements ? Increments.AwaitProgressAsync() : Task.CompletedTask);
         await _load!.StopAsync();
         await writer.CheckAsync();
         foreach (var workload in workloads)
@@ -75,6 +79,7 @@ internal sealed class Story
         await _rows.CheckOwnersAsync();
         await Health.CompareReplicasAsync(_cluster);
         _cluster.Destroy();
+        await Increments.CompareAsync();
         await restores.CheckAsync(workloads);
     }
 

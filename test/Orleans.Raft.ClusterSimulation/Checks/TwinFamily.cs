@@ -1,0 +1,62 @@
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Before a family writes an increment, lets it write a full backup from the same views, for <see cref="IncrementWatch"/>.</summary>
+internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFamily
+{
+    public string Name => family.Name;
+
+    public string Kind => family.Kind;
+
+    public int FeatureLevel => family.FeatureLevel;
+
+    /// <summary>Puts this class around a registration of a family, and leaves others as they are.</summary>
+    public static ServiceDescriptor Wrap(ServiceDescriptor service, SimSilo silo) =>
+        service.ServiceType == typeof(IBackupFamily)
+            ? ServiceDescriptor.Singleton<IBackupFamily>(provider => new TwinFamily(
+                (IBackupFamily)service.ImplementationFactory!(provider),
+                silo
+            ))
+            : service;
+
+    public async Task<(long Records, int Largest)> WriteAsync(
+        Stream destination,
+        IReadOnlyList<MarkedGroup> groups,
+        Action<int> onProgress,
+        CancellationToken cancellationToken
+    )
+    {
+        if (groups[0].Since is not null)
+        {
+            using var whole = new MemoryStream();
+            var views = new BackupGroups(silo.Services.GetRequiredService<BackupSilo>());
+            await family.WriteAsync(
+                whole,
+                [.. groups.Select(one => views.Open(one.Id, one.Mark))],
+                static _ => { },
+                cancellationToken
+            );
+            silo.Twins[Name] = whole.ToArray();
+        }
+
+        return await family.WriteAsync(destination, groups, onProgress, cancellationToken);
+    }
+
+    public Task<bool> IsEmptyAsync(CancellationToken cancellationToken) => family.IsEmptyAsync(cancellationToken);
+
+    public string? WhyUnfit(RaftBackupPart part) => family.WhyUnfit(part);
+
+    public Task CheckAsync(IAsyncEnumerable<RaftStateRecord> records, CancellationToken cancellationToken) =>
+        family.CheckAsync(records, cancellationToken);
+
+    public Task RestoreAsync(
+        RaftBackupPart part,
+        IAsyncEnumerable<RaftStateRecord> records,
+        Action<long> onProgress,
+        Func<string, Task> approve,
+        CancellationToken cancellationToken
+    ) => family.RestoreAsync(part, records, onProgress, approve, cancellationToken);
+
+    public void OnRestored() => family.OnRestored();
+}
