@@ -130,7 +130,14 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
                 Hosts,
             ]
         ),
-        new("Tool", "src/Orleans.Raft.Tool/", "Orleans.Raft.Tool", ["Abstractions", "Engine", "Orleans"]),
+        new("S3", "src/Orleans.Raft.Backup.S3/", "Orleans.Raft.Backup.S3", ["Abstractions", "Backup", Hosts]),
+        new("Azure", "src/Orleans.Raft.Backup.Azure/", "Orleans.Raft.Backup.Azure", ["Abstractions", "Backup", Hosts]),
+        new(
+            "Tool",
+            "src/Orleans.Raft.Tool/",
+            "Orleans.Raft.Tool",
+            ["Abstractions", "Engine", "S3", "Azure", "Orleans"]
+        ),
     ];
 
     /// <summary>Namespaces that a layer may declare besides its own, as Orleans' own packages do.</summary>

@@ -38,10 +38,10 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
     /// <summary>The turns, backups and restores that this silo is running, each with the id of what it works on.</summary>
     public ConcurrentDictionary<Guid, Guid> Runs { get; } = new();
 
-    /// <summary>The configured directory or the registered sink; null if there is neither.</summary>
+    /// <summary>The configured directory or object store, or the registered sink; null if there is none.</summary>
     public IRaftBackupSink? Sink =>
         field ??= string.IsNullOrEmpty(Options.Directory)
-            ? services.GetService<IRaftBackupSink>()
+            ? services.GetService<IRaftBackupSink>() ?? services.GetService<ConfiguredStore>()?.Sink
             : new RaftBackupDirectory(Options.Directory);
 
     public IReadOnlyList<IBackupFamily> Families =>
@@ -66,8 +66,8 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
     public IRaftBackupSink RequireSink() =>
         Sink
         ?? throw new RaftException(
-            $"The silo {Name} has no place for backups. Set {RaftBackupOptionsValidator.Section}:Directory on the silos "
-                + $"or register an {nameof(IRaftBackupSink)}, or bring the backup to your own machine with "
+            $"The silo {Name} has no place for backups. Set {RaftBackupOptionsValidator.Section}:Directory, :S3 or "
+                + $":Azure on the silos or register an {nameof(IRaftBackupSink)}, or bring the backup to your own machine with "
                 + "'orleans-raft backup create --to DIRECTORY'."
         );
 

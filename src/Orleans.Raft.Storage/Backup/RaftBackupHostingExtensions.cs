@@ -77,8 +77,10 @@ public static class RaftBackupHostingExtensions
         services.AddTransient<IConfigurationValidator>(static provider => new RaftSectionValidator(
             provider,
             SectionOf(provider),
-            typeof(RaftBackupOptions)
+            typeof(RaftBackupOptions),
+            ConfiguredStore.Kinds
         ));
+        services.AddSingleton<ConfiguredStore>();
         services.AddTransient<IConfigurationValidator, RaftBackupOptionsValidator>();
         services.AddSingleton<BackupLedger>().AddSingleton<BackupSilo>().AddSingleton<BackupService>();
         services.AddSingleton<IServiceGate>(static provider => provider.GetRequiredService<BackupLedger>());

@@ -18,7 +18,8 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
     {
         var mistake = FindMistake(
             services.GetRequiredService<IOptions<RaftBackupOptions>>().Value,
-            services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(IRaftBackupSink)),
+            services.GetService<ConfiguredStore>()?.Sink is not null
+                || services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(IRaftBackupSink)),
             services.GetRequiredService<IOptions<RaftOptions>>().Value.DataDirectory
         );
         if (mistake is not null)
@@ -49,12 +50,13 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
         {
             null or "" => options.Interval is null || hasSink
                 ? null
-                : $"Interval is set, but the backups have nowhere to go. Set {Section}:Directory, or register an "
-                    + $"{nameof(IRaftBackupSink)}.",
-            _ when hasSink => $"Directory is set, and an {nameof(IRaftBackupSink)} is registered. Remove one of them.",
+                : $"Interval is set, but the backups have nowhere to go. Set {Section}:Directory, :S3 or :Azure, or "
+                    + $"register an {nameof(IRaftBackupSink)}.",
+            _ when hasSink => $"Directory is set, and an {nameof(IRaftBackupSink)} is registered or an object store "
+                + "is configured. Remove one of them.",
             ['~', ..] => $"Directory is '{options.Directory}', but only a shell expands '~'. Give the full path.",
-            var url when LocalFiles.IsUrl(url) => $"Directory: {LocalFiles.DescribeUrl(url)} Mount the storage as a "
-                + $"volume, or register an {nameof(IRaftBackupSink)} instead.",
+            var url when LocalFiles.IsUrl(url) => $"Directory: {LocalFiles.DescribeUrl(url)} For an object store, set "
+                + $"{Section}:S3 or :Azure instead. Mount other storage as a volume, or register an {nameof(IRaftBackupSink)}.",
             var directory when !string.IsNullOrWhiteSpace(dataDirectory) && IsWithin(directory, dataDirectory) =>
                 $"Directory is '{directory}', which is inside the data directory, and would be lost with it. Choose "
                     + "another directory.",

@@ -21,7 +21,8 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
         if (LocalFiles.IsUrl(path))
         {
             throw new ArgumentException(
-                $"{LocalFiles.DescribeUrl(path)} For an object store, implement {nameof(IRaftBackupSink)}.",
+                $"{LocalFiles.DescribeUrl(path)} For an object store, use the package Orleans.Raft.Backup.S3 or "
+                    + $"Orleans.Raft.Backup.Azure, or implement {nameof(IRaftBackupSink)}.",
                 nameof(path)
             );
         }
