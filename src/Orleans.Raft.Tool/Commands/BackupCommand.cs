@@ -6,21 +6,22 @@ using static Orleans.Raft.Tool.RemoteCommands;
 
 namespace Orleans.Raft.Tool;
 
-/// <summary><c>orleans-raft backup</c>: backups of the whole cluster, on the silos or on this machine.</summary>
+/// <summary><c>orleans-raft backup</c>: backups of the whole cluster, on the silos or in a <see cref="BackupPlace"/>.</summary>
 internal sealed class BackupCommand : IRemoteCommand
 {
     public const string Manifest = "manifest.json";
+    public const string Incomplete = "incomplete.json";
 
     private readonly BackupChoice _backup = new();
     private readonly Argument<string> _stored = Word("name", "The backup's name, as 'backup list' shows it.");
     private readonly Option<string> _name = Text("--name", "The backup's name. Default: one made from the time.");
     private readonly Option<string> _to = Text(
         "--to",
-        "A directory on this machine that gets the backup's folder. Default: the silo's own directory or sink."
+        $"Where the backup's folder goes: {BackupPlace.Forms}. Default: the silo's own directory or sink."
     );
     private readonly Option<string> _target = Text(
         "--to",
-        "A directory on this machine that gets the backup's folder.",
+        $"Where the backup's folder goes: {BackupPlace.Forms}.",
         isRequired: true
     );
 
@@ -47,7 +48,7 @@ internal sealed class BackupCommand : IRemoteCommand
             ),
             commands.Make(
                 "download",
-                "Copies a backup to this machine.",
+                "Copies a backup to this machine, or to an object store.",
                 [_stored, _target, _backup.Id],
                 DownloadAsync
             ),
@@ -70,20 +71,33 @@ internal sealed class BackupCommand : IRemoteCommand
         )
         + $" as of {backup.Time("time")}";
 
-    /// <summary>The backups of a directory on this machine, as the HTTP API would list them.</summary>
-    public static Task<JsonNode> ListAsync(RaftBackupDirectory directory, Session session) =>
+    /// <summary>The backups of a place, or only the one with a name, as the HTTP API would list them.</summary>
+    public static Task<JsonNode> ListAsync(IRaftBackupSink sink, string? name, Session session) =>
         LocallyAsync(async () =>
-            Directory.Exists(directory.ToString())
-                ? new { Backups = await directory.ListBackupsAsync(session.Interrupted) }
-                : throw new IOException($"There is no directory {directory}.")
+            new
+            {
+                Backups = sink is RaftBackupDirectory && !Directory.Exists($"{sink}")
+                    ? throw new IOException($"There is no directory {sink}.")
+                : name is null ? await sink.ListBackupsAsync(session.Interrupted)
+                : await sink.DescribeAsync(name, session.Interrupted) is { } backup ? [backup]
+                : [],
+            }
         );
+
+    /// <summary>Whether a place has a complete backup with a name.</summary>
+    public static async Task<bool> HasAsync(IRaftBackupSink sink, string name, Session session) =>
+        (bool)await LocallyAsync(async () => await sink.HasAsync(name, Manifest, session.Interrupted));
 
     /// <exception cref="CommandException">The command would return while its job needs it.</exception>
     public static void RequireWait(Session session, RemoteCommands commands)
     {
         if (session.Get(commands.NoWait))
         {
-            throw new CommandException(ExitCode.Misused, "--no-wait does not work with a directory on this machine.");
+            throw new CommandException(
+                ExitCode.Misused,
+                "--no-wait does not work with a directory on this machine or a URL, because the files pass "
+                    + "through this command."
+            );
         }
     }
 
@@ -95,7 +109,7 @@ internal sealed class BackupCommand : IRemoteCommand
         }
 
         RequireWait(session, commands);
-        var transfer = new FileTransfer(session, BackupChoice.DirectoryAt(path), upload: null);
+        var transfer = new FileTransfer(session, BackupPlace.Open(path), upload: null);
         return await transfer.RunAsync(
             await session.Client.PostAsync("backups", ("name", session.Get(_name)), ("transfer", "true"))
         );
@@ -103,16 +117,16 @@ internal sealed class BackupCommand : IRemoteCommand
 
     private async Task<int> ListAsync(Session session)
     {
-        var all = await (
-            session.Get(_backup.From) is { } path
-                ? ListAsync(BackupChoice.DirectoryAt(path), session)
-                : session.Client.GetAsync("backups")
-        );
+        var from = session.Get(_backup.From);
+        var sink = from is null ? null : BackupPlace.Open(from);
+        var all = await (sink is null ? session.Client.GetAsync("backups") : ListAsync(sink, name: null, session));
         return session.Show(all, _ =>
         {
             session.Rows(
                 all.Items("backups"),
-                session.Get(_backup.From) is { } from ? $"{from} has no backup." : "No running silo stores a backup.",
+                sink is null
+                    ? "No running silo stores a backup."
+                    : $"{(sink is RaftBackupDirectory ? from : sink)} has no backup.",
                 ("name", backup => backup.Text("name")),
                 ("as of", backup => backup.Items("parts").Length > 0 ? backup.Time("time") : "-"),
                 ("kind", backup => backup["problem"] is not null ? "unusable"
@@ -146,7 +160,8 @@ internal sealed class BackupCommand : IRemoteCommand
                 )
                 .Select(same => $"The backups of {string.Join(", ", same.Select(place => place["silo"]))} {same.Key}"),
             all["places"] is JsonArray { Count: 0 }
-                ? "No silo has the setting Orleans:Raft:Backup:Directory. For a directory on this machine, add --from."
+                ? "No silo has the setting Orleans:Raft:Backup:Directory, :S3 or :Azure. For a directory on this machine "
+                    + "or an object store, add --from."
                 : "",
             all.Items("leftOut") is [_, ..] leftOut
                 ? $"The application's own groups are not backed up: {string.Join(", ", leftOut.Select(name => $"{name}"))}."
@@ -161,7 +176,7 @@ internal sealed class BackupCommand : IRemoteCommand
 
     private async Task<int> VerifyAsync(Session session)
     {
-        if (_backup.Read(session) is not (var name, { } directory))
+        if (_backup.Read(session) is not (var name, { } sink))
         {
             return await session.RunJobAsync(
                 session.Client.PostAsync($"backups/{session.Segment(_backup.Name)}/verify", IdOf(session))
@@ -191,12 +206,12 @@ internal sealed class BackupCommand : IRemoteCommand
             _ => session.Line(message)
         );
 
-        Task<RaftBackup> ReadAsync(Bar? bar) => directory.VerifyAsync(name, bar, session.Interrupted);
+        Task<RaftBackup> ReadAsync(Bar? bar) => sink.VerifyAsync(name, bar, session.Interrupted);
     }
 
     private async Task<int> DownloadAsync(Session session)
     {
-        var transfer = new FileTransfer(session, BackupChoice.DirectoryAt(session.Get(_target)!), upload: null);
+        var transfer = new FileTransfer(session, BackupPlace.Open(session.Get(_target)!), upload: null);
         return await transfer.RunAsync(
             await session.Client.PostAsync($"backups/{session.Segment(_stored)}/download", IdOf(session))
         );
@@ -247,36 +262,32 @@ internal sealed class BackupCommand : IRemoteCommand
     }
 }
 
-/// <summary>How a command line names a backup that is on the silos or on this machine.</summary>
+/// <summary>How a command line names a backup that is on the silos or in a <see cref="BackupPlace"/>.</summary>
 internal sealed class BackupChoice
 {
     public Argument<string> Name { get; } =
-        Word("name", "The backup's name, or the path of its folder on this machine, such as ./backups/NAME.");
+        Word(
+            "name",
+            "The backup's name, or the path or URL of its folder, such as ./backups/NAME or s3://BUCKET/NAME."
+        );
 
     public Option<string> From { get; } =
-        Text("--from", "A directory on this machine that has the backups' folders. Default: look on the silos.");
+        Text("--from", $"Where the backups' folders are: {BackupPlace.Forms}. Default: look on the silos.");
 
     public Option<string> Id { get; } = Text("--id", "The backup's id, if several on the silos have the same name.");
 
-    public static RaftBackupDirectory DirectoryAt(string path) => new(OutputFile.RequireLocal(path));
+    public bool IsLocal(ParseResult parsed) =>
+        parsed.GetValue(From) is not null || BackupPlace.IsPath(parsed.GetValue(Name)!);
 
-    /// <summary>A backup's name, and its directory if the text is the path of its folder.</summary>
-    public static (string Name, RaftBackupDirectory? Directory) Parse(string name)
-    {
-        if (!IsPath(name))
+    /// <summary>The backup's name, and its place unless it is on the silos.</summary>
+    public (string Name, IRaftBackupSink? Sink) Read(Session session) =>
+        (session.Get(Name)!, session.Get(From)) switch
         {
-            return (name, null);
-        }
-
-        var folder = Path.TrimEndingDirectorySeparator(Path.GetFullPath(OutputFile.RequireLocal(name)));
-        return (Path.GetFileName(folder), DirectoryAt(Path.GetDirectoryName(folder) ?? folder));
-    }
-
-    public bool IsLocal(ParseResult parsed) => parsed.GetValue(From) is not null || IsPath(parsed.GetValue(Name)!);
-
-    /// <summary>The backup's name, and its directory if it is on this machine.</summary>
-    public (string Name, RaftBackupDirectory? Directory) Read(Session session) =>
-        session.Get(From) is { } from ? (session.Get(Name)!, DirectoryAt(from)) : Parse(session.Get(Name)!);
-
-    private static bool IsPath(string name) => name.Contains('/') || name.Contains(Path.DirectorySeparatorChar);
+            (var name, null) => BackupPlace.Parse(name),
+            (var name, _) when LocalFiles.IsUrl(name) => throw new CommandException(
+                ExitCode.Misused,
+                "give either the backup's URL, or its name and --from."
+            ),
+            var (name, from) => (name, BackupPlace.Open(from)),
+        };
 }

@@ -24,8 +24,8 @@ internal sealed class RestoreCommand : IRemoteCommand
 
     private async Task<int> RestoreAsync(Session session, RemoteCommands commands)
     {
-        var (name, directory) = _backup.Read(session);
-        if (directory is not null)
+        var (name, sink) = _backup.Read(session);
+        if (sink is not null)
         {
             BackupCommand.RequireWait(session, commands);
         }
@@ -34,8 +34,8 @@ internal sealed class RestoreCommand : IRemoteCommand
         var backup = Find(
             name,
             session.Get(_backup.Id),
-            directory is null ? cluster : await BackupCommand.ListAsync(directory, session),
-            directory
+            sink is null ? cluster : await BackupCommand.ListAsync(sink, name, session),
+            sink
         );
         var skip = session.Get(_skip) ?? [];
         await session.ConfirmAsync([.. EffectsOf(backup, cluster.Text("serviceId"), skip)]);
@@ -43,14 +43,14 @@ internal sealed class RestoreCommand : IRemoteCommand
             $"backups/{Uri.EscapeDataString(name)}/restore",
             ("id", backup.Text("id")),
             ("skip", string.Join(',', skip)),
-            ("transfer", directory is null ? null : "true")
+            ("transfer", sink is null ? null : "true")
         );
-        return directory is null
+        return sink is null
             ? await session.RunJobAsync(starting)
-            : await new FileTransfer(session, directory, upload: name).RunAsync(await starting);
+            : await new FileTransfer(session, sink, upload: name).RunAsync(await starting);
     }
 
-    private static JsonNode Find(string name, string? id, JsonNode all, RaftBackupDirectory? directory) =>
+    private static JsonNode Find(string name, string? id, JsonNode all, IRaftBackupSink? sink) =>
         all.Items("backups")
             .Where(one => one.Text("name") == name && (id is null || one.Text("id") == id))
             .OrderBy(one => one["problem"] is not null)
@@ -58,10 +58,10 @@ internal sealed class RestoreCommand : IRemoteCommand
         {
             [] => throw new CommandException(
                 ExitCode.Failed,
-                directory is null
+                sink is null
                     ? $"No running silo has a backup '{name}'. See 'orleans-raft backup list'. If the backup is on this "
                         + "machine, add --from DIRECTORY."
-                    : $"{directory} has no folder '{name}' with a {BackupCommand.Manifest}."
+                    : $"{sink} has no folder '{name}' with a {BackupCommand.Manifest}."
             ),
             [var backup, ..] when backup["problem"] is { } problem => throw new CommandException(
                 ExitCode.Failed,

@@ -10,7 +10,7 @@ internal sealed class StateCommand : IRemoteCommand
 {
     private const string SerializerId = "serializerId";
     private const string BackupHelp =
-        "A backup: its name on the silos, or the path of its folder on this machine, such as ./backups/NAME.";
+        "A backup: its name on the silos, or the path or URL of its folder, such as ./backups/NAME or s3://BUCKET/NAME.";
 
     private readonly Argument<string> _type = Word(
         "type",
@@ -186,17 +186,18 @@ internal sealed class StateCommand : IRemoteCommand
 
     private async Task<JsonNode> FindAsync(Session session, string backup)
     {
-        var (name, directory) = BackupChoice.Parse(backup);
-        if (directory is null && name is "" or "." or "..")
+        var (name, sink) = BackupPlace.Parse(backup);
+        if (sink is null && name is "" or "." or "..")
         {
             throw new CommandException(ExitCode.Misused, $"'{name}' is not the name of a backup.");
         }
 
-        if (directory is not null && !File.Exists(Path.Combine($"{directory}", name, BackupCommand.Manifest)))
+        if (sink is not null && !await BackupCommand.HasAsync(sink, name, session))
         {
             throw new CommandException(
                 ExitCode.Failed,
-                $"{backup} has no {BackupCommand.Manifest}. Give the folder of one backup, such as ./backups/NAME."
+                $"{(sink is RaftBackupDirectory ? backup : BackupPlace.FolderOf(sink, name))} has no "
+                    + $"{BackupCommand.Manifest}. Give the folder of one backup, such as ./backups/NAME."
             );
         }
 
@@ -205,13 +206,13 @@ internal sealed class StateCommand : IRemoteCommand
             [
                 .. Choice(session, "stateId", "stateName"),
                 ("id", session.Get(_backupId)),
-                ("transfer", directory is null ? null : "true"),
+                ("transfer", sink is null ? null : "true"),
             ]
         );
         await (
-            directory is null
+            sink is null
                 ? new JobWatch(session, job) { IsStep = true }.RunAsync(showResult: null)
-                : new FileTransfer(session, directory, upload: name) { IsStep = true }.RunAsync(job)
+                : new FileTransfer(session, sink, upload: name) { IsStep = true }.RunAsync(job)
         );
         return Warn(session, await session.Client.PostAsync($"jobs/{job.Text("id")}/state"));
     }

@@ -3,14 +3,14 @@ using System.Text.Json.Nodes;
 namespace Orleans.Raft.Tool;
 
 /// <summary>
-/// Lets a job on a silo write one backup into a directory on this machine, or read one from it. The silo says which file
+/// Lets a job on a silo write one backup into a <see cref="BackupPlace"/>, or read one from it. The silo says which file
 /// is next. Whatever it says, this class reads only the backup that was named, writes only into a new folder, and deletes
 /// only what it has written.
 /// </summary>
 /// <param name="session">The command's session.</param>
-/// <param name="directory">The directory.</param>
+/// <param name="sink">The place.</param>
 /// <param name="upload">The backup that the job may read; null for a job that writes.</param>
-internal sealed class FileTransfer(Session session, RaftBackupDirectory directory, string? upload)
+internal sealed class FileTransfer(Session session, IRaftBackupSink sink, string? upload)
 {
     private readonly HashSet<string> _written = [];
     private string? _folder;
@@ -34,7 +34,7 @@ internal sealed class FileTransfer(Session session, RaftBackupDirectory director
             var code = await watching;
             if (_folder is not null)
             {
-                session.Note($"It is in {Path.Combine(directory.ToString(), _folder)}.");
+                session.Note($"It is in {BackupPlace.FolderOf(sink, _folder)}.");
             }
 
             return code;
@@ -80,7 +80,7 @@ internal sealed class FileTransfer(Session session, RaftBackupDirectory director
                 )
             {
                 // The job has failed or starts again, and says so itself.
-                failure = $"The transfer of {step.Text("file")} broke off: {exception.Message}";
+                failure = $"The transfer of {step.Text("file")} broke off: {exception.GetBaseException().Message}";
             }
             catch (Exception exception)
                 when (exception is IOException or UnauthorizedAccessException or ArgumentException)
@@ -95,7 +95,7 @@ internal sealed class FileTransfer(Session session, RaftBackupDirectory director
         switch (action)
         {
             case "read" when backup == upload:
-                await using (var content = await directory.OpenReadAsync(backup, file, stopping))
+                await using (var content = await sink.OpenReadAsync(backup, file, stopping))
                 {
                     if (content is not null)
                     {
@@ -105,21 +105,11 @@ internal sealed class FileTransfer(Session session, RaftBackupDirectory director
 
                 break;
             case "write" when upload is null:
-                RequireOwn(backup, file);
-                using (var response = await session.Client.TransferAsync(route, content: null, stopping))
-                {
-                    _written.Add(file);
-                    await directory.WriteAsync(
-                        backup,
-                        file,
-                        await response.Content.ReadAsStreamAsync(stopping),
-                        stopping
-                    );
-                }
-
+                await RequireOwnAsync(backup, file, stopping);
+                await WriteAsync(backup, file, route, stopping);
                 break;
             case "delete" when backup == _folder && _written.Remove(file):
-                await directory.DeleteAsync(backup, file, stopping);
+                await sink.DeleteAsync(backup, file, stopping);
                 break;
             case "wait" or "delete":
                 break;
@@ -130,12 +120,39 @@ internal sealed class FileTransfer(Session session, RaftBackupDirectory director
         }
     }
 
-    private void RequireOwn(string backup, string file)
+    private async Task WriteAsync(string backup, string file, string route, CancellationToken stopping)
     {
-        var path = Path.Combine(directory.ToString(), backup);
-        _folder ??= Path.Exists(path)
-            ? throw new IOException($"{path} exists already. Choose another name or directory.")
-            : backup;
+        using var response = await session.Client.TransferAsync(route, content: null, stopping);
+
+        // A write that fails may still have stored its file. But the first file claims the name, and if that fails, the
+        // file may be that of another command.
+        if (_written.Count > 0)
+        {
+            _written.Add(file);
+        }
+
+        await sink.WriteAsync(backup, file, await response.Content.ReadAsStreamAsync(stopping), stopping);
+        _written.Add(file);
+    }
+
+    private async Task RequireOwnAsync(string backup, string file, CancellationToken stopping)
+    {
+        var folder = BackupPlace.FolderOf(sink, backup);
+
+        // An object store has no folders, so it is asked for the files that show a backup.
+        string[] signs = _folder is null ? [BackupCommand.Manifest, BackupCommand.Incomplete, file] : [file];
+        if (
+            sink is RaftBackupDirectory
+                ? _folder is null && Path.Exists(folder)
+                : await signs
+                    .ToAsyncEnumerable()
+                    .AnyAsync(async (one, token) => await sink.HasAsync(backup, one, token), stopping)
+        )
+        {
+            throw new IOException($"{folder} exists already. Choose another name or directory.");
+        }
+
+        _folder ??= backup;
         if (backup != _folder)
         {
             throw new IOException($"The silo has sent {file} of a second backup, '{backup}'.");
@@ -146,9 +163,10 @@ internal sealed class FileTransfer(Session session, RaftBackupDirectory director
     {
         try
         {
-            foreach (var file in _written.ToArray())
+            // The manifest first, so that what is left never counts as a backup.
+            foreach (var file in _written.ToArray().OrderBy(static file => file != BackupCommand.Manifest))
             {
-                await directory.DeleteAsync(_folder!, file, CancellationToken.None);
+                await sink.DeleteAsync(_folder!, file, CancellationToken.None);
             }
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ArgumentException)

@@ -10,12 +10,12 @@ namespace Orleans.Raft.Cluster.Tests.Admin;
 public sealed class ToolErrorTests
 {
     [Theory]
-    [InlineData("backup create --to s3://user:secret@bucket/shop")]
+    [InlineData("backup create --to ftp://user:secret@bucket/shop")]
     [InlineData("backup download b --to gs://bucket")]
     [InlineData("backup list --from file:///backups")]
-    [InlineData("backup verify s3://bucket/b")]
+    [InlineData("backup verify gs://bucket/b")]
     [InlineData("restore b --from nas:/backups")]
-    [InlineData("state get till 1 --from s3://bucket/b")]
+    [InlineData("state get till 1 --from gs://bucket/b")]
     [InlineData("state put till 1 --etag none --file s3://bucket/b")]
     [InlineData("state export --to s3://bucket/all.jsonl")]
     [InlineData("debug zip s3://bucket/report.zip")]
@@ -30,6 +30,22 @@ public sealed class ToolErrorTests
             run.Code == ExitCode.Misused && run.Errors.Contains("is a URL", StringComparison.Ordinal),
             $"{run}"
         );
+        Assert.DoesNotContain("secret", run.Errors, StringComparison.Ordinal);
+    }
+
+    // Each is rejected before a client is made, so no variable of this process matters.
+    [Theory]
+    [InlineData("backup create --to s3://user:secret@bucket/shop", "The bucket needs a name")]
+    [InlineData("backup list --from s3://", "The bucket needs a name")]
+    [InlineData("backup verify s3://bucket", "does not end with a backup's name")]
+    [InlineData("backup list --from http://127.0.0.1:1/account?sig=secret", "The container needs a name")]
+    [InlineData("backup list --from http://user:secret@127.0.0.1:1/account/backups", "is not an address")]
+    [InlineData("backup list --from http://127.0.0.1:1/account/backups/a//b?sig=secret", "The prefix is not")]
+    [InlineData("restore http://127.0.0.1:1/account/backups/b?sig=secret --from .", "give either")]
+    public async Task A_mistake_in_the_address_of_a_store_is_reported_without_its_secret(string line, string text)
+    {
+        var run = await RunAsync(line);
+        Assert.True(run.Code == ExitCode.Misused && run.Errors.Contains(text, StringComparison.Ordinal), $"{run}");
         Assert.DoesNotContain("secret", run.Errors, StringComparison.Ordinal);
     }
 
