@@ -43,6 +43,12 @@ jobs:
         with:
           global-json-file: global.json
 
+      # .ci/run installs the tests' S3 server with it.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          micromamba-binary-path: /usr/local/bin/micromamba
+
       - run: bash .ci/run ${{ matrix.parts }}
 
       - name: Keep the logs and test results
