@@ -196,7 +196,7 @@ internal sealed class BackupPeers(BackupSilo silo)
                             : $"{place.Silo} could not look: {place.Failure.TrimEnd('.')}. "
                     )
                 )
-                + (places.Length == 0 ? "No silo has the setting Orleans:Raft:Backup:Directory. " : "")
+                + (places.Length == 0 ? "No silo has the setting Orleans:Raft:Backup:Directory, :S3 or :Azure. " : "")
                 + "If the backup is on your own machine, give the path of its folder, such as ./backups/NAME."
         );
 

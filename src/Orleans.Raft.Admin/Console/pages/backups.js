@@ -88,7 +88,7 @@ const notices = ({ whyClosed, isOverdue, description, place, places }) => h('div
   whyClosed && h('p.notice.bad', whyClosed),
   isOverdue && h('p.notice.warn', description),
   !place && h('p.notice.warn', 'This silo has no place for backups. Set ', h('code', 'Orleans:Raft:Backup:Directory'),
-    ', or bring a backup to your own machine with ', h('code', 'orleans-raft backup create --to DIRECTORY'), '.'),
+    ', ', h('code', ':S3'), ' or ', h('code', ':Azure'), ', or bring a backup to your own machine with ', h('code', 'orleans-raft backup create --to DIRECTORY'), '.'),
   places.filter(one => one.failure).map(one => h('p.notice.warn', `The backups on ${one.silo} are not listed: ${one.failure}`)));
 
 export default {
