@@ -59,6 +59,14 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
             return;
         }
 
+        await ClaimAndTakeAsync(last, stopping);
+    }
+
+    /// <summary>Does the work now, unless another silo claims it first.</summary>
+    /// <param name="last">The latest turn, which no silo is running.</param>
+    /// <param name="stopping">Ends the work.</param>
+    public async Task ClaimAndTakeAsync(BackupTurn? last, CancellationToken stopping)
+    {
         var own = After(last, silo.Time.GetUtcNow());
         silo.Runs[own.Run] = own.Run;
         try

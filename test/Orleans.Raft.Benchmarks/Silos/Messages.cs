@@ -19,6 +19,9 @@ internal enum Verb
 
     /// <summary>Splits the first group of a family, and is answered when that is complete.</summary>
     Split,
+
+    /// <summary>Takes a <see cref="Backups.BackupStep"/>, and is answered when that is complete.</summary>
+    Backup,
 }
 
 /// <summary>One line of a worker's standard input.</summary>
@@ -38,6 +41,9 @@ internal sealed record SiloSettings(
 {
     /// <summary>The address of its listeners. Others reach them at 127.0.0.1, where a proxy may stand.</summary>
     public required string ListensOn { get; init; }
+
+    /// <summary>Where encrypted backups go; null if there are none.</summary>
+    public string? BackupDirectory { get; init; }
 }
 
 /// <summary>A Raft group, and the silos of its replicas.</summary>

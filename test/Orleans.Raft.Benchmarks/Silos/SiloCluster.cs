@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json;
+using Orleans.Raft.Benchmarks.Backups;
 using Orleans.Raft.Benchmarks.Network;
 using Orleans.Raft.Benchmarks.Providers;
 
@@ -30,6 +31,9 @@ internal sealed class SiloCluster(
     /// <summary>Whether the autopilot changes nothing by itself.</summary>
     public bool IsOnlyAdvised { get; init; }
 
+    /// <inheritdoc cref="SiloSettings.BackupDirectory"/>
+    public string? BackupDirectory { get; init; }
+
     public IEnumerable<int> ProcessIds => Workers.Select(static worker => worker.Id);
 
     private WorkerProcess[] Workers
@@ -59,6 +63,7 @@ internal sealed class SiloCluster(
                         new SiloSettings(Path.Combine(directory, silo), _ports[silo], voters, storages, IsOnlyAdvised)
                         {
                             ListensOn = $"{Links.Behind(_ports[silo])}",
+                            BackupDirectory = BackupDirectory,
                         }
                     )
             )
@@ -77,6 +82,10 @@ internal sealed class SiloCluster(
 
     /// <inheritdoc cref="Verb.Split"/>
     public Task SplitAsync(string family) => WorkerOf(First[0]).AskAsync(Verb.Split, First[0], family);
+
+    /// <inheritdoc cref="Verb.Backup"/>
+    public async Task<BackupSize?> BackupAsync(BackupStep step) =>
+        (await WorkerOf(First[0]).AskAsync(Verb.Backup, First[0], step)).Deserialize<BackupSize>();
 
     public async Task<Usage> GetUsageAsync()
     {

@@ -8,6 +8,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Console;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft.Benchmarks.Backups;
 using Orleans.Raft.Hosting;
 using Orleans.Runtime;
 
@@ -24,6 +25,7 @@ internal sealed class SiloWorker
 
     private readonly ConcurrentDictionary<string, IHost> _hosts = new(StringComparer.Ordinal);
     private readonly Dictionary<string, SiloLoad> _loads = new(StringComparer.Ordinal);
+    private BackupSteps? _backups;
     private long _snapshots;
 
     public static void Run()
@@ -97,6 +99,10 @@ internal sealed class SiloWorker
             case Verb.Split:
                 await SplitAsync(silo, argument.GetString()!);
                 return null;
+            case Verb.Backup:
+                return await Task.Run(() =>
+                    (_backups ??= new(_hosts[silo].Services)).TakeAsync(argument.Deserialize<BackupStep>())
+                );
             default:
                 throw new ArgumentOutOfRangeException(nameof(verb), verb, null);
         }
@@ -141,6 +147,17 @@ internal sealed class SiloWorker
                 options.Autopilot = settings.IsOnlyAdvised ? RaftAutopilotMode.Advise : null;
             });
             silo.Services.AddSingleton<PlacementStrategy, RandomPlacement>();
+            if (settings.BackupDirectory is { } directory)
+            {
+                silo.ConfigureRaftBackups(options =>
+                    (options.Directory, options.Keys["dummy"], options.EncryptWith) = (
+                        directory,
+                        new string('0', 64),
+                        "dummy"
+                    )
+                );
+            }
+
             foreach (var storage in settings.Storages)
             {
                 storage.AddTo(silo);
