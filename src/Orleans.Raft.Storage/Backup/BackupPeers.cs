@@ -83,21 +83,30 @@ internal sealed class BackupPeers(BackupSilo silo)
     }
 
     /// <summary>The mark to restore for a time, among those of all running silos; null if there is none up to then.</summary>
-    /// <exception cref="RaftException">The marks are of several other services, or no silo could look.</exception>
+    /// <exception cref="RaftException">The marks are of several other services, or a silo could not look.</exception>
     public async Task<RaftBackup?> FindAtAsync(DateTimeOffset time, CancellationToken cancellationToken)
     {
         // The own sink is asked directly, so that its failure is reported.
         var marks = silo.Sink is { } sink ? await FindMarksAsync(sink, time, cancellationToken) : [];
         var others = KnowChains ? silo.Running.Where(other => other != silo.Name) : [];
         var request = new BackupRequest { Kind = Kind.At, Number = time.UtcTicks };
-        var answers = await Task.WhenAll(others.Select(other => AskAsync(other, request, ListTimeout)));
-        marks.AddRange(
-            answers
-                .Where(static answer => answer?.Backup is { HasData: true })
-                .SelectMany(static answer =>
-                    JsonSerializer.Deserialize<RaftBackup[]>(answer!.Backup.Data.Span, JsonSerializerOptions.Web)!
+        foreach (
+            var (other, answer) in await Task.WhenAll(
+                others.Select(async one => (one, await AskAsync(one, request, WorkTimeout)))
+            )
+        )
+        {
+            marks.AddRange(
+                answer?.Backup is { HasData: true } found
+                    ? JsonSerializer.Deserialize<RaftBackup[]>(found.Data.Span, JsonSerializerOptions.Web)!
+                : answer is not { Backup: null } || silo.IsGone(other) ? []
+                : throw new RaftUnavailableException(
+                    $"The silo {other} may have a newer backup, and could not look: {answer.Failure.TrimEnd('.')}. Try again, "
+                        + "or name the backups' place with --from."
                 )
-        );
+            );
+        }
+
         return ChainListing.Choose(marks, silo.ServiceId);
     }
 

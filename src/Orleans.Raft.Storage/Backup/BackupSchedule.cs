@@ -70,7 +70,8 @@ internal static class BackupSchedule
     /// <param name="lastGood">The id of the last good backup, which is kept whatever its time says.</param>
     /// <param name="keep">How many are kept.</param>
     /// <param name="notes">Tell which backups are damaged.</param>
-    /// <param name="periodOf">If given, the backups of one period count as one.</param>
+    /// <param name="periodOf">If given, the backups of one period count as one, and of those without increments only
+    /// the newest is kept.</param>
     public static IEnumerable<RaftBackup> Expired(
         IEnumerable<RaftBackup> all,
         Guid cluster,
@@ -88,7 +89,7 @@ internal static class BackupSchedule
             var backup in own[true].Where(one => one.Id != lastGood).OrderByDescending(static backup => backup.Time)
         )
         {
-            if (kept.Count >= keep)
+            if (kept.Count >= keep || (backup.Chain is null && kept.Contains(KeyOf(backup))))
             {
                 yield return backup;
             }

@@ -122,7 +122,9 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             return backup;
         }
         catch (InvalidDataException exception)
+            when (BackupManifest.NameIn(exception) is not null || IncrementName.Parse(name) is null)
         {
+            // An increment that is only incomplete names no damage. Nothing builds on it.
             await ForgetAsync(BackupManifest.NameIn(exception) ?? name, isDamaged: true);
             throw;
         }
@@ -151,7 +153,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             );
         }
 
-        await RequireUnpromisedAsync(copies.Select(static copy => copy.Backup), cancellationToken);
+        await RequireUnpromisedAsync(name, copies.Select(static copy => copy.Backup), cancellationToken);
         foreach (var (holder, _) in copies)
         {
             // A long chain may take more time than a request between silos has.
@@ -166,13 +168,22 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         await ForgetAsync(name, isDamaged: false);
     }
 
-    private async Task RequireUnpromisedAsync(IEnumerable<RaftBackup> copies, CancellationToken cancellationToken)
+    private async Task RequireUnpromisedAsync(
+        string name,
+        IEnumerable<RaftBackup> copies,
+        CancellationToken cancellationToken
+    )
     {
         if (silo.Options.IncrementInterval is null)
         {
             return;
         }
 
+        // The own copy was found without a listing, and so without its increments.
+        var listing = await ChainListing.ReadAsync(silo.RequireSink(), name, cancellationToken);
+        copies = await listing.DescribeAsync(name, cancellationToken) is { Chain: not null } own
+            ? copies.Append(own)
+            : copies;
         var (notes, now) = (await silo.Ledger.ReadAsync(cancellationToken), silo.Time.GetUtcNow());
         foreach (
             var backup in copies.Where(one =>

@@ -78,6 +78,7 @@ public sealed class RaftBackupOptions
     /// name has up to 31 ASCII letters, digits, dots, hyphens and underscores. Keep a key for as long as a backup needs it,
     /// and keep a copy outside the cluster: without its key, a backup is lost. The default is empty.
     /// </summary>
+    [Redact]
     public IDictionary<string, string> Keys { get; } = new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>

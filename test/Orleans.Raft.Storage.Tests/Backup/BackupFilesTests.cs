@@ -7,7 +7,10 @@ namespace Orleans.Raft.Storage.Tests.Backup;
 /// <summary>Backups in a directory: their manifests, their checksums, and what is deleted.</summary>
 public sealed class BackupFilesTests : IDisposable
 {
-    private static readonly byte[] Content = "the states of a provider"u8.ToArray();
+    private static readonly byte[] Content = ChainWriter.Encode(
+        [.. Enumerable.Range(0, 7).Select(static key => ChainWriter.State($"{key}", "value"))],
+        isIncrement: false
+    );
 
     private readonly TemporaryDirectory _directory = new();
     private readonly RaftBackupDirectory _sink;

@@ -42,6 +42,14 @@ internal sealed class BackupChain
     {
         List<RaftBackup> links = [await sink.GetCompleteAsync(name, cancellationToken)];
         keys?.RequireAuthentic(links[0]);
+        if (
+            IncrementName.Parse(name) is { } named
+            && (named.Base, named.Number) != (links[0].Increment?.Base, links[0].Increment?.Number)
+        )
+        {
+            throw BackupManifest.Damaged(name, "another one has taken its place");
+        }
+
         while (links[^1] is { Increment: { } place } later)
         {
             progress?.Report(new(links.Count, links.Count + place.Number, "Reading the manifests of the chain."));
@@ -79,8 +87,7 @@ internal sealed class BackupChain
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        var changes = PartsOf(part).SkipLast(1).Sum(static one => one.Part.Records);
-        using var seen = changes == 0 ? null : new SeenKeys(changes, scratch);
+        using var seen = Links.Count == 1 ? null : new SeenKeys(scratch);
         foreach (
             var (link, own) in PartsOf(part).Where(static one => one.Link.Increment is null || one.Part.Records > 0)
         )
@@ -107,6 +114,7 @@ internal sealed class BackupChain
             _ when !earlier
                     .Parts.Select(static one => one.File)
                     .SequenceEqual(later.Parts.Select(static one => one.File)) => "it has other parts",
+            _ when (earlier.Encryption is null) != (later.Encryption is null) => "only one of the two is encrypted",
             _ => null,
         };
 

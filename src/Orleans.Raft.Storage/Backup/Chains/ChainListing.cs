@@ -60,18 +60,23 @@ internal sealed class ChainListing
         var backups = new List<RaftBackup>();
         foreach (var name in _names.Select(IncrementName.BaseOf).Distinct())
         {
-            var found = await _sink.DescribeAsync(name, cancellationToken)
-                ?? await DescribeLostAsync(name, cancellationToken);
-            if (found is { Problem: null })
-            {
-                found = WithChain(found, await NewestAsync(found, DateTimeOffset.MaxValue, cancellationToken));
-            }
-
-            backups.AddRange(found is null ? [] : [found]);
+            backups.AddRange(await DescribeAsync(name, cancellationToken) is { } found ? [found] : []);
         }
 
         return [.. backups.OrderByDescending(static backup => backup.Time)];
     }
+
+    /// <summary>One full backup as <see cref="ListAsync"/> shows it; null if there is none.</summary>
+    public async Task<RaftBackup?> DescribeAsync(string name, CancellationToken cancellationToken) =>
+        await _sink.DescribeAsync(name, cancellationToken) switch
+        {
+            null => await DescribeLostAsync(name, cancellationToken),
+            { Problem: null } full => WithChain(
+                full,
+                await NewestAsync(full, DateTimeOffset.MaxValue, cancellationToken)
+            ),
+            var unusable => unusable,
+        };
 
     /// <summary>A full backup with the <see cref="RaftBackup.Chain"/> that ends with an increment.</summary>
     public static RaftBackup WithChain(RaftBackup full, RaftBackup? newest) =>

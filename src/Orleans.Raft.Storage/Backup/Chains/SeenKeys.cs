@@ -4,46 +4,34 @@ using System.Security.Cryptography;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// The keys of the records that a restore has met in later increments. It is a hash table of fixed size with linear probing,
-/// which holds 16 bytes of each key's SHA-256. A large table is a temporary file, so memory stays bounded however much has
-/// changed.
+/// The keys of the records that a restore has met in later increments. It is a hash table with linear probing, which holds 16
+/// bytes of each key's SHA-256. A large table is a temporary file, so memory stays bounded however much has changed.
 /// </summary>
-internal sealed class SeenKeys : IDisposable
+/// <param name="directory">Gets the file; null for the system's temporary directory.</param>
+/// <param name="maxMemoryBytes">The size up to which the table stays in memory. The default holds 2.8 million keys.</param>
+internal sealed class SeenKeys(string? directory, long maxMemoryBytes = 64 << 20) : IDisposable
 {
     private const int EntryBytes = 16;
-    private const long MaxMemoryBytes = 64 << 20;
+    private const int FirstSlots = 1024;
+    private const int Growth = 4;
 
-    private readonly long _slots;
-    private readonly Stream _table;
-    private long _room;
-
-    /// <summary>Makes an empty table.</summary>
-    /// <param name="capacity">The most keys that will be added.</param>
-    /// <param name="directory">Gets the file; null for the system's temporary directory.</param>
-    /// <param name="maxMemoryBytes">The size up to which the table stays in memory.</param>
-    public SeenKeys(long capacity, string? directory, long maxMemoryBytes = MaxMemoryBytes)
-    {
-        (_slots, _room) = (capacity + (capacity / 2) + 1, capacity);
-        _table = _slots * EntryBytes <= maxMemoryBytes ? new MemoryStream() : CreateFile(directory);
-        _table.SetLength(_slots * EntryBytes);
-    }
+    private Stream _table = new MemoryStream(new byte[FirstSlots * EntryBytes]);
+    private long _slots = FirstSlots;
+    private long _count;
 
     /// <summary>Adds a record's key; false if it was there.</summary>
-    /// <exception cref="InvalidDataException">There are more keys than the manifests have announced.</exception>
     public bool Add(RaftStateRecord record)
     {
-        var hash = HashOf(record);
-        if (Seek(hash))
+        if (!TryAdd(HashOf(record)))
         {
             return false;
         }
 
-        if (--_room < 0)
+        if (3 * ++_count > 2 * _slots)
         {
-            throw new InvalidDataException("An increment has more records than its manifest says.");
+            Grow();
         }
 
-        _table.Write(MemoryMarshal.AsBytes(new ReadOnlySpan<UInt128>(in hash)));
         return true;
     }
 
@@ -70,6 +58,37 @@ internal sealed class SeenKeys : IDisposable
         // The open file stays usable, and is gone even if the process is killed.
         File.Delete(path);
         return file;
+    }
+
+    private bool TryAdd(UInt128 hash)
+    {
+        if (Seek(hash))
+        {
+            return false;
+        }
+
+        _table.Write(MemoryMarshal.AsBytes(new ReadOnlySpan<UInt128>(in hash)));
+        return true;
+    }
+
+    private void Grow()
+    {
+        var bytes = _slots * Growth * EntryBytes;
+        using var former = _table;
+        (_table, _slots) = (
+            bytes <= maxMemoryBytes ? new MemoryStream((int)bytes) : CreateFile(directory),
+            _slots * Growth
+        );
+        _table.SetLength(bytes);
+        var hashes = new UInt128[FirstSlots];
+        for (former.Position = 0; former.Position < former.Length; )
+        {
+            former.ReadExactly(MemoryMarshal.AsBytes(hashes.AsSpan()));
+            foreach (var hash in hashes.Where(static hash => hash != UInt128.Zero))
+            {
+                TryAdd(hash);
+            }
+        }
     }
 
     // True if the table has the hash. Otherwise the position is at the empty slot where it belongs.

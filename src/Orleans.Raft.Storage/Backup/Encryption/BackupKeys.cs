@@ -22,7 +22,6 @@ internal sealed class BackupKeys
 
     private readonly Dictionary<string, byte[]> _keys = new(StringComparer.OrdinalIgnoreCase);
     private readonly string? _writing;
-    private readonly bool _requiresEncryption;
 
     /// <summary>Keys for reading.</summary>
     /// <exception cref="ArgumentException">A key or its name is invalid.</exception>
@@ -39,8 +38,14 @@ internal sealed class BackupKeys
         : this(options.Keys)
     {
         _writing = string.IsNullOrEmpty(options.EncryptWith) ? null : options.EncryptWith;
-        _requiresEncryption = _writing is not null && !options.AcceptUnencrypted;
+        IfUnencrypted =
+            _writing is null || options.AcceptUnencrypted
+                ? null
+                : $"set {RaftBackupOptionsValidator.Section}:{nameof(RaftBackupOptions.AcceptUnencrypted)} to true";
     }
+
+    /// <summary>How the user gets a backup read that is not encrypted; null if such backups are accepted.</summary>
+    public string? IfUnencrypted { get; init; }
 
     /// <summary>Whether new backups are encrypted.</summary>
     public bool Encrypts => _writing is not null;
@@ -75,12 +80,11 @@ internal sealed class BackupKeys
     /// <exception cref="InvalidDataException">The manifest has been changed.</exception>
     public void RequireAuthentic(RaftBackup backup)
     {
-        if (backup.Encryption is null && _requiresEncryption)
+        if (backup.Encryption is null && IfUnencrypted is not null)
         {
             throw new RaftException(
                 $"The backup '{backup.Name}' is not encrypted, so anybody who can write to its place may have made it. "
-                    + $"If you trust it, set {RaftBackupOptionsValidator.Section}:"
-                    + $"{nameof(RaftBackupOptions.AcceptUnencrypted)} to true."
+                    + $"If you trust it, {IfUnencrypted}."
             );
         }
 

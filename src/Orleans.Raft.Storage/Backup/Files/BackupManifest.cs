@@ -107,7 +107,10 @@ internal static class BackupManifest
             throw new InvalidDataException(
                 $"The backup '{name}' has format {format}, and this release reads formats up to {LatestFormat}. Use the "
                     + "release that wrote it."
-            );
+            )
+            {
+                Data = { [nameof(RaftBackup)] = name },
+            };
         }
 
         var text = root.GetProperty("backup").GetRawText();

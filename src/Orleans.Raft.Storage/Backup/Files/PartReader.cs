@@ -63,11 +63,11 @@ internal sealed class PartReader(
             {
                 return await records.MoveNextAsync();
             }
-            catch (InvalidDataException)
+            catch (InvalidDataException exception) when (BackupManifest.NameIn(exception) is null)
             {
-                // If the file is damaged, that is the better explanation.
+                // If the file does not match its checksum, that is the better explanation.
                 await stored.RequireAsync(backup.Name, part, cancellationToken);
-                throw;
+                throw BackupManifest.Damaged(backup.Name, $"in {part.File}, {exception.Message.TrimEnd('.')}");
             }
         }
     }

@@ -65,7 +65,7 @@ public static class RaftBackupSinkExtensions
     /// <param name="cancellationToken">Ends the verification.</param>
     /// <exception cref="ArgumentException">A key is invalid.</exception>
     /// <exception cref="InvalidDataException">The backup is damaged or incomplete, or has been changed.</exception>
-    /// <exception cref="RaftException">It does not exist, or its key is not among the keys.</exception>
+    /// <exception cref="RaftException">It does not exist or is not encrypted, or its key is missing.</exception>
     public static Task<RaftBackup> VerifyWithKeysAsync(
         this IRaftBackupSink sink,
         string name,
@@ -75,7 +75,12 @@ public static class RaftBackupSinkExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(keys);
-        return sink.CheckAsync(name, new BackupKeys(keys), progress, cancellationToken);
+        return sink.CheckAsync(
+            name,
+            new BackupKeys(keys) { IfUnencrypted = "verify it without keys" },
+            progress,
+            cancellationToken
+        );
     }
 
     /// <summary>Deletes a backup's manifest, the files that it names, and its increments. Other files are kept.</summary>

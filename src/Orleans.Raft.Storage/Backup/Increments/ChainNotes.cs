@@ -56,6 +56,9 @@ internal sealed record ChainNotes(uint Round, uint Kept)
             }
             : this;
 
+    /// <summary>The chain ends. The groups go on noting only if a full backup is about to begin the next one.</summary>
+    public ChainNotes Drop() => Pinned is { } round ? this with { Last = null, Kept = Math.Max(Kept, round) } : End();
+
     /// <summary>The chain ends, and the groups stop noting. The next chain uses higher rounds than any before.</summary>
     /// <param name="kept">A group's own number, if it is ahead of the catalog.</param>
     public ChainNotes End(uint kept = 0) =>

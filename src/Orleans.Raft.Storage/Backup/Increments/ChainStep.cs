@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Wire;
 
@@ -18,6 +19,8 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
 
     private const int GroupsAtOnce = 32;
 
+    // The groups' answers, so that a repeated attempt need not ask them again.
+    private readonly ConcurrentDictionary<(RaftGroupId Group, uint Round, uint Kept), uint> _raised = new();
     private ChainHistory? _history;
     private uint? _round;
     private int _failures;
@@ -64,6 +67,7 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
         var least = rounds.Min(static one => one.Round);
         if (Array.FindIndex(rounds, one => !one.Cover(previous?.Round ?? least)) is >= 0 and var lacking)
         {
+            _raised.Clear();
             var reason = $"the group {groups[lacking].Id} has not noted all changes";
             return previous is null ? Count(reason) : throw new ChainEndedException(reason);
         }
@@ -130,10 +134,14 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
         );
         var kept = new uint[groups.Length];
         await ForAllAsync(groups.Length, cancellationToken, async (index, stopping) =>
-            kept[index] = ChangeCodec
-                .ReadAnswer(await silo.Local.Groups.Get(groups[index]).ProposeAsync(command, stopping))
-                .Rounds.Kept
-        );
+        {
+            var asked = (groups[index], chain.Round, chain.Kept);
+            if (!_raised.TryGetValue(asked, out kept[index]))
+            {
+                var answer = await silo.Local.Groups.Get(groups[index]).ProposeAsync(command, stopping);
+                kept[index] = _raised[asked] = ChangeCodec.ReadAnswer(answer).Rounds.Kept;
+            }
+        });
 
         // A recovery of the catalog may have taken it back to earlier rounds than the groups have.
         if (previous is null && kept.Max() is var ahead && ahead > chain.Round)

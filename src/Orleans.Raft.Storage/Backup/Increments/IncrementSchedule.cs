@@ -18,6 +18,10 @@ internal static class IncrementSchedule
     public static TimeSpan PatienceOf(RaftBackupOptions options) =>
         Longer(LateIntervals * options.IncrementInterval!.Value, Shorter(UsualPatience, options.Interval!.Value));
 
+    /// <summary>How long one increment may take. If its sink hangs, other silos get their attempts before the chain ends.</summary>
+    public static TimeSpan TimeoutOf(RaftBackupOptions options) =>
+        Longer(PatienceOf(options) / LateIntervals, options.RetryTimeout);
+
     /// <summary>The start of the period that a time is in.</summary>
     public static DateTimeOffset PeriodOf(DateTimeOffset now, TimeSpan interval) =>
         now.AddTicks(-((now - DateTimeOffset.UnixEpoch).Ticks % interval.Ticks));

@@ -53,9 +53,8 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
         CancellationToken stopping
     )
     {
-        // The chain ends after this time anyway, and a sink that hangs must not keep the turn.
-        var patience = IncrementSchedule.PatienceOf(Silo.Options);
-        using var limit = new CancellationTokenSource(patience, Silo.Time);
+        var timeout = IncrementSchedule.TimeoutOf(Silo.Options);
+        using var limit = new CancellationTokenSource(timeout, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
         var name = IncrementName.New(previous.Base, previous.Number + 1, Silo.Time.GetUtcNow());
         try
@@ -68,14 +67,14 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
         {
             BackupEvents.LogChainEnded(Silo.Logger, previous.Base, exception.Message);
             return (
-                chain => chain.Last == previous ? chain.End() : chain,
+                chain => chain.Last == previous ? chain.Drop() : chain,
                 $"Its chain has ended, because {exception.Message}."
             );
         }
         catch (Exception exception) when (!stopping.IsCancellationRequested)
         {
             BackupEvents.LogFailed(Silo.Logger, exception, name);
-            return (null, limit.IsCancellationRequested ? $"It took longer than {patience}." : Shorten(exception));
+            return (null, limit.IsCancellationRequested ? $"It took longer than {timeout}." : Shorten(exception));
         }
     }
 
@@ -89,6 +88,8 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
         var sink = Silo.RequireSink();
         var full = await RequireAsync(sink, previous.Base, previous, cancellationToken);
         var last = previous.Number == 0 ? full : await RequireAsync(sink, previous.Name, previous, cancellationToken);
+        RequireReadable(full);
+        RequireReadable(last);
         if (last.Id != previous.Id)
         {
             throw new ChainEndedException($"another backup has taken the place of '{previous.Name}'");
@@ -98,6 +99,19 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
         var step = new ChainStep(Silo, previous, own);
         var run = new BackupRun(Silo, Peers, sink, progress: null, step);
         return step.LinkOf(await run.RunAsync(name, isScheduled: true, cancellationToken))!;
+    }
+
+    // After a key has been removed, the cluster could not restore the increments that build on it.
+    private void RequireReadable(RaftBackup link)
+    {
+        try
+        {
+            Silo.Keys.RequireAuthentic(link);
+        }
+        catch (Exception exception) when (exception is RaftException or InvalidDataException)
+        {
+            throw new ChainEndedException($"the keys of the silo {Silo.Name} do not authenticate '{link.Name}'");
+        }
     }
 
     // An increment is of use only beside what it builds on.

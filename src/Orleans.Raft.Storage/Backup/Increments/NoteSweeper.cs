@@ -96,9 +96,8 @@ internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
     {
         try
         {
-            var state = ChangeCodec.ReadAnswer(
-                await leader.QueryAsync(ChangeCodec.Status).WaitAsync(cancellationToken)
-            );
+            var query = ChangeCodec.Encode(new ChangeQuery { Since = silo.Ledger.Known.ChainOrNone.Kept });
+            var state = ChangeCodec.ReadAnswer(await leader.QueryAsync(query).WaitAsync(cancellationToken));
             var kept = await KeptForAsync(state.Rounds, cancellationToken);
             var command = ChangeCodec.Encode(
                 new ChangeCommand
@@ -107,7 +106,7 @@ internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
                     Sweeps = true,
                 }
             );
-            while (state.HasStaleNotes || (state.Rounds.IsNoting && state.Rounds.Kept < kept))
+            while (state.HasStaleNotes || (state.Rounds.IsNoting && state.Rounds.Round < kept))
             {
                 state = ChangeCodec.ReadAnswer(
                     await silo.Local.Groups.Get(leader.Group).ProposeAsync(command, cancellationToken)

@@ -59,12 +59,8 @@ internal sealed class ChangeNotes(ISlotMachine machine)
 
         _applied.Rounds = rounds = rounds.RaisedTo(decoded.Rounds);
         rows.Put(ChangeKeys.Rounds, rounds.ToByteArray());
-        if (decoded.Sweeps)
-        {
-            Sweep(rows, facts, ChangeKeys.NoteOf(rounds.Kept, []));
-        }
-
-        return ChangeCodec.Encode(AnswerOf(rounds, rows.Get(ChangeKeys.Swept)));
+        var hasMore = decoded.Sweeps && Sweep(rows, facts, ChangeKeys.NoteOf(rounds.Kept, []));
+        return ChangeCodec.Encode(new ChangeAnswer { Rounds = rounds, HasStaleNotes = hasMore });
     }
 
     /// <summary>Call it when something else may have written the rounds, as a page of a split does.</summary>
@@ -77,11 +73,7 @@ internal sealed class ChangeNotes(ISlotMachine machine)
             ?? throw new NotSupportedException("A query for changes can't be read. Do all silos run the same release?");
         if (query.View.IsEmpty)
         {
-            return rows.AtOneMoment(now =>
-                machine.Facts.Of(now).Slots.IsEmpty
-                    ? new ChangeAnswer { Rounds = ChangeRounds.Never }
-                    : AnswerOf(Decode(now.Get(ChangeKeys.Rounds)), now.Get(ChangeKeys.Swept))
-            );
+            return rows.AtOneMoment(now => StatusOf(now, query.Since));
         }
 
         var view = rows.Views.Find(query.View.ToIdentity());
@@ -98,16 +90,28 @@ internal sealed class ChangeNotes(ISlotMachine machine)
     private static ChangeRounds Decode(byte[]? row) =>
         row is null ? ChangeRounds.Never : ChangeRounds.Parser.ParseFrom(row);
 
-    private static ChangeAnswer AnswerOf(ChangeRounds rounds, byte[]? swept) =>
-        new()
+    private ChangeAnswer StatusOf(GenerationRows rows, uint needed)
+    {
+        if (machine.Facts.Of(rows).Slots.IsEmpty)
+        {
+            return new() { Rounds = ChangeRounds.Never };
+        }
+
+        var rounds = Decode(rows.Get(ChangeKeys.Rounds));
+        var (from, end) = (
+            rows.Get(ChangeKeys.Swept) ?? ChangeKeys.NoteOf(0, []),
+            ChangeKeys.NoteOf(Math.Max(needed, rounds.Kept), [])
+        );
+        return new()
         {
             Rounds = rounds,
-            HasStaleNotes =
-                rounds.Round > 0 && swept.AsSpan().SequenceCompareTo(ChangeKeys.NoteOf(rounds.Kept, [])) < 0,
+            HasStaleNotes = from.AsSpan().SequenceCompareTo(end) < 0 && rows.Scan(from, end).Any(),
         };
+    }
 
     // A sweep continues where the last one has ended, since stepping over deleted rows takes as long as reading them.
-    private void Sweep(IScannedRows rows, GroupFacts facts, byte[] end)
+    // Returns whether more may be left.
+    private bool Sweep(IScannedRows rows, GroupFacts facts, byte[] end)
     {
         var from = rows.Get(ChangeKeys.Swept) ?? ChangeKeys.NoteOf(0, []);
         var notes = from.AsSpan().SequenceCompareTo(end) < 0 ? rows.Scan(from, end, SweptNotes, long.MaxValue) : [];
@@ -119,6 +123,7 @@ internal sealed class ChangeNotes(ISlotMachine machine)
         }
 
         rows.Put(ChangeKeys.Swept, notes.Count < SweptNotes ? end : [.. notes[^1].Key, 0]);
+        return notes.Count == SweptNotes;
     }
 
     private bool Owns(GroupFacts facts, ReadOnlySpan<byte> key) =>

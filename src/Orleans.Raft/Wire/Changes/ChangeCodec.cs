@@ -7,9 +7,6 @@ internal static class ChangeCodec
 {
     private const byte Prefix = 0xFD;
 
-    /// <summary>The query for a group's rounds as they are now.</summary>
-    public static ReadOnlyMemory<byte> Status { get; } = Encode(new ChangeQuery());
-
     /// <summary>Whether bytes are a message about noted changes.</summary>
     public static bool IsMessage(ReadOnlyMemory<byte> bytes) => bytes.Span is [Prefix, ..];
 
