@@ -63,6 +63,23 @@ public sealed partial class PackageTests
         Assert.All(ours, version => Assert.Equal("[0.3.0]", version));
     }
 
+    [Theory]
+    [InlineData("S3", "AWSSDK.S3 AWSSDK.SecurityToken")]
+    [InlineData("Azure", "Azure.Storage.Blobs")]
+    public async Task The_package_of_an_object_store_needs_only_its_vendors_SDK_and_the_storage(
+        string store,
+        string sdk
+    )
+    {
+        using var workshop = new Workshop();
+        var name = $"Orleans.Raft.Backup.{store}";
+        await workshop.RunAsync(BuiltAlready + $"dotnet pack src/{name} -o ~/made", Workshop.Repository);
+        var (files, needs) = Read(workshop, $"{name}.0.3.0.nupkg");
+        Assert.Superset(new HashSet<string> { "LICENSE", "README.md", $"lib/net10.0/{name}.xml" }, files);
+        Assert.Equal([.. sdk.Split(' '), "Orleans.Raft.Storage"], needs.Keys);
+        Assert.Equal("[0.3.0]", needs["Orleans.Raft.Storage"]);
+    }
+
     [Fact]
     public async Task The_tool_is_installed_from_a_folder_and_inspects_a_data_directory()
     {

@@ -19,7 +19,7 @@ public sealed class StoreSettingsTests
     private const string Connection = "AccountName=dummy;AccountKey=hiddenAA;BlobEndpoint=http://127.0.0.1:1/dummy";
 
     [Theory]
-    [InlineData("S3:Bucket= S3:Region= Azure:Container=", null)]
+    [InlineData("S3:Bucket= S3:Region= Azure:Container= Interval=", null)]
     [InlineData($"{S3} Azure:Container= Interval=01:00:00", "s3://shop")]
     [InlineData($"{S3} S3:Prefix=/a/b/", "s3://shop/a/b")]
     [InlineData($"Azure:ContainerUrl={Container}/a?sig=hidden Azure:Prefix=b", $"{Container}/a/b")]
