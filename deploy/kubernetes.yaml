@@ -1,4 +1,4 @@
-# Three silos in three zones. docs/deployment.md has the procedures, and the command that creates the Secret "shop".
+# Three silos in three zones. docs/deployment.md has the procedures, and the commands that create the two Secrets.
 # "CHANGE" marks what to adapt for your own application.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -97,6 +97,25 @@ spec:
             - name: Orleans__Raft__Admin__ViewToken
               valueFrom:
                 secretKeyRef: { name: shop, key: view-token }
+            # A backup every day. The endpoint is for a server other than Amazon S3, and a pod with a role needs no keys.
+            # CHANGE: remove these six variables to try this without a bucket.
+            - name: Orleans__Raft__Backup__Interval
+              value: "1.00:00:00"
+            - name: Orleans__Raft__Backup__S3__Bucket
+              valueFrom:
+                secretKeyRef: { name: shop-backups, key: bucket }
+            - name: Orleans__Raft__Backup__S3__Region
+              valueFrom:
+                secretKeyRef: { name: shop-backups, key: region }
+            - name: Orleans__Raft__Backup__S3__ServiceUrl
+              valueFrom:
+                secretKeyRef: { name: shop-backups, key: endpoint, optional: true }
+            - name: Orleans__Raft__Backup__S3__AccessKey
+              valueFrom:
+                secretKeyRef: { name: shop-backups, key: access-key, optional: true }
+            - name: Orleans__Raft__Backup__S3__SecretKey
+              valueFrom:
+                secretKeyRef: { name: shop-backups, key: secret-key, optional: true }
             # For "kubectl exec shop-0 -- orleans-raft status".
             - name: ORLEANS_RAFT_URL
               value: http://localhost:8081

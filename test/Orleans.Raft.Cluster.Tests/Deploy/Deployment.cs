@@ -38,7 +38,11 @@ internal sealed partial record Deployment(Container[] Containers, string Job, st
                     .AsObject()
                     .ToDictionary(
                         pair => pair.Key,
-                        pair => Variable().Replace($"{pair.Value}", match => Secret(match.Groups[1].Value))
+                        pair =>
+                            Variable()
+                                .Replace($"{pair.Value}", match =>
+                                    match.Groups[2].Success ? match.Groups[2].Value : Secret(match.Groups[1].Value)
+                                )
                     ),
                 $"{silo.Items("volumes").Single()}".Split(':')[1],
                 $"http://{service.Key}:{$"{silo.Items("ports")[0]}".Split(':')[^1]}",
@@ -117,6 +121,7 @@ internal sealed partial record Deployment(Container[] Containers, string Job, st
 
     private static string Secret(string name) => $"the-secret-named-{name}";
 
-    [GeneratedRegex(@"\$\{(\w+)[^}]*\}")]
+    // ${NAME:+TEXT} is the text, if the variable is set.
+    [GeneratedRegex(@"\$\{(\w+)(?::\+([^}]*))?[^}]*\}")]
     private static partial Regex Variable();
 }

@@ -13,13 +13,14 @@ public sealed class DeploymentTests(ITestOutputHelper output) : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    [Theory]
+    [SkippableTheory]
     [InlineData("compose.yaml")]
     [InlineData("kubernetes.yaml")]
     public async Task Silos_with_the_settings_of_a_file_pass_its_probes_and_have_all_metrics_that_are_named(string file)
     {
         var deployment = file == "compose.yaml" ? Deployment.OfCompose() : Deployment.OfKubernetes();
-        await using var local = new LocalContainers(deployment.Containers);
+        await using var store = await S3Server.StartAsync();
+        await using var local = new LocalContainers(deployment.Containers, store);
         try
         {
             await BecomeReadyAsync(deployment.Containers, local);
@@ -108,6 +109,11 @@ public sealed class DeploymentTests(ITestOutputHelper output) : IDisposable
         Assert.Equal(
             deployment.Containers.Select(one => $"{one.Variables["Orleans__Name"]} {ZoneOf(one)} True True"),
             status.Items("silos").Select(one => $"{one["name"]} {one["zone"]} {one.Is("isHolder")} {one.Is("isVoter")}")
+        );
+
+        await Until.AsyncTrue(
+            async () => JsonNode.Parse(await RunToolAsync("backup list --json"))!,
+            all => all["lastGood"] is not null && all.Items("places")[0].Text("place") == $"s3://{S3Server.Bucket}"
         );
 
         // More than 1 if an attempt with an unknown outcome has counted too.

@@ -1,12 +1,13 @@
 using System.Diagnostics;
+using System.Globalization;
 using System.Text.RegularExpressions;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Deploy;
 
 /// <summary>
-/// Runs the containers of a deployment as processes. Each host and port becomes a free port on loopback, and each volume
-/// a temporary folder. All other settings are used as the files have them.
+/// Runs the containers of a deployment as processes. Each host and port becomes a free port on loopback, each volume a
+/// temporary folder, and the bucket that of a server on loopback. All other settings are used as the files have them.
 /// </summary>
 internal sealed partial class LocalContainers : IAsyncDisposable
 {
@@ -16,10 +17,10 @@ internal sealed partial class LocalContainers : IAsyncDisposable
     private readonly Dictionary<(string Host, string Port), int> _ports = [];
     private readonly Container[] _containers;
 
-    public LocalContainers(Container[] containers)
+    public LocalContainers(Container[] containers, S3Server store)
     {
         _containers = containers;
-        var settings = Array.ConvertAll(containers, VariablesOf);
+        var settings = Array.ConvertAll(containers, container => VariablesOf(container, store));
         Processes = Array.ConvertAll(settings, SiloPrograms.StartWeb);
     }
 
@@ -57,7 +58,7 @@ internal sealed partial class LocalContainers : IAsyncDisposable
         _volumes.Dispose();
     }
 
-    private Dictionary<string, string> VariablesOf(Container container)
+    private Dictionary<string, string> VariablesOf(Container container, S3Server store)
     {
         var variables = container.Variables.ToDictionary(
             pair => pair.Key,
@@ -65,8 +66,16 @@ internal sealed partial class LocalContainers : IAsyncDisposable
                 pair.Value.StartsWith('/') ? MapPath(pair.Value, container)
                 : pair.Key.EndsWith("Port", StringComparison.Ordinal) && pair.Value != "0"
                     ? $"{PortOf(container.Host, pair.Value)}"
+                : TimeSpan.TryParse(pair.Value, CultureInfo.InvariantCulture, out _) ? pair.Value
                 : Map(pair.Value, container)
         );
+
+        foreach (var (key, value) in store.SettingsFor(prefix: "").Where(setting => setting.Value != ""))
+        {
+            var name = key.Replace(":", "__", StringComparison.Ordinal);
+            Assert.Contains(name, variables.Keys);
+            variables[name] = value!;
+        }
 
         // By default, Orleans takes the address of the container's network interface.
         variables.TryAdd("Orleans__Endpoints__AdvertisedIPAddress", Loopback);
