@@ -12,6 +12,9 @@ internal sealed class RaftPhases(FilledCluster cluster, SizeResults results, Tim
 {
     private const int FirstReads = 2000;
 
+    // Of processor time in one second.
+    private const int IdleMilliseconds = 200;
+
     private SiloCluster Silos => cluster.Silos;
 
     public async Task StartAndFillAsync()
@@ -24,7 +27,22 @@ internal sealed class RaftPhases(FilledCluster cluster, SizeResults results, Tim
     {
         await cluster.WarmUpAsync();
         var order = cluster.OrderOf(operation, stream: (int)operation) with { IsSkewed = isSkewed };
+        if (operation is Operation.Read)
+        {
+            // The warm-up has written, and reads would pay for its compactions. It has also not run the code of reads.
+            await Silos.MeasureAsync(order with { Seed = -order.Seed }, length / 2);
+            await WaitAsync(Stopwatch.StartNew(), IsIdleAsync);
+        }
+
         AddSteady(phase, await Silos.MeasureAsync(order, length));
+
+        async Task<bool> IsIdleAsync()
+        {
+            var before = await Silos.GetUsageAsync();
+            await Pause.ForAsync(TimeSpan.FromSeconds(1));
+            return (await Silos.GetUsageAsync()).ProcessorMilliseconds - before.ProcessorMilliseconds
+                < IdleMilliseconds;
+        }
     }
 
     /// <summary>Stops the third silo under load, and starts it again after a time.</summary>
