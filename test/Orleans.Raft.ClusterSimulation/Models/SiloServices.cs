@@ -71,7 +71,9 @@ internal static class SiloServices
         return settings with
         {
             FeatureLevel = machine.FeatureLevel,
-            MaxSplitPageBytes = machine.Mix.SplitPageBytes,
+
+            // Notes double the rows that change, and callers at full speed would outrun pages of a single row forever.
+            MaxSplitPageBytes = Math.Max(machine.Mix.SplitPageBytes, machine.Mix.HasIncrements ? 512 : 0),
             Placement = () => settings.Placement() with { HoldsReplicas = machine.HoldsReplicas },
         };
     }

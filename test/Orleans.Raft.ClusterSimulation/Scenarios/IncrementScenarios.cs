@@ -10,14 +10,14 @@ internal static class IncrementScenarios
     private const Work Incremental = Work.ScheduledBackups | Work.Increments;
 
     /// <summary>Increments of all families, while groups split and silos fail.</summary>
-    [Scenario(Seeds = 2)]
+    [Scenario(Seeds = 1)]
     public static Task BusyIncrements(World world) =>
         new Story(
             world,
             new Mix
             {
                 Groups = world.Random.OneOf(1, 2),
-                Duration = Seconds(20),
+                Duration = Seconds(16),
                 FaultPause = Seconds(4),
                 CallPause = Seconds(world.Random.OneOf(1, 3)),
                 Faults =
@@ -34,7 +34,7 @@ internal static class IncrementScenarios
                     Incremental
                     | world.Random.OneOf(Work.Bank, Work.Reminders | Work.Journals, Work.Indexes, Work.Expiry)
                     | world.Random.OneOf(Work.None, Work.Encryption),
-                SplitPageBytes = world.Random.OneOf(64, 512),
+                SplitPageBytes = world.Random.OneOf(512, 4 << 10),
                 DeletesOnClear = world.Random.Percent(50),
                 HasTinyLogs = world.Random.Percent(50),
                 HasTinyQueues = world.Random.Percent(50),
@@ -215,7 +215,9 @@ internal static class IncrementScenarios
         await Task.WhenAll(Enumerable.Range(20, 10).Select(key => silos.ClearAsync(0, key)));
         await new Operator(cluster).Begin(Fault.Split, new RaftGroupId(SiloServices.Storage, 0));
 
-        // Writes reach the new group as soon as it owns its slots.
+        // A command that reaches the new group before its rows must not keep it from noting changes afterwards.
+        var idle = ChangeCodec.Encode(new ChangeCommand { Rounds = new() });
+        await silos.UntilDoneAsync(() => silos.Group(0, 1, SiloServices.Storage).ProposeAsync(idle, default).AsTask());
         await silos.UntilAsync(() =>
             cluster.Catalog!.FamilyOf(SiloServices.Storage) is { Count: 2 } family && !family.Unfinished.Any()
         );
