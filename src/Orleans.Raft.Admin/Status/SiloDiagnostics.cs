@@ -38,7 +38,7 @@ internal static class SiloDiagnostics
             Gauges = ReadGauges(silo),
         };
 
-    /// <summary>The values of an options object. Secrets and objects show only that they are set.</summary>
+    /// <summary>The values of an options object. Secrets and objects show only that they are set, or their names.</summary>
     public static Dictionary<string, string?> Describe(object options) =>
         options
             .GetType()
@@ -47,8 +47,9 @@ internal static class SiloDiagnostics
                 property => property.Name,
                 property =>
                     property.GetValue(options) is not { } value ? null
-                    : property.IsDefined(typeof(RedactAttribute)) ? "(set)"
-                    : TextOf(value)
+                    : !property.IsDefined(typeof(RedactAttribute)) ? TextOf(value)
+                    : value is IDictionary<string, string> secrets ? TextOf(secrets.Keys)
+                    : "(set)"
             );
 
     private static string? VersionOf(Assembly assembly) =>
