@@ -9,9 +9,9 @@ namespace Orleans.Raft.Admin;
 /// or receives the step's file in a request of its own. These requests may reach any silo, where a
 /// <see cref="TransferRelay"/> turns them into messages for this class. A file passes in chunks, of which two are buffered.
 /// </summary>
-/// <param name="isUpload">True if the job reads the caller's files, false if it writes them.</param>
+/// <param name="canRead">Whether the caller expects to be asked for files. Otherwise the job finds none.</param>
 /// <param name="time">Limits the waits for the caller.</param>
-internal sealed class BackupTransfer(bool isUpload, TimeProvider time) : IRaftBackupSink
+internal sealed class BackupTransfer(bool canRead, TimeProvider time) : IRaftBackupSink
 {
     public const int ChunkBytes = 256 * 1024;
 
@@ -89,7 +89,7 @@ internal sealed class BackupTransfer(bool isUpload, TimeProvider time) : IRaftBa
 
     /// <inheritdoc/>
     public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken) =>
-        isUpload && await BeginAsync("read", backup, file, cancellationToken) is { } step
+        canRead && await BeginAsync("read", backup, file, cancellationToken) is { } step
             ? new Upload(this, step)
             : null;
 

@@ -36,6 +36,15 @@ internal sealed class BackupRoutes : IAdminRoutes
             _ => [],
         };
 
+    public static BackupService ServiceOf(AdminCall call) =>
+        call.Silo.Services.GetService<BackupService>()
+        ?? throw new AdminException(409, "This silo has neither Raft grain storage nor Raft reminders to back up.");
+
+    public static Guid? IdOf(AdminCall call) =>
+        call.Optional("id") is not { } text ? null
+        : Guid.TryParse(text, out var id) ? id
+        : throw new AdminException(400, "The argument 'id' must be the id of a backup, as the list of backups has it.");
+
     private static async Task<object?> ListAsync(AdminCall call)
     {
         if (call.Silo.Services.GetService<BackupService>() is not { Silo: var silo } service)
@@ -53,6 +62,9 @@ internal sealed class BackupRoutes : IAdminRoutes
             Place = service.Sink?.ToString(),
             IntervalSeconds = silo.Options.Interval?.TotalSeconds,
             silo.Options.Keep,
+            Increments = DescribeIncrements(service, notes.ChainOrNone),
+            EncryptWith = silo.Keys.Encrypts ? silo.Options.EncryptWith : null,
+            Spans = MarkSpan.Of(places.SelectMany(place => place.Backups), notes),
             Included = silo.Families.Select(family => family.Name),
             LeftOut = families.Except(silo.Families.Select(family => family.Name)).Order(StringComparer.Ordinal),
             notes.LastGood,
@@ -79,15 +91,36 @@ internal sealed class BackupRoutes : IAdminRoutes
                 .SelectMany(place => place.Backups.Select(backup => (place.Silo, Backup: backup)))
                 .GroupBy(found => (found.Backup.Name, found.Backup.Id, found.Backup.Problem))
                 .OrderByDescending(same => same.First().Backup.Time)
-                .Select(same => Describe(same.First().Backup, same.Select(found => found.Silo), notes)),
+                .Select(same =>
+                    Describe(
+                        same.MaxBy(found => found.Backup.Chain?.Increments ?? 0).Backup,
+                        same.Select(found => found.Silo),
+                        notes
+                    )
+                ),
         };
     }
+
+    // Null without increments. Until the first one, only the cluster's condition knows whether it is late.
+    private static object? DescribeIncrements(BackupService service, ChainNotes chain) =>
+        service.Silo is { Options: { IncrementInterval: { } interval } options } silo
+            ? new
+            {
+                IntervalSeconds = interval.TotalSeconds,
+                KeepSeconds = options.KeepIncrements?.TotalSeconds,
+                Last = chain.Reached,
+                chain.Turn?.Failure,
+                IsOverdue = service.Condition is { LacksOnlyIncrements: true }
+                    || IncrementSchedule.WhyOverdue(chain, silo.Time.GetUtcNow(), TimeSpan.Zero, interval) is not null,
+            }
+            : null;
 
     private static JsonNode Describe(RaftBackup backup, IEnumerable<string> silos, BackupNotes notes)
     {
         var node = JsonSerializer.SerializeToNode(backup, AdminJson.Options)!;
         node["storedOn"] = JsonSerializer.SerializeToNode(silos.Order(StringComparer.Ordinal), AdminJson.Options);
         node["isDamaged"] = notes.IsDamaged(backup.Name);
+        node["damagedIncrement"] = MarkSpan.FirstDamaged(backup.Name, notes)?.Text;
         return node;
     }
 
@@ -110,18 +143,18 @@ internal sealed class BackupRoutes : IAdminRoutes
         return Start(call, "backup-verify", $"Verify the backup {name}", null, "Nothing was changed.", async job =>
         {
             var backup = await service.VerifyAsync(name, id, job, job.Token);
-            return (backup, $"The backup {name} is intact. It has {Contents(backup)}.");
+            return (backup, $"{MarkTexts.Subject(name)} is intact. It has {Holdings(backup)}.");
         });
     }
 
     private static async Task<object?> DownloadAsync(AdminCall call)
     {
-        var (name, transfer) = (NameOf(call), new BackupTransfer(isUpload: false, call.Silo.Time));
+        var (name, transfer) = (NameOf(call), new BackupTransfer(canRead: IsSet(call, "resume"), call.Silo.Time));
         var source = await ServiceOf(call).Peers.FindAsync(name, IdOf(call), call.Aborted);
         return await Start(call, "backup-download", $"Download the backup {name}", transfer, "", async job =>
         {
             var backup = await source.CopyAsync(name, transfer, job, job.Token);
-            return (backup, $"The backup {name} is copied and intact. It has {Contents(backup)}.");
+            return (backup, $"{MarkTexts.Subject(name)} is copied and intact. It has {Holdings(backup)}.");
         });
     }
 
@@ -143,7 +176,7 @@ internal sealed class BackupRoutes : IAdminRoutes
             {
                 var source = transfer ?? await service.Peers.FindAsync(name, id, job.Token);
                 var backup = await service.RestoreAsync(name, source, skip, job, job.Token);
-                return (backup, $"The backup {name} is restored: {Contents(backup)}.{Omissions(backup)}");
+                return (backup, $"{MarkTexts.Subject(name)} is restored: {Contents(backup)}.{Omissions(backup)}");
             }
             catch (Exception exception)
                 when (!job.Token.IsCancellationRequested
@@ -166,7 +199,7 @@ internal sealed class BackupRoutes : IAdminRoutes
             var source = transfer ?? await service.Peers.FindAsync(name, id, job.Token);
             var backup = await source.GetCompleteAsync(name, job.Token);
             job.KeepState(await search.FindAsync(source, backup, job, job.Token));
-            return (backup, $"The backup {name} has been searched.");
+            return (backup, $"{MarkTexts.Subject(name)} has been searched.");
         });
     }
 
@@ -221,23 +254,17 @@ internal sealed class BackupRoutes : IAdminRoutes
         return Task.FromResult<object?>(started);
     }
 
-    private static BackupService ServiceOf(AdminCall call) =>
-        call.Silo.Services.GetService<BackupService>()
-        ?? throw new AdminException(409, "This silo has neither Raft grain storage nor Raft reminders to back up.");
-
     private static string NameOf(AdminCall call) => BackupNames.Require(call.Required("name"));
 
-    private static Guid? IdOf(AdminCall call) =>
-        call.Optional("id") is not { } text ? null
-        : Guid.TryParse(text, out var id) ? id
-        : throw new AdminException(400, "The argument 'id' must be the id of a backup, as the list of backups has it.");
-
     private static BackupTransfer? TransferOf(AdminCall call, bool isUpload) =>
-        call.Optional("transfer") switch
+        IsSet(call, "transfer") ? new BackupTransfer(canRead: isUpload, call.Silo.Time) : null;
+
+    private static bool IsSet(AdminCall call, string argument) =>
+        call.Optional(argument) switch
         {
-            null or "false" => null,
-            "true" => new BackupTransfer(isUpload, call.Silo.Time),
-            _ => throw new AdminException(400, "The argument 'transfer' must be true or false."),
+            null or "false" => false,
+            "true" => true,
+            _ => throw new AdminException(400, $"The argument '{argument}' must be true or false."),
         };
 
     private static async Task<TransferRelay> RelayOfAsync(AdminCall call) =>
@@ -251,6 +278,8 @@ internal sealed class BackupRoutes : IAdminRoutes
                 .Select(kind => Words.Count(kind.Sum(part => part.Records), kind.Key.TrimEnd('s')))
                 .DefaultIfEmpty("nothing")
         ) + string.Create(CultureInfo.InvariantCulture, $" as of {backup.Time.UtcDateTime:s}Z");
+
+    private static string Holdings(RaftBackup backup) => MarkTexts.Holdings(backup, Contents(backup));
 
     private static string Omissions(RaftBackup backup) =>
         backup.LeftOut.Count == 0

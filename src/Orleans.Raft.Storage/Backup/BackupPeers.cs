@@ -107,7 +107,7 @@ internal sealed class BackupPeers(BackupSilo silo)
             );
         }
 
-        return ChainListing.Choose(marks, silo.ServiceId);
+        return ChainListing.Choose(marks, silo.ServiceId, silo.Opened.Catalog.Current?.Cluster);
     }
 
     /// <summary>The copies of one backup, usable ones first. For an increment, those of its full backup.</summary>

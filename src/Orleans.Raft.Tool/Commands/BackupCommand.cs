@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Spectre.Console;
+using Orleans.Raft.Storage.Backup;
 using static Orleans.Raft.Tool.RemoteCommands;
 
 namespace Orleans.Raft.Tool;
@@ -9,11 +9,15 @@ namespace Orleans.Raft.Tool;
 /// <summary><c>orleans-raft backup</c>: backups of the whole cluster, on the silos or in a <see cref="BackupPlace"/>.</summary>
 internal sealed class BackupCommand : IRemoteCommand
 {
-    public const string Manifest = "manifest.json";
-    public const string Incomplete = "incomplete.json";
-
     private readonly BackupChoice _backup = new();
     private readonly Argument<string> _stored = Word("name", "The backup's name, as 'backup list' shows it.");
+    private readonly Argument<string> _copied = Word("name", "The name of a backup or increment.", isOptional: true);
+    private readonly Option<string[]> _keyFiles = new("--key-file")
+    {
+        Description =
+            "With --from: a file with the keys of an encrypted backup, one on each line. May be repeated. Keys are also "
+            + $"read from {KeyFiles.Variable}.",
+    };
     private readonly Option<string> _name = Text("--name", "The backup's name. Default: one made from the time.");
     private readonly Option<string> _to = Text(
         "--to",
@@ -41,20 +45,20 @@ internal sealed class BackupCommand : IRemoteCommand
             ),
             commands.Make(
                 "verify",
-                "Reads a backup and compares it with its checksums.",
-                [_backup.Name, _backup.From, _backup.Id, commands.NoWait],
+                "Reads all records of a backup and its increments, and compares them with their checksums.",
+                [_backup.Name, _backup.At, _backup.From, _backup.Id, _keyFiles, commands.NoWait],
                 VerifyAsync,
                 _backup.IsLocal
             ),
             commands.Make(
                 "download",
-                "Copies a backup to this machine, or to an object store.",
-                [_stored, _target, _backup.Id],
+                "Copies a backup and its increments to this machine, or to an object store.",
+                [_copied, _backup.At, _target, _backup.Id],
                 DownloadAsync
             ),
             commands.Make(
                 "delete",
-                "Deletes a backup from the silos.",
+                "Deletes a backup and its increments from the silos.",
                 [_stored, _backup.Id, commands.Yes],
                 DeleteAsync
             ),
@@ -72,21 +76,26 @@ internal sealed class BackupCommand : IRemoteCommand
         + $" as of {backup.Time("time")}";
 
     /// <summary>The backups of a place, or only the one with a name, as the HTTP API would list them.</summary>
-    public static Task<JsonNode> ListAsync(IRaftBackupSink sink, string? name, Session session) =>
-        LocallyAsync(async () =>
-            new
-            {
-                Backups = sink is RaftBackupDirectory && !Directory.Exists($"{sink}")
-                    ? throw new IOException($"There is no directory {sink}.")
-                : name is null ? await sink.ListBackupsAsync(session.Interrupted)
-                : await sink.DescribeAsync(name, session.Interrupted) is { } backup ? [backup]
-                : [],
-            }
+    public static async Task<JsonNode> ListAsync(IRaftBackupSink sink, string? name, Session session)
+    {
+        var backups = await LocalWork.RunAsync(async () =>
+            sink is RaftBackupDirectory && !Directory.Exists($"{sink}")
+                ? throw new IOException($"There is no directory {sink}.")
+            : name is null || IncrementName.MayBeBase(name) ? await sink.ListBackupsAsync(session.Interrupted)
+            : await sink.DescribeAsync(name, session.Interrupted) is { } backup ? [backup]
+            : []
         );
+        var listing = new
+        {
+            Backups = backups.Where(backup => name is null || backup.Name == name),
+            Spans = MarkSpan.Of(backups, BackupNotes.None),
+        };
+        return JsonNode.Parse(JsonSerializer.Serialize(listing, JsonSerializerOptions.Web))!;
+    }
 
     /// <summary>Whether a place has a complete backup with a name.</summary>
-    public static async Task<bool> HasAsync(IRaftBackupSink sink, string name, Session session) =>
-        (bool)await LocallyAsync(async () => await sink.HasAsync(name, Manifest, session.Interrupted));
+    public static Task<bool> HasAsync(IRaftBackupSink sink, string name, Session session) =>
+        LocalWork.RunAsync(() => sink.HasAsync(name, BackupManifest.Complete, session.Interrupted));
 
     /// <exception cref="CommandException">The command would return while its job needs it.</exception>
     public static void RequireWait(Session session, RemoteCommands commands)
@@ -109,7 +118,7 @@ internal sealed class BackupCommand : IRemoteCommand
         }
 
         RequireWait(session, commands);
-        var transfer = new FileTransfer(session, BackupPlace.Open(path), upload: null);
+        var transfer = FileTransfer.Receive(session, BackupPlace.Open(path));
         return await transfer.RunAsync(
             await session.Client.PostAsync("backups", ("name", session.Get(_name)), ("transfer", "true"))
         );
@@ -127,22 +136,7 @@ internal sealed class BackupCommand : IRemoteCommand
                 sink is null
                     ? "No running silo stores a backup."
                     : $"{(sink is RaftBackupDirectory ? from : sink)} has no backup.",
-                ("name", backup => backup.Text("name")),
-                ("as of", backup => backup.Items("parts").Length > 0 ? backup.Time("time") : "-"),
-                ("kind", backup => backup["problem"] is not null ? "unusable"
-                    : backup.Is("isDamaged") ? "damaged"
-                    : backup.Is("isScheduled") ? "scheduled"
-                    : "manual"),
-                ("states", backup => Figure.Of(Sum(backup, "records", "states"))),
-                ("reminders", backup => Figure.Of(Sum(backup, "records", "reminders"))),
-                ("size", backup => Figure.Bytes(Sum(backup, "bytes"))),
-                ("service", backup => backup.Text("serviceId")),
-                ("cluster", backup =>
-                    backup.Text("cluster") == all.Text("cluster") ? "this" : backup.Text("cluster")[..8]
-                ),
-                ("on", backup =>
-                    string.Join(',', backup.Items("storedOn").Select(silo => $"{silo}").DefaultIfEmpty("-"))
-                )
+                [.. ColumnsOf(all)]
             );
             foreach (var remark in RemarksOn(all).Where(static remark => remark.Length > 0))
             {
@@ -151,8 +145,53 @@ internal sealed class BackupCommand : IRemoteCommand
         });
     }
 
+    private static IEnumerable<(string, Func<JsonNode, object>)> ColumnsOf(JsonNode all)
+    {
+        yield return ("name", backup => backup.Text("name"));
+        yield return ("as of", backup => backup.Items("parts").Length > 0 ? backup.Time("time") : "-");
+        yield return ("kind", backup => backup["problem"] is not null ? "unusable"
+            : backup.Is("isDamaged") ? "damaged"
+            : backup.Is("isScheduled") ? "scheduled"
+            : "manual");
+        yield return ("states", backup => Figure.Of(Sum(backup, "records", "states")));
+        yield return ("reminders", backup => Figure.Of(Sum(backup, "records", "reminders")));
+        yield return ("size", backup => Figure.Bytes(Sum(backup, "bytes") + (backup["chain"].Number("bytes") ?? 0)));
+        yield return ("service", backup => backup.Text("serviceId"));
+        yield return ("cluster", backup => ClusterOf(backup, all));
+        yield return ("on", backup =>
+            string.Join(',', backup.Items("storedOn").Select(silo => $"{silo}").DefaultIfEmpty("-"))
+        );
+        if (all.Items("backups").Any(backup => backup["chain"] is not null))
+        {
+            yield return ("increments", backup => Figure.Of(backup["chain"].Number("increments")));
+            yield return ("until", backup => backup["chain"] is { } chain ? ExactTime(chain, "until") : "-");
+        }
+
+        if (all.Items("backups").Any(backup => backup["encryption"] is not null))
+        {
+            yield return ("key", backup => backup["encryption"]?.Text("key") ?? "-");
+        }
+    }
+
+    private static string ClusterOf(JsonNode one, JsonNode all) =>
+        one.Text("cluster") == all.Text("cluster") ? "this" : one.Text("cluster")[..8];
+
+    private static string ExactTime(JsonNode node, string name) => MarkTime.Show((DateTimeOffset)node[name]!);
+
     private static IEnumerable<string> RemarksOn(JsonNode all) =>
         [
+            .. all.Items("spans")
+                .Select(span =>
+                    $"Restorable with --at: {Figure.Of(span.Number("marks"))} marks from {ExactTime(span, "from")} to "
+                    + $"{ExactTime(span, "until")} (cluster: {ClusterOf(span, all)})."
+                ),
+            .. all.Items("backups")
+                .Select(backup =>
+                    backup["damagedIncrement"] is { } damaged
+                        ? $"The increment {damaged} has failed a verification. It and the later ones of its chain cannot be "
+                            + "restored."
+                        : ""
+                ),
             .. all.Items("backups").Select(backup => backup.Text("problem")),
             .. all.Items("places")
                 .GroupBy(place =>
@@ -176,118 +215,56 @@ internal sealed class BackupCommand : IRemoteCommand
 
     private async Task<int> VerifyAsync(Session session)
     {
-        if (_backup.Read(session) is not (var name, { } sink))
+        var keyFiles = session.Get(_keyFiles) ?? [];
+        if (keyFiles.Length > 0 && session.HasCluster)
         {
-            return await session.RunJobAsync(
-                session.Client.PostAsync($"backups/{session.Segment(_backup.Name)}/verify", IdOf(session))
+            throw new CommandException(
+                ExitCode.Misused,
+                "--key-file needs --from, because the silos use their own keys."
             );
         }
 
-        var backup = await LocallyAsync(async () =>
-            await (
-                session.Screen is { } screen
-                    ? screen
-                        .Progress()
-                        .AutoClear(true)
-                        .StartAsync(context => ReadAsync(new Bar(context.AddTask("Verifying"))))
-                    : ReadAsync(null)
-            )
+        var backup = await _backup.ReadAsync(session);
+        return await (
+            backup.Sink is { } sink
+                ? LocalVerification.RunAsync(session, backup.Name, sink, keyFiles)
+                : session.RunJobAsync(session.Client.PostAsync($"{backup.Route}/verify", ("id", backup.Id)))
         );
-
-        // In the form of the job that verifies a backup on a silo.
-        var message = $"The backup {name} is intact. It has {Describe(backup)}.";
-        return session.Show(
-            new JsonObject
-            {
-                ["state"] = "succeeded",
-                ["message"] = message,
-                ["result"] = backup,
-            },
-            _ => session.Line(message)
-        );
-
-        Task<RaftBackup> ReadAsync(Bar? bar) => sink.VerifyAsync(name, bar, session.Interrupted);
     }
 
     private async Task<int> DownloadAsync(Session session)
     {
-        var transfer = new FileTransfer(session, BackupPlace.Open(session.Get(_target)!), upload: null);
+        var (name, target) = (session.Get(_copied), BackupPlace.Open(session.Get(_target)!));
+        var backup = _backup.ReadTime(session, name) is { } at
+            ? await ChosenBackup.AtAsync(session, at, place: null)
+            : new(name!, session.Get(_backup.Id), Sink: null);
+        var (route, transfer) = (backup.Route, await FileTransfer.DownloadAsync(session, target, backup.Name));
         return await transfer.RunAsync(
-            await session.Client.PostAsync($"backups/{session.Segment(_stored)}/download", IdOf(session))
+            await session.Client.PostAsync($"{route}/download", ("id", backup.Id), ("resume", "true"))
         );
     }
 
     private async Task<int> DeleteAsync(Session session)
     {
-        var route = $"backups/{session.Segment(_stored)}/delete";
+        var (route, name) = ($"backups/{session.Segment(_stored)}/delete", session.Get(_stored)!);
+        var chain = await LocalWork.RunAsync(async () =>
+        {
+            RaftBackupSinkExtensions.RequireNoIncrement(name);
+            var all = IncrementName.MayBeBase(name) ? await session.Client.GetAsync("backups") : null;
+            return all.Items("backups").Select(Mark.Of).FirstOrDefault(one => one.Name == name)?.Chain;
+        });
         await session.ConfirmAsync(
-            $"The backup {session.Get(_stored)} is deleted on all silos. This cannot be undone."
+            $"The backup {name} is deleted on all silos{(chain is null ? "" : $", with its {MarkTexts.Increments(chain)}")}. "
+                + "This cannot be undone."
         );
-        return session.Show(await session.Client.PostAsync(route, IdOf(session)), answer =>
+        return session.Show(await session.Client.PostAsync(route, ("id", session.Get(_backup.Id))), answer =>
             session.Line(answer.Text("message"))
         );
     }
-
-    private (string, string?) IdOf(Session session) => ("id", session.Get(_backup.Id));
 
     private static long Sum(JsonNode backup, string field, string? kind = null) =>
         backup
             .Items("parts")
             .Where(part => kind is null || part.Text("kind") == kind)
             .Sum(part => part.Number(field) ?? 0);
-
-    private static async Task<JsonNode> LocallyAsync(Func<Task<object>> read)
-    {
-        try
-        {
-            return JsonNode.Parse(JsonSerializer.Serialize(await read(), JsonSerializerOptions.Web))!;
-        }
-        catch (Exception exception)
-            when (exception
-                    is InvalidDataException
-                        or RaftException
-                        or IOException
-                        or UnauthorizedAccessException
-                        or ArgumentException
-            )
-        {
-            throw new CommandException(ExitCode.Failed, exception.Message);
-        }
-    }
-
-    private sealed class Bar(ProgressTask task) : IProgress<RaftBackupProgress>
-    {
-        public void Report(RaftBackupProgress value) =>
-            (task.MaxValue, task.Value) = (Math.Max(1, value.Total), value.Done);
-    }
-}
-
-/// <summary>How a command line names a backup that is on the silos or in a <see cref="BackupPlace"/>.</summary>
-internal sealed class BackupChoice
-{
-    public Argument<string> Name { get; } =
-        Word(
-            "name",
-            "The backup's name, or the path or URL of its folder, such as ./backups/NAME or s3://BUCKET/NAME."
-        );
-
-    public Option<string> From { get; } =
-        Text("--from", $"Where the backups' folders are: {BackupPlace.Forms}. Default: look on the silos.");
-
-    public Option<string> Id { get; } = Text("--id", "The backup's id, if several on the silos have the same name.");
-
-    public bool IsLocal(ParseResult parsed) =>
-        parsed.GetValue(From) is not null || BackupPlace.IsPath(parsed.GetValue(Name)!);
-
-    /// <summary>The backup's name, and its place unless it is on the silos.</summary>
-    public (string Name, IRaftBackupSink? Sink) Read(Session session) =>
-        (session.Get(Name)!, session.Get(From)) switch
-        {
-            (var name, null) => BackupPlace.Parse(name),
-            (var name, _) when LocalFiles.IsUrl(name) => throw new CommandException(
-                ExitCode.Misused,
-                "give either the backup's URL, or its name and --from."
-            ),
-            var (name, from) => (name, BackupPlace.Open(from)),
-        };
 }

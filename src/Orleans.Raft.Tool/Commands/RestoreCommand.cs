@@ -1,9 +1,10 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Tool;
 
-/// <summary><c>orleans-raft restore</c>: fills an empty cluster from a backup.</summary>
+/// <summary><c>orleans-raft restore</c>: fills an empty cluster from a backup or increment.</summary>
 internal sealed class RestoreCommand : IRemoteCommand
 {
     private readonly BackupChoice _backup = new();
@@ -17,37 +18,42 @@ internal sealed class RestoreCommand : IRemoteCommand
     public Command Create(RemoteCommands commands) =>
         commands.Make(
             "restore",
-            "Restores a backup into an empty cluster.",
-            [_backup.Name, _backup.From, _backup.Id, _skip, commands.Yes, commands.NoWait],
+            "Restores a backup, or a point in time, into an empty cluster.",
+            [_backup.Name, _backup.At, _backup.From, _backup.Id, _skip, commands.Yes, commands.NoWait],
             session => RestoreAsync(session, commands)
         );
 
     private async Task<int> RestoreAsync(Session session, RemoteCommands commands)
     {
-        var (name, sink) = _backup.Read(session);
+        var chosen = await _backup.ReadAsync(session);
+        var (name, id, sink) = chosen;
         if (sink is not null)
         {
             BackupCommand.RequireWait(session, commands);
         }
 
-        var cluster = await session.Client.GetAsync("backups");
+        var (cluster, full) = (await session.Client.GetAsync("backups"), IncrementName.BaseOf(name));
         var backup = Find(
-            name,
-            session.Get(_backup.Id),
-            sink is null ? cluster : await BackupCommand.ListAsync(sink, name, session),
+            full,
+            full == name ? id : null,
+            sink is null ? cluster : await BackupCommand.ListAsync(sink, full, session),
             sink
         );
+        var increment =
+            full == name ? null
+            : sink is null ? await Mark.AskAsync(session, ("name", name))
+            : await LocalWork.RunAsync(() => sink.GetCompleteAsync(name, session.Interrupted));
         var skip = session.Get(_skip) ?? [];
-        await session.ConfirmAsync([.. EffectsOf(backup, cluster.Text("serviceId"), skip)]);
+        await session.ConfirmAsync([.. EffectsOf(backup, increment, cluster.Text("serviceId"), skip)]);
         var starting = session.Client.PostAsync(
-            $"backups/{Uri.EscapeDataString(name)}/restore",
-            ("id", backup.Text("id")),
+            $"{chosen.Route}/restore",
+            ("id", increment?.Id.ToString() ?? backup.Text("id")),
             ("skip", string.Join(',', skip)),
             ("transfer", sink is null ? null : "true")
         );
         return sink is null
             ? await session.RunJobAsync(starting)
-            : await new FileTransfer(session, sink, upload: name).RunAsync(await starting);
+            : await FileTransfer.Upload(session, sink, name).RunAsync(await starting);
     }
 
     private static JsonNode Find(string name, string? id, JsonNode all, IRaftBackupSink? sink) =>
@@ -61,7 +67,7 @@ internal sealed class RestoreCommand : IRemoteCommand
                 sink is null
                     ? $"No running silo has a backup '{name}'. See 'orleans-raft backup list'. If the backup is on this "
                         + "machine, add --from DIRECTORY."
-                    : $"{sink} has no folder '{name}' with a {BackupCommand.Manifest}."
+                    : $"{sink} has no folder '{name}' with a {BackupManifest.Complete}."
             ),
             [var backup, ..] when backup["problem"] is { } problem => throw new CommandException(
                 ExitCode.Failed,
@@ -76,10 +82,30 @@ internal sealed class RestoreCommand : IRemoteCommand
             [var backup, ..] => backup,
         };
 
-    private static IEnumerable<string> EffectsOf(JsonNode backup, string serviceId, string[] skip)
+    private static IEnumerable<string> EffectsOf(
+        JsonNode backup,
+        RaftBackup? increment,
+        string serviceId,
+        string[] skip
+    )
     {
-        yield return $"The backup {backup.Text("name")} has {BackupCommand.Describe(backup)}. They are written into "
+        var full = Mark.Of(backup);
+        var changes = increment is null
+            ? ""
+            : $", and increment {increment.Increment?.Number} brings them to {MarkTime.Show(increment.Time)}";
+        yield return $"The backup {full.Name} has {BackupCommand.Describe(backup)}{changes}. They are written into "
             + $"the cluster '{serviceId}', which must be empty.";
+        if (full.Chain is { } chain && chain.Until > (increment ?? full).Time)
+        {
+            yield return $"Its chain has later marks, until {MarkTime.Show(chain.Until)}. Their changes are not restored. "
+                + "For the newest mark, use --at now.";
+        }
+
+        if ((increment ?? full).Encryption is { } encryption)
+        {
+            yield return $"It is encrypted with the key '{encryption.Key}', which the silos must have.";
+        }
+
         if (backup.Text("serviceId") != serviceId)
         {
             yield return $"The backup was taken from another service, '{backup.Text("serviceId")}'.";

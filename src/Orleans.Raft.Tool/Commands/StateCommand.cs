@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using System.Text.Json.Nodes;
+using Orleans.Raft.Storage.Backup;
 using static Orleans.Raft.Tool.RemoteCommands;
 
 namespace Orleans.Raft.Tool;
@@ -9,8 +10,6 @@ namespace Orleans.Raft.Tool;
 internal sealed class StateCommand : IRemoteCommand
 {
     private const string SerializerId = "serializerId";
-    private const string BackupHelp =
-        "A backup: its name on the silos, or the path or URL of its folder, such as ./backups/NAME or s3://BUCKET/NAME.";
 
     private readonly Argument<string> _type = Word(
         "type",
@@ -28,8 +27,12 @@ internal sealed class StateCommand : IRemoteCommand
     private readonly Option<string> _prefix = PrefixOption();
     private readonly Option<ushort> _limit = LimitOption();
     private readonly Option<string> _programKey = ProgramKeyOption();
-    private readonly Option<string> _from = Text("--from", BackupHelp);
-    private readonly Option<string> _source = Text("--from", BackupHelp, isRequired: true);
+    private readonly Option<string> _from = Text(
+        "--from",
+        "A backup or increment: its name on the silos, or the path or URL of its folder, such as ./backups/NAME or "
+            + "s3://BUCKET/NAME. With --at: where the backups' folders are, unless they are on the silos."
+    );
+    private readonly Option<string> _at = Mark.AtOption();
     private readonly Option<string> _backupId = Text("--backup-id", "The backup's id, if several have the same name.");
     private readonly Option<string> _file = Text("--file", "The file with the JSON. Default: standard input.");
     private readonly Option<string> _to = Text("--to", "A new file that only you can read. Default: standard output.");
@@ -58,15 +61,15 @@ internal sealed class StateCommand : IRemoteCommand
         {
             commands.Make("types", "Lists the grain types that have states.", [_provider], TypesAsync),
             commands.Make("list", "Lists states.", [.. many, _limit], ListAsync),
-            commands.Make("get", "Prints a state as JSON.", [.. one, _from, _backupId], GetAsync),
+            commands.Make("get", "Prints a state as JSON.", [.. one, _from, _at, _backupId], GetAsync),
             commands.Make("export", "Prints states with their values, as JSON Lines.", [.. many, _to], ExportAsync),
             commands.Make("put", "Writes a state from JSON.", [.. one, _etag, _file, commands.Yes], session =>
                 PutAsync(session, commands)
             ),
             commands.Make(
                 "restore",
-                "Puts one state back as a backup has it.",
-                [.. one, _source, _backupId, commands.Yes],
+                "Puts one state back as a backup has it, or as it was at a time.",
+                [.. one, _from, _at, _backupId, commands.Yes],
                 RestoreAsync
             ),
             commands.Make("clear", "Deletes a state.", [.. one, commands.Yes], ClearAsync),
@@ -184,48 +187,55 @@ internal sealed class StateCommand : IRemoteCommand
     private async Task<JsonNode> FindAsync(Session session) =>
         Warn(session, await session.Client.GetAsync("state", Choice(session)));
 
-    private async Task<JsonNode> FindAsync(Session session, string backup)
+    private async Task<ChosenBackup> ChooseBackupAsync(Session session)
     {
-        var (name, sink) = BackupPlace.Parse(backup);
-        if (sink is null && name is "" or "." or "..")
+        var (from, id) = (session.Get(_from), session.Get(_backupId));
+        if (session.Get(_at) is { } at)
         {
-            throw new CommandException(ExitCode.Misused, $"'{name}' is not the name of a backup.");
+            return id is null
+                ? await ChosenBackup.AtAsync(session, at, from)
+                : throw new CommandException(
+                    ExitCode.Misused,
+                    "give either --at, or --backup-id with a backup's name."
+                );
         }
 
-        if (sink is not null && !await BackupCommand.HasAsync(sink, name, session))
-        {
-            throw new CommandException(
+        var (name, sink) = BackupPlace.Parse(
+            from ?? throw new CommandException(ExitCode.Misused, "give --from with a backup, or --at with a time.")
+        );
+        return sink is null || await BackupCommand.HasAsync(sink, name, session)
+            ? new(name, id, sink)
+            : throw new CommandException(
                 ExitCode.Failed,
-                $"{(sink is RaftBackupDirectory ? backup : BackupPlace.FolderOf(sink, name))} has no "
-                    + $"{BackupCommand.Manifest}. Give the folder of one backup, such as ./backups/NAME."
+                $"{(sink is RaftBackupDirectory ? from : BackupPlace.FolderOf(sink, name))} has no "
+                    + $"{BackupManifest.Complete}. Give the folder of one backup, such as ./backups/NAME, or add --at."
             );
-        }
+    }
 
+    private async Task<JsonNode> FindInBackupAsync(Session session)
+    {
+        var (state, backup) = (Choice(session, "stateId", "stateName"), await ChooseBackupAsync(session));
         var job = await session.Client.PostAsync(
-            $"backups/{Uri.EscapeDataString(name)}/state",
-            [
-                .. Choice(session, "stateId", "stateName"),
-                ("id", session.Get(_backupId)),
-                ("transfer", sink is null ? null : "true"),
-            ]
+            $"{backup.Route}/state",
+            [.. state, ("id", backup.Id), ("transfer", backup.Sink is null ? null : "true")]
         );
         await (
-            sink is null
-                ? new JobWatch(session, job) { IsStep = true }.RunAsync(showResult: null)
-                : new FileTransfer(session, sink, upload: name) { IsStep = true }.RunAsync(job)
+            backup.Sink is { } sink
+                ? FileTransfer.Upload(session, sink, backup.Name, isStep: true).RunAsync(job)
+                : new JobWatch(session, job) { IsStep = true }.RunAsync(showResult: null)
         );
         return Warn(session, await session.Client.PostAsync($"jobs/{job.Text("id")}/state"));
     }
 
     private async Task<int> GetAsync(Session session) =>
         session.Show(
-            session.Get(_from) is { } backup ? await FindAsync(session, backup) : await FindAsync(session),
+            await ((session.Get(_from) ?? session.Get(_at)) is null ? FindAsync(session) : FindInBackupAsync(session)),
             found => Print(session, found)
         );
 
     private async Task<int> RestoreAsync(Session session)
     {
-        var found = await FindAsync(session, session.Get(_source)!);
+        var found = await FindInBackupAsync(session);
         var backup = found["backup"]!;
         return await WriteAsync(
             session,

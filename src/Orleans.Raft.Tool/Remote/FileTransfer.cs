@@ -1,40 +1,88 @@
 using System.Text.Json.Nodes;
+using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Tool;
 
 /// <summary>
-/// Lets a job on a silo write one backup into a <see cref="BackupPlace"/>, or read one from it. The silo says which file
-/// is next. Whatever it says, this class reads only the backup that was named, writes only into a new folder, and deletes
-/// only what it has written.
+/// Lets a job on a silo write a backup with its chain into a <see cref="BackupPlace"/>, or read one from it. The silo says
+/// which file is next. Whatever it says, this class reads only the chain that was named, and writes only through a
+/// <see cref="FolderWriter"/>.
 /// </summary>
-/// <param name="session">The command's session.</param>
-/// <param name="sink">The place.</param>
-/// <param name="upload">The backup that the job may read; null for a job that writes.</param>
-internal sealed class FileTransfer(Session session, IRaftBackupSink sink, string? upload)
+internal sealed class FileTransfer
 {
-    private readonly HashSet<string> _written = [];
-    private string? _folder;
+    private readonly Session _session;
+    private readonly IRaftBackupSink _sink;
+
+    // Null for a job that only reads.
+    private readonly FolderWriter? _writer;
+
+    // Whether a file is sent when the job asks for it; null if the job may not ask for it.
+    private readonly Func<string, string, bool?> _offers;
+
     private string? _failure;
 
+    private FileTransfer(
+        Session session,
+        IRaftBackupSink sink,
+        FolderWriter? writer,
+        Func<string, string, bool?> offers
+    ) => (_session, _sink, _writer, _offers) = (session, sink, writer, offers);
+
     /// <inheritdoc cref="JobWatch.IsStep"/>
-    public bool IsStep { get; init; }
+    private bool IsStep { get; init; }
+
+    /// <summary>For a job that reads a backup, or an increment and what it builds on.</summary>
+    public static FileTransfer Upload(Session session, IRaftBackupSink sink, string name, bool isStep = false) =>
+        new(session, sink, writer: null, (backup, _) =>
+            backup == name || IncrementName.BaseOf(backup) == IncrementName.Parse(name)?.Base ? true : null
+        )
+        {
+            IsStep = isStep,
+        };
+
+    /// <summary>For a job that takes a backup.</summary>
+    public static FileTransfer Receive(Session session, IRaftBackupSink sink) =>
+        new(session, sink, new FolderWriter(sink, download: null), static (_, _) => null);
+
+    /// <summary>
+    /// For a job that copies a backup with its chain. The job skips the links whose manifests it finds in the place, so those
+    /// are verified first.
+    /// </summary>
+    public static async Task<FileTransfer> DownloadAsync(Session session, IRaftBackupSink sink, string name)
+    {
+        var present = await LocalWork.RunAsync(session, progress =>
+            VerifyPresentAsync(sink, IncrementName.BaseOf(name), progress, session.Interrupted)
+        );
+        if (present.Count > 0)
+        {
+            session.Note($"Intact folders of this backup that {sink} has already: {Figure.Of(present.Count)}.");
+        }
+
+        return new(session, sink, new FolderWriter(sink, name), (backup, file) =>
+            file == BackupManifest.Complete ? present.Contains(backup) : null
+        );
+    }
 
     /// <summary>Follows a job to its end, and serves its steps meanwhile.</summary>
     /// <returns>The exit code.</returns>
     public async Task<int> RunAsync(JsonNode job)
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(_session.Interrupted);
         var serving = ServeAsync($"jobs/{job.Text("id")}/transfer", stop.Token);
-        var watching = new JobWatch(session, job) { EndsWithCommand = true, IsStep = IsStep }.RunAsync(
+        var watching = new JobWatch(_session, job) { EndsWithCommand = true, IsStep = IsStep }.RunAsync(
             showResult: null
         );
         try
         {
             await await Task.WhenAny(serving, watching);
             var code = await watching;
-            if (_folder is not null)
+            if (_writer?.Folder is { } folder)
             {
-                session.Note($"It is in {BackupPlace.FolderOf(sink, _folder)}.");
+                _session.Note(
+                    IncrementName.Parse(folder) is null
+                        ? $"It is in {BackupPlace.FolderOf(_sink, folder)}."
+                        : $"It is in {_sink}, with a folder for each increment. New folders: {Figure.Of(_writer.Count)}."
+                );
             }
 
             return code;
@@ -43,26 +91,61 @@ internal sealed class FileTransfer(Session session, IRaftBackupSink sink, string
         {
             await stop.CancelAsync();
             await serving.WaitAsync(TimeSpan.FromSeconds(1)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!_written.Contains(BackupCommand.Manifest) || _failure is not null)
-            {
-                await DeleteWrittenAsync();
-            }
+            await CleanUpAsync();
 
             // The job may have seen only that the connection broke.
             if (_failure is not null && !exception.Message.Contains(_failure, StringComparison.Ordinal))
             {
-                session.Note(_failure);
+                _session.Note(_failure);
             }
 
             throw;
         }
     }
 
+    private static async Task<HashSet<string>> VerifyPresentAsync(
+        IRaftBackupSink sink,
+        string full,
+        IProgress<RaftBackupProgress> progress,
+        CancellationToken stopping
+    )
+    {
+        var (listing, links) = (await ChainListing.ReadAsync(sink, full, stopping), new List<RaftBackup>());
+        foreach (var name in listing.Increments[full].Select(static one => one.Text).Append(full))
+        {
+            links.AddRange(await sink.DescribeAsync(name, stopping) is { Problem: null } link ? [link] : []);
+        }
+
+        var reader = new PartReader(
+            sink,
+            "Checking the earlier copy of",
+            links.Sum(static link => link.Bytes),
+            progress
+        );
+        foreach (var (link, part) in links.SelectMany(static link => link.Parts.Select(part => (link, part))))
+        {
+            try
+            {
+                await reader.ReadBytesAsync(link, part, use: null, stopping);
+            }
+            catch (InvalidDataException exception)
+            {
+                throw new IOException(
+                    $"{BackupPlace.FolderOf(sink, link.Name)} exists already, and {part.File} in it is damaged or missing. "
+                        + "Delete that folder, and run the command again.",
+                    exception
+                );
+            }
+        }
+
+        return [.. links.Select(static link => link.Name)];
+    }
+
     private async Task ServeAsync(string route, CancellationToken stopping)
     {
         string? failure = null;
         while (
-            await session.Client.PostAsync($"{route}/next", ("failure", failure)) is var step
+            await _session.Client.PostAsync($"{route}/next", ("failure", failure)) is var step
             && step.Text("action") != "end"
         )
         {
@@ -94,22 +177,30 @@ internal sealed class FileTransfer(Session session, IRaftBackupSink sink, string
     {
         switch (action)
         {
-            case "read" when backup == upload:
-                await using (var content = await sink.OpenReadAsync(backup, file, stopping))
+            case "read" when _offers(backup, file) is { } isOffered:
+                await using (var content = isOffered ? await _sink.OpenReadAsync(backup, file, stopping) : null)
                 {
                     if (content is not null)
                     {
-                        using var sent = await session.Client.TransferAsync(route, content, stopping);
+                        using var sent = await _session.Client.TransferAsync(route, content, stopping);
                     }
                 }
 
                 break;
-            case "write" when upload is null:
-                await RequireOwnAsync(backup, file, stopping);
-                await WriteAsync(backup, file, route, stopping);
+            case "write" when _writer is not null:
+                using (var response = await _session.Client.TransferAsync(route, content: null, stopping))
+                {
+                    await _writer.WriteAsync(
+                        backup,
+                        file,
+                        await response.Content.ReadAsStreamAsync(stopping),
+                        stopping
+                    );
+                }
+
                 break;
-            case "delete" when backup == _folder && _written.Remove(file):
-                await sink.DeleteAsync(backup, file, stopping);
+            case "delete" when _writer is not null:
+                await _writer.DeleteAsync(backup, file, stopping);
                 break;
             case "wait" or "delete":
                 break;
@@ -120,58 +211,25 @@ internal sealed class FileTransfer(Session session, IRaftBackupSink sink, string
         }
     }
 
-    private async Task WriteAsync(string backup, string file, string route, CancellationToken stopping)
+    private async Task CleanUpAsync()
     {
-        using var response = await session.Client.TransferAsync(route, content: null, stopping);
-
-        // A write that fails may still have stored its file. But the first file claims the name, and if that fails, the
-        // file may be that of another command.
-        if (_written.Count > 0)
+        if (_writer is null)
         {
-            _written.Add(file);
+            return;
         }
 
-        await sink.WriteAsync(backup, file, await response.Content.ReadAsStreamAsync(stopping), stopping);
-        _written.Add(file);
-    }
-
-    private async Task RequireOwnAsync(string backup, string file, CancellationToken stopping)
-    {
-        var folder = BackupPlace.FolderOf(sink, backup);
-
-        // An object store has no folders, so it is asked for the files that show a backup.
-        string[] signs = _folder is null ? [BackupCommand.Manifest, BackupCommand.Incomplete, file] : [file];
-        if (
-            sink is RaftBackupDirectory
-                ? _folder is null && Path.Exists(folder)
-                : await signs
-                    .ToAsyncEnumerable()
-                    .AnyAsync(async (one, token) => await sink.HasAsync(backup, one, token), stopping)
-        )
-        {
-            throw new IOException($"{folder} exists already. Choose another name or directory.");
-        }
-
-        _folder ??= backup;
-        if (backup != _folder)
-        {
-            throw new IOException($"The silo has sent {file} of a second backup, '{backup}'.");
-        }
-    }
-
-    private async Task DeleteWrittenAsync()
-    {
         try
         {
-            // The manifest first, so that what is left never counts as a backup.
-            foreach (var file in _written.ToArray().OrderBy(static file => file != BackupCommand.Manifest))
-            {
-                await sink.DeleteAsync(_folder!, file, CancellationToken.None);
-            }
+            await (_writer.IsComplete && _failure is null ? Task.CompletedTask : _writer.AbandonAsync());
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            session.Note($"The incomplete backup could not be deleted: {exception.Message}");
+            _session.Note($"The incomplete backup could not be deleted: {exception.Message}");
+        }
+
+        if (_writer.Count > 1)
+        {
+            _session.Note("The complete folders are kept. Run the command again to copy the rest.");
         }
     }
 }

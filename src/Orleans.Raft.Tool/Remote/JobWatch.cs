@@ -7,6 +7,9 @@ namespace Orleans.Raft.Tool;
 /// <summary>Follows a job to its end: with a progress bar on a terminal, and otherwise with a line for each step.</summary>
 internal sealed class JobWatch(Session session, JsonNode first)
 {
+    /// <summary>Without a terminal, a long step shows its progress this often.</summary>
+    public static readonly TimeSpan LineInterval = TimeSpan.FromSeconds(5);
+
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(300);
 
     // How long a job may be out of reach, for instance during an election, before the tool stops following it.
@@ -81,13 +84,15 @@ internal sealed class JobWatch(Session session, JsonNode first)
 
     private Task<JsonNode> WithLinesAsync()
     {
-        var last = "";
+        var (last, done, quiet) = ("", default(long?), Stopwatch.StartNew());
         return FollowAsync(job =>
         {
-            if (job.Text("message") is var message && message != last)
+            var message = job.Text("message");
+            if (message != last || (job.Number("done") != done && quiet.Elapsed >= LineInterval))
             {
                 session.Note(job.Number("total") > 0 ? $"[{job["done"]}/{job["total"]}] {message}" : message);
-                last = message;
+                (last, done) = (message, job.Number("done"));
+                quiet.Restart();
             }
         });
     }

@@ -33,14 +33,15 @@ internal sealed class ChainListing
     /// </summary>
     /// <param name="marks">The newest mark of each chain.</param>
     /// <param name="serviceId">The service whose marks are preferred.</param>
+    /// <param name="cluster">Among those, the cluster whose marks are preferred: a copy of it may use the same sink.</param>
     /// <exception cref="RaftException">None is of that service, and they are of several others.</exception>
-    public static RaftBackup? Choose(IEnumerable<RaftBackup> marks, string? serviceId)
+    public static RaftBackup? Choose(IEnumerable<RaftBackup> marks, string? serviceId, Guid? cluster = null)
     {
         RaftBackup[] all = [.. marks];
         var usable = Prefer(all, static one =>
             one.Increment?.RecordsBefore > 0 || one.Parts.Any(static part => part.Records > 0)
         );
-        var own = Prefer(usable, one => one.ServiceId == serviceId);
+        var own = Prefer(Prefer(usable, one => one.ServiceId == serviceId), one => one.Cluster == cluster);
         return
             own.Select(static one => one.ServiceId).Distinct().Order(StringComparer.Ordinal).ToArray()
                 is [_, _, ..] services

@@ -252,7 +252,10 @@ public static class RaftBackupSinkExtensions
             var backup => backup,
         };
 
-    /// <summary>Copies a backup with its chain, and compares it with its checksums on the way.</summary>
+    /// <summary>
+    /// Copies a backup with its chain, and compares it with its checksums on the way. Links that the target has are skipped,
+    /// so a copy can be resumed, or brought up to date.
+    /// </summary>
     internal static async Task<RaftBackup> CopyAsync(
         this IRaftBackupSink source,
         string name,
@@ -262,9 +265,18 @@ public static class RaftBackupSinkExtensions
     )
     {
         var (backup, chain) = await source.FollowAsync(name, keys: null, progress, cancellationToken);
-        var reader = new PartReader(source, "Copying", chain.Whole.Bytes, progress);
-        foreach (var link in chain.Links.Reverse())
+        var missing = new List<RaftBackup>();
+        foreach (var (place, link) in chain.Links.Reverse().Index())
         {
+            progress?.Report(new(place, chain.Links.Count, "Looking for an earlier copy."));
+            var had = await BackupManifest.ReadAsync(target, link.Name, BackupManifest.Complete, cancellationToken);
+            missing.AddRange(had?.Id == link.Id ? [] : [link]);
+        }
+
+        var reader = new PartReader(source, "Copying", missing.Sum(static link => link.Bytes), progress);
+        foreach (var link in missing)
+        {
+            await BackupManifest.WriteAsync(target, link, BackupManifest.Incomplete, cancellationToken);
             foreach (var part in link.Parts)
             {
                 await reader.ReadBytesAsync(
@@ -276,6 +288,7 @@ public static class RaftBackupSinkExtensions
             }
 
             await BackupManifest.WriteAsync(target, link, BackupManifest.Complete, cancellationToken);
+            await target.DeleteAsync(link.Name, BackupManifest.Incomplete, cancellationToken);
         }
 
         return backup;

@@ -1,0 +1,73 @@
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>
+/// Finds the full backup or increment for a time. The routes of backups take only names, so a caller works on exactly the
+/// mark that it was shown, however many are taken meanwhile.
+/// </summary>
+internal sealed class MarkRoutes : IAdminRoutes
+{
+    public IEnumerable<AdminRoute> Routes => [AdminRoute.Get("backups/mark", FindAsync)];
+
+    private static async Task<object?> FindAsync(AdminCall call)
+    {
+        var service = BackupRoutes.ServiceOf(call);
+        DateTimeOffset? at = (call.Optional("at"), call.Optional("name")) switch
+        {
+            ({ } text, null) => MarkTime.Parse(text, call.Silo.Time.GetUtcNow()),
+            (null, not null) => null,
+            _ => throw new AdminException(400, "Give either the argument 'at' or the argument 'name'."),
+        };
+        try
+        {
+            var mark = await (at is null ? ReadAsync(service, call) : FindAtAsync(service, at.Value, call.Aborted));
+            return new
+            {
+                At = at,
+                Mark = mark,
+                Damaged = FindDamage(mark, service.Silo.Ledger.Known),
+                Message = at is null ? null : MarkTexts.Chosen(mark, at.Value),
+            };
+        }
+        catch (Exception exception)
+            when (exception is IOException or InvalidDataException or UnauthorizedAccessException)
+        {
+            throw new AdminException(409, exception.Message);
+        }
+    }
+
+    private static async Task<RaftBackup> ReadAsync(BackupService service, AdminCall call)
+    {
+        var name = call.Required("name");
+        var sink = await service.Peers.FindAsync(name, BackupRoutes.IdOf(call), call.Aborted);
+        return await sink.GetCompleteAsync(name, call.Aborted);
+    }
+
+    private static async Task<RaftBackup> FindAtAsync(
+        BackupService service,
+        DateTimeOffset at,
+        CancellationToken cancellationToken
+    )
+    {
+        if (await service.Peers.FindAtAsync(at, cancellationToken) is { } mark)
+        {
+            return mark;
+        }
+
+        var places = await service.Peers.ListAsync();
+        var failures = places.Where(place => place.Failure is not null).Select(place => place.Silo).ToArray();
+        throw new AdminException(
+            404,
+            MarkTexts.NoneUpTo(at, places.SelectMany(place => place.Backups), "on the running silos")
+                + (failures.Length > 0 ? $" The backups of {Words.List(failures)} could not be listed." : "")
+                + (places.Length == 0 ? " They have no place for backups. Give them one, or give the tool --from." : "")
+        );
+    }
+
+    // The first link of the mark's chain that has failed a verification.
+    private static string? FindDamage(RaftBackup mark, BackupNotes notes) =>
+        (mark.Increment?.Base ?? mark.Name) is var full && notes.IsDamaged(full) ? full
+        : MarkSpan.FirstDamaged(full, notes) is { } damaged && damaged.Number <= mark.Increment?.Number ? damaged.Text
+        : null;
+}
