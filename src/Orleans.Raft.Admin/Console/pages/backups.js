@@ -8,6 +8,8 @@ const route = backup => `backups/${encodeURIComponent(backup.name)}`;
 const sum = (backup, field, kind) => backup.parts.filter(part => !kind || part.kind === kind).reduce((total, part) => total + part[field], 0);
 const contents = backup => `${count(sum(backup, 'records', 'states'), 'state')} and ${count(sum(backup, 'records', 'reminders'), 'reminder')}`
   + (sum(backup, 'records', 'rows') > 0 ? `, and ${count(sum(backup, 'records', 'rows'), 'row')} of journals and streams` : '');
+const size = backup => sum(backup, 'bytes') + (backup.chain?.bytes ?? 0);
+const increments = ({ chain }) => `${count(chain.increments, 'increment')} until ${date(chain.until)}`;
 const isKnown = backup => backup.parts.length > 0;
 
 // A backup contains all states, so most actions also need the right to read them.
@@ -26,15 +28,18 @@ const create = (view, { place, leftOut }) => confirm(view, {
 
 const verify = (view, backup) => confirm(view, {
   title: `Verify ${backup.name}?`,
-  text: `All ${bytes(sum(backup, 'bytes'))} are read and compared with the checksums in the manifest. Nothing is changed.`,
+  text: `All ${bytes(size(backup))}${backup.chain ? ' of the backup and its increments' : ''} are read and compared with the checksums in the manifest. Nothing is changed.`,
   verb: 'Verify',
   run: () => post(`${route(backup)}/verify`, { id: backup.id }),
 });
 
-const restore = (view, backup, { serviceId }) => confirm(view, {
+// The parts of an increment count only its own changes, so the silo's text describes it.
+const restore = (view, backup, { serviceId }, remarks = []) => confirm(view, {
   title: `Restore ${backup.name}?`,
   text: [
-    `${contents(backup)} as of ${date(backup.time)} are written into this cluster, which must be empty.`,
+    ...remarks,
+    `${backup.increment ? 'All states, reminders, journals and streams' : contents(backup)} as of ${date(backup.time)} are written into this cluster, which must be empty.`,
+    ...backup.chain ? [`Its ${increments(backup)} are not restored. For those, choose “Restore to a time”.`] : [],
     'Idle grains are deactivated. Until the restore is complete, grains cannot read or write, and no reminder fires.',
     ...backup.serviceId === serviceId ? [] : [`The backup is of the service “${backup.serviceId}”, and this is “${serviceId}”.`],
   ],
@@ -44,20 +49,48 @@ const restore = (view, backup, { serviceId }) => confirm(view, {
   run: () => post(`${route(backup)}/restore`, { id: backup.id }),
 });
 
+function restoreAt(view, data) {
+  let found;
+  confirm(view, {
+    title: 'Restore to a time',
+    text: 'Give a time with its zone, such as 2027-01-05T14:30:00Z, or how long ago, such as 10m. The next step shows the newest mark up to then, and asks before it restores.',
+    fields: [{ name: 'at', label: 'Time', placeholder: 'now' }],
+    verb: 'Find the mark',
+    run: async ({ at = 'now' }) => {
+      found = await get('backups/mark', { at });
+      return { message: `Found ${found.mark.name}.` };
+    },
+    then: () => restore(view, found.mark, data, [found.message, ...found.damaged ? [`It needs ${found.damaged}, which has failed a verification.`] : []]),
+  });
+}
+
 const remove = (view, backup) => confirm(view, {
   title: `Delete ${backup.name}?`,
-  text: `Its files are deleted on ${backup.storedOn.join(', ')}. This cannot be undone.`,
+  text: `Its files are deleted on ${backup.storedOn.join(', ')}${backup.chain ? `, with its ${increments(backup)}` : ''}. This cannot be undone.`,
   phrase: 'delete',
   verb: 'Delete',
   isDangerous: true,
   run: () => post(`${route(backup)}/delete`, { id: backup.id }),
 });
 
-const summary = (view, { lastGood, isOverdue, intervalSeconds, keep, place, included, leftOut }) => facts(
+const incrementFacts = (view, { intervalSeconds, keepSeconds, last, isOverdue }) => [
+  h(`span.badge.${last && !isOverdue ? 'good' : 'warn'}`, last ? `${duration(last, view.status.time)} ago` : 'None yet'),
+  h('p.soft', `Every ${duration(0, 1000 * intervalSeconds)}`, keepSeconds && `, kept for ${duration(0, 1000 * keepSeconds)}`),
+];
+
+const spans = data => table(data.spans, span => `${span.cluster} ${span.from}`, [
+  { title: 'From', cell: span => h('div.wrap', date(span.from), ' ', span.cluster !== data.cluster && h('span.tag', 'Other cluster')) },
+  { title: 'Until', cell: span => date(span.until) },
+  { title: 'Marks', cell: span => number(span.marks), isNumber: true },
+]);
+
+const summary = (view, { lastGood, isOverdue, intervalSeconds, keep, increments, encryptWith, place, included, leftOut }) => facts(
   ['Last good backup', lastGood
     ? [h(`span.badge.${isOverdue ? 'warn' : 'good'}`, `${duration(lastGood.time, view.status.time)} ago`), h('p.soft', lastGood.name)]
     : h('span.badge.warn', 'None')],
   ['Schedule', intervalSeconds ? [`Every ${duration(0, 1000 * intervalSeconds)}`, h('p.soft', `Keeps the last ${number(keep)}`)] : 'None'],
+  ['Last increment', increments ? incrementFacts(view, increments) : 'Not scheduled'],
+  ['Encryption', encryptWith ? ['With the key ', h('code', encryptWith)] : 'None'],
   [`Place on ${view.status.answeredBy}`, place ? h('code', place) : 'None'],
   ['Included', included.join(', ')],
   leftOut.length > 0 && ['Left out', [leftOut.join(', '), h('p.soft', 'The application’s own groups')]]);
@@ -68,13 +101,16 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
     cell: backup => h('div.wrap', h('b', backup.name), ' ',
       backup.isScheduled && h('span.tag', 'Scheduled'),
       isKnown(backup) && backup.cluster !== data.cluster && h('span.tag', 'Other cluster'),
+      backup.encryption && h('span.tag', `Key ${backup.encryption.key}`),
+      backup.damagedIncrement && [h('span.tag.bad', 'Damaged increment'), h('p.soft', backup.damagedIncrement)],
       backup.isDamaged && !backup.problem && h('span.tag.bad', 'Damaged'),
       backup.problem && [h('span.tag.bad', 'Unusable'), h('p.soft', backup.problem)]),
   },
   { title: 'As of', cell: backup => isKnown(backup) ? date(backup.time) : '–', isMinor: true },
   { title: 'States', cell: backup => backup.problem ? '–' : number(sum(backup, 'records', 'states')), isNumber: true, isMinor: true },
   { title: 'Reminders', cell: backup => backup.problem ? '–' : number(sum(backup, 'records', 'reminders')), isNumber: true, isMinor: true },
-  { title: 'Size', cell: backup => backup.problem ? '–' : bytes(sum(backup, 'bytes')), isNumber: true },
+  data.backups.some(backup => backup.chain) && { title: 'Increments', cell: ({ chain }) => number(chain?.increments), isNumber: true, isMinor: true },
+  { title: 'Size', cell: backup => backup.problem ? '–' : bytes(size(backup)), isNumber: true },
   { title: 'Stored on', cell: ({ storedOn }) => storedOn.length > 3 ? count(storedOn.length, 'silo') : storedOn.map(name => [siloLink(name), ' ']), isMinor: true },
   view.access.canChange && {
     title: 'Actions',
@@ -84,9 +120,10 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
   },
 ]);
 
-const notices = ({ whyClosed, isOverdue, description, place, places }) => h('div',
+const notices = ({ whyClosed, isOverdue, description, increments, place, places }) => h('div',
   whyClosed && h('p.notice.bad', whyClosed),
   isOverdue && h('p.notice.warn', description),
+  increments?.failure && !(isOverdue && description.includes(increments.failure)) && h('p.notice.warn', `The last increment failed: ${increments.failure}`),
   !place && h('p.notice.warn', 'This silo has no place for backups. Set ', h('code', 'Orleans:Raft:Backup:Directory'),
     ', ', h('code', ':S3'), ' or ', h('code', ':Azure'), ', or bring a backup to your own machine with ', h('code', 'orleans-raft backup create --to DIRECTORY'), '.'),
   places.filter(one => one.failure).map(one => h('p.notice.warn', `The backups on ${one.silo} are not listed: ${one.failure}`)));
@@ -104,6 +141,7 @@ export default {
       notices(data),
       recentJobs(view, { jobs: data.jobs.filter(job => /^(backup-|restore)/.test(job.kind)) }),
       card(null, summary(view, data)),
+      data.spans.length > 0 && card('Times that can be restored', spans(data), stateAction(view, 'Restore to a time…', () => restoreAt(view, data), 'risky')),
       card(null, data.backups.length > 0 ? list(view, data) : empty('No running silo has a backup.')),
       data.lastGood && !data.isLastGoodListed && h('p.soft', `The last good backup, ${data.lastGood.name}, is not listed here. It was brought to another machine with the tool, or its silo does not run, or its files were moved.`),
     ],
