@@ -16,8 +16,10 @@ x-settings: &settings
   Orleans__Raft__Admin__Url: http://*:8081
   Orleans__Raft__Admin__Token: ${ADMIN_TOKEN:?set it in deploy/.env}
   Orleans__Raft__Admin__ViewToken: ${VIEW_TOKEN:?set it in deploy/.env}
-  # A backup every day, once .env names a bucket. The endpoint is for a server other than Amazon S3.
+  # A backup every day and an increment every five minutes, once .env names a bucket. The endpoint is for a server
+  # other than Amazon S3.
   Orleans__Raft__Backup__Interval: ${BACKUP_BUCKET:+1.00:00:00}
+  Orleans__Raft__Backup__IncrementInterval: ${BACKUP_BUCKET:+00:05:00}
   Orleans__Raft__Backup__S3__Bucket: ${BACKUP_BUCKET:-}
   Orleans__Raft__Backup__S3__Region: ${BACKUP_REGION:-}
   Orleans__Raft__Backup__S3__ServiceUrl: ${BACKUP_ENDPOINT:-}

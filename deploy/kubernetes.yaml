@@ -97,10 +97,13 @@ spec:
             - name: Orleans__Raft__Admin__ViewToken
               valueFrom:
                 secretKeyRef: { name: shop, key: view-token }
-            # A backup every day. The endpoint is for a server other than Amazon S3, and a pod with a role needs no keys.
-            # CHANGE: remove these six variables to try this without a bucket.
+            # A backup every day, and an increment every five minutes. The endpoint is for a server other than Amazon S3, and
+            # a pod with a role needs no keys.
+            # CHANGE: remove these seven variables to try this without a bucket.
             - name: Orleans__Raft__Backup__Interval
               value: "1.00:00:00"
+            - name: Orleans__Raft__Backup__IncrementInterval
+              value: "00:05:00"
             - name: Orleans__Raft__Backup__S3__Bucket
               valueFrom:
                 secretKeyRef: { name: shop-backups, key: bucket }

@@ -153,6 +153,18 @@ groups:
             Run 'orleans-raft backup create'. It takes a backup now, or says what keeps backups from succeeding.
             Directory and Interval in the section Orleans:Raft:Backup set the schedule.
 
+      - alert: RaftIncrementsOverdue
+        # Only silos with IncrementInterval have this series. It is 1 after three intervals without an increment.
+        expr: min by (job) (orleans_raft_backup_increments_overdue) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook: troubleshooting.html#increments-are-overdue
+          summary: The cluster takes no increments, so its loss would lose more writes than planned.
+          remedy: >-
+            Fix the cause that the status or the silos' log names, and the increments continue by themselves. They need
+            this release on all silos, a leader in every group, and a place for backups that all silos share.
+
       - alert: RaftDiskFilling
         expr: orleans_raft_disk_free_bytes / orleans_raft_disk_size_bytes < 0.2
         for: 15m
