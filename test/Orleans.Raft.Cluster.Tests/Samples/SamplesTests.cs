@@ -56,5 +56,12 @@ public sealed class SamplesTests : IDisposable
         Assert.Equal(lines, output.Split('\n').Intersect(lines));
     }
 
+    [Fact]
+    public async Task A_lost_cluster_comes_back_as_it_was_before_a_mistake()
+    {
+        var output = await SampleRun.ToEndAsync("PointInTime", Arguments());
+        Assert.Contains("After the restore, the price is 120.", output, StringComparison.Ordinal);
+    }
+
     private string Arguments() => $"\"{_data.Path}\" {SampleRun.FreePorts()}";
 }
