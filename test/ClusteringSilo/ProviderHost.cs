@@ -24,6 +24,8 @@ namespace ClusteringSilo;
 /// Behind these may stand <c>initial=name,…</c>, where the groups' founders are not the voters, <c>groups=N</c>,
 /// <c>budget=SECONDS</c> for a request, <c>settle=SECONDS</c>, and <c>reminders=N</c> for reminders in N groups, see
 /// <see cref="ReminderCaller"/>. With <c>index=true</c>, <c>ID query TAG TOKEN -</c> reads <see cref="NoteQueries"/>.
+/// An option that begins with <c>Orleans:</c> is a key of the silo's configuration, and <c>probe=SECONDS</c> gives
+/// silos more time to answer each other.
 /// </summary>
 internal static class ProviderHost
 {
@@ -34,7 +36,7 @@ internal static class ProviderHost
         var silo = SiloArguments.Parse(arguments[1..]);
         var more = arguments
             .Skip(7)
-            .Select(static option => option.Split('='))
+            .Select(static option => option.Split('=', 2))
             .GroupBy(static pair => pair[0])
             .ToDictionary(static same => same.Key, static same => same.Last()[1]);
         var reloaded = new ConfigurationBuilder().AddInMemoryCollection().Build();
@@ -49,6 +51,7 @@ internal static class ProviderHost
                     ),
             also: orleans =>
             {
+                ApplySettings(orleans, more);
                 if (more.ContainsKey("reminders"))
                 {
                     orleans.UseRaftReminderService(options => options.Groups = (int)Number("reminders", 0));
@@ -108,6 +111,24 @@ internal static class ProviderHost
         {
             var words = line.Split(' ');
             _ = Task.Run(async () => Print($"{words[0]} {await (ask(words) ?? DoAsync(storage, reminders, words))}"));
+        }
+    }
+
+    private static void ApplySettings(ISiloBuilder orleans, Dictionary<string, string> more)
+    {
+        ((IConfigurationBuilder)orleans.Configuration).AddInMemoryCollection(
+            more.Where(static option => option.Key.StartsWith("Orleans:", StringComparison.Ordinal))!
+        );
+        if (more.TryGetValue("probe", out var seconds))
+        {
+            var probe = TimeSpan.FromSeconds(double.Parse(seconds, CultureInfo.InvariantCulture));
+            orleans.Configure<ClusterMembershipOptions>(membership =>
+                (membership.ProbeTimeout, membership.MinProbeTimeout, membership.MaxProbeTimeout) = (
+                    probe,
+                    probe,
+                    probe
+                )
+            );
         }
     }
 

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Text.Json.Serialization.Metadata;
 using ClusteringSilo;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
@@ -22,6 +23,7 @@ internal static class Application
     public static IHost Build(SiloArguments silo)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Configuration.AddEnvironmentVariables("RELEASE_SILO_");
         builder
             .Logging.SetMinimumLevel(LogLevel.Error)
             .AddFilter("Orleans.Raft", LogLevel.Warning)
@@ -55,8 +57,8 @@ internal static class Application
 
     /// <summary>
     /// Answers a verb. Those of states and reminders are as in <c>ClusteringSilo</c>, and so are <c>whole</c>,
-    /// <c>votes</c> and <c>level</c>. <c>send</c> and <c>chain</c> use a <see cref="Chain"/>, and <c>restore</c> the
-    /// backup in a directory.
+    /// <c>votes</c> and <c>level</c>. <c>send</c>, <c>chain</c> and <c>hold</c> use a <see cref="Chain"/>, and
+    /// <c>restore</c> the backup in a directory.
     /// </summary>
     public static async Task<ProviderAnswer> DoAsync(
         IServiceProvider services,
@@ -107,6 +109,9 @@ internal static class Application
             case "send":
                 await Chain.SendAsync(grains, key, int.Parse(text!, CultureInfo.InvariantCulture));
                 return text;
+            case "hold":
+                Chain.IsHolding = true;
+                return key;
             case "chain":
                 return await Chain.DescribeAsync(grains, key);
             case "restore":

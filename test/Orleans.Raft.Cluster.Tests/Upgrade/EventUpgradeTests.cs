@@ -1,5 +1,6 @@
 using System.IO.Compression;
 using ClusteringSilo;
+using Orleans.Raft.Cluster.Tests.Backups;
 using Orleans.Raft.Cluster.Tests.History;
 using Orleans.Raft.Wire;
 using Xunit;
@@ -102,6 +103,49 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
         }
     }
 
+    [Fact]
+    public async Task An_increment_has_the_states_reminders_journals_events_and_pending_events_of_its_mark()
+    {
+        using var data = new TemporaryDirectory();
+        var (sink, mark) = (new RaftBackupDirectory(Path.Combine(data.Path, "backups")), "");
+        var settings = Marks
+            .Schedule()
+            .Append(new($"{Marks.Section}:Directory", $"{sink}"))
+            .Select(static one => KeyValuePair.Create($"RELEASE_SILO_{one.Key.Replace(":", "__")}", one.Value!));
+        await RunAsync(data.Path, ["old"], settings: settings, use: async silo =>
+        {
+            await AnswersAsync(silo, "hold", "held", "held");
+            await ContinuesAsync(silo, "flowing", 1);
+            await AnswersAsync(silo, "upsert-reminder", "removed", "1");
+            await Marks.NextAsync(sink);
+
+            // Twice as many events as their queue takes, so the rest is pending in the outbox.
+            await ContinuesAsync(silo, "flowing", 2);
+            for (var number = 1; number <= 60; number++)
+            {
+                await AnswersAsync(silo, "send", "held", $"{number}");
+            }
+
+            await AnswersAsync(silo, "upsert-reminder", "added", "2");
+            var removed = await silo.DoAsync("read-reminder", "removed", null, null);
+            Assert.Equal("done", (await silo.DoAsync("remove-reminder", "removed", removed.ETag, null)).Outcome);
+            mark = (await Marks.NextAsync(sink)).Name;
+            await AnswersAsync(silo, "chain", "held", "60/0/60/0");
+            await AnswersAsync(silo, "send", "held", "61");
+            await Marks.NextAsync(sink);
+        });
+        await RunAsync(data.Path, ["restored"], async silo =>
+        {
+            await AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}");
+            Assert.Equal(new ProviderAnswer("done", null, mark), await silo.DoAsync("restore", mark, null, $"{sink}"));
+            await AnswersAsync(silo, "chain", "held", "60/60/60/0");
+            await AnswersAsync(silo, "chain", "flowing", "2/2/2/0");
+            await AnswersAsync(silo, "read-reminder", "added", "2");
+            Assert.Equal(new("done", null, null), await silo.DoAsync("read-reminder", "removed", null, null));
+            await ContinuesAsync(silo, "held", 61);
+        });
+    }
+
     private static async Task KeepSendingAsync(ProviderSilo[] silos, int[] sent, int chain, CancellationToken stop)
     {
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
@@ -125,7 +169,12 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
             answer => answer.Outcome == "done" && answer.Text == text
         );
 
-    private async Task RunAsync(string directory, string[] names, Func<ProviderSilo, Task> use)
+    private async Task RunAsync(
+        string directory,
+        string[] names,
+        Func<ProviderSilo, Task> use,
+        IEnumerable<KeyValuePair<string, string>>? settings = null
+    )
     {
         // The ports differ from those in the data, as on other machines.
         var ports = names.ToDictionary(static name => name, static _ => LoopbackPorts.Take(3));
@@ -140,6 +189,11 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
             ))
             .Select(static arguments => new ProviderSilo(arguments) { Assembly = SiloPrograms.Application })
             .ToList();
+        foreach (var (name, value) in settings ?? [])
+        {
+            silos.ForEach(silo => silo.Variables[name] = value);
+        }
+
         try
         {
             await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));

@@ -1,0 +1,62 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Backups;
+using Orleans.Raft.Cluster.Tests.Page;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+public sealed partial class ConsoleTests
+{
+    [SkippableFact]
+    public async Task An_operator_sees_the_marks_the_key_and_a_failure_of_increments_and_chooses_a_time()
+    {
+        await using var browser = await Browser.StartAsync();
+        using var directory = new TemporaryDirectory();
+        var (key, isDown) = (Marks.NewKey(), false);
+        var sink = new WatchedSink(directory.Path)
+        {
+            BeforeWrite = (_, _, _) => Volatile.Read(ref isDown) ? throw new IOException(Markup) : Task.CompletedTask,
+        };
+        await using var scene = new AdminScene(silos: 1, founders: 1, groups: 1, (orleans, _) =>
+            orleans
+                .With(Marks.Schedule())
+                .ConfigureRaftBackups(options => (options.Keys["2027"], options.EncryptWith) = (key, "2027"))
+                .Services.AddSingleton<IRaftBackupSink>(sink)
+        );
+        await scene.StartAsync(0);
+        await scene.Grains.GetGrain<IBasketGrain>("alice").AddAsync("tea");
+        var mark = await Marks.NextAsync(sink);
+
+        await browser.OpenAsync(new Uri(scene.Url(0)));
+        await WaitAsync(browser, "main", "requires a token");
+        await browser.TypeAsync("#token", AdminScene.Token + Enter);
+        await WaitAsync(browser, "#verdict", "The cluster");
+        await OpenAsync(browser, "backups", "Times that can be restored");
+        await WaitAsync(browser, "main", "With the key 2027");
+        Assert.DoesNotContain(key, await browser.TextAsync("main"), StringComparison.Ordinal);
+        await KeepAsync(browser, "console-increments.png");
+
+        await browser.PressAsync(".card-head button.risky", Enter);
+        await browser.TypeAsync("dialog input", "2020-01-05T14:30" + Enter);
+        await WaitAsync(browser, "dialog", "has no time zone");
+        await browser.EvaluateAsync("document.querySelector('dialog input').value = ''");
+        await browser.TypeAsync("dialog input", Marks.At(mark).Split(' ')[1] + Enter);
+        await WaitAsync(browser, "dialog", $"Restore {mark.Name}?");
+        await KeepAsync(browser, "console-mark.png");
+        await browser.TypeAsync("dialog input", "restore" + Enter);
+        await WaitAsync(browser, "main", "only be restored into an empty cluster");
+
+        Volatile.Write(ref isDown, true);
+        await WaitAsync(browser, "main", $"failed: {Markup}");
+        Assert.Equal(0, await CountAsync(browser, "main img"));
+        await Until.AsyncTrue(
+            () => scene.RunAsync(["status"]),
+            run => run.Output.Contains("The last increment is", StringComparison.Ordinal)
+        );
+        await browser.ResizeAsync(390, 844);
+        const string Overflow = "return document.documentElement.scrollWidth - document.documentElement.clientWidth";
+        Assert.Equal(0, (int)(await browser.EvaluateAsync(Overflow))!);
+        Assert.All(await browser.ConsoleErrorsAsync(), error => Assert.Matches("40[01]", error));
+    }
+}
