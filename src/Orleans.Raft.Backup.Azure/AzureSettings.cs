@@ -15,7 +15,7 @@ internal sealed class AzureSettings : IStoreSettings
     private const string ConnectionVariable = "AZURE_STORAGE_CONNECTION_STRING";
     private const string KeyVariable = "AZURE_STORAGE_KEY";
 
-    // A token works for whoever receives it, so one that is not part of the URL is sent only to these hosts.
+    // Any server that receives a token can use it, so one that is not part of the URL is sent only to these hosts.
     private static readonly string[] Clouds =
     [
         ".blob.core.windows.net",

@@ -16,6 +16,7 @@ public sealed class SharedServer : IAsyncLifetime
 }
 
 /// <summary>What a sink in an object store does about the store's and the network's failures.</summary>
+[Trait("Suite", "Slow")]
 public abstract class ObjectStoreContract(SharedServer shared)
     : SinkContract,
         IClassFixture<SharedServer>,

@@ -4,6 +4,7 @@ using Xunit;
 namespace Orleans.Raft.Storage.Tests.Backup.Sinks;
 
 /// <summary>What backups expect of every sink.</summary>
+[Trait("Suite", "Slow")]
 public abstract class SinkContract
 {
     protected const string Name = "nightly";
