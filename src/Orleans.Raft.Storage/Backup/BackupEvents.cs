@@ -74,10 +74,10 @@ internal static partial class BackupEvents
     [LoggerMessage(
         16,
         LogLevel.Warning,
-        "No increment has been taken for {Patience}, so the groups stop noting changes. Increments continue after the next "
+        "No increment has been taken for {StallLimit}, so the groups stop noting changes. Increments continue after the next "
             + "scheduled full backup"
     )]
-    public static partial void LogChainStalled(ILogger logger, TimeSpan patience);
+    public static partial void LogChainStalled(ILogger logger, TimeSpan stallLimit);
 
     [LoggerMessage(
         17,

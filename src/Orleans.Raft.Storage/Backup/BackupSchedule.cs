@@ -30,8 +30,8 @@ internal static class BackupSchedule
     }
 
     /// <summary>
-    /// What the schedule deletes (docs/safety.md#backup-retention): full backups together with their increments, and only the
-    /// increments of others.
+    /// What the schedule deletes (docs/safety.md#backup-retention): full backups together with their increments, and
+    /// only the increments of others.
     /// </summary>
     public static (List<RaftBackup> Expired, List<RaftBackup> Trimmed) Retain(
         IReadOnlyList<RaftBackup> all,

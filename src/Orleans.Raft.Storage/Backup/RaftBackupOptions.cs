@@ -33,9 +33,9 @@ public sealed class RaftBackupOptions
     public int Keep { get; set; } = 7;
 
     /// <summary>
-    /// The time between increments, which add to each scheduled backup what has changed since. It is at least one second and
-    /// less than <see cref="Interval"/>; a minute or more is usual. Null, the default, takes none. All silos should share
-    /// their place for backups.
+    /// The time between increments, which add to each scheduled backup what has changed since. It is at least one
+    /// second and less than <see cref="Interval"/>; a minute or more is usual. Null, the default, takes none. All silos
+    /// should share their place for backups.
     /// </summary>
     public TimeSpan? IncrementInterval { get; set; }
 
@@ -75,8 +75,8 @@ public sealed class RaftBackupOptions
 
     /// <summary>
     /// The keys with which backups can be read, by their names. A key is 32 random bytes, in Base64 or in hexadecimal. A
-    /// name has up to 31 ASCII letters, digits, dots, hyphens and underscores. Keep a key for as long as a backup needs it,
-    /// and keep a copy outside the cluster: without its key, a backup is lost. The default is empty.
+    /// name has up to 31 ASCII letters, digits, dots, hyphens and underscores. Keep a key for as long as a backup needs
+    /// it, and keep a copy outside the cluster: without its key, a backup is lost. The default is empty.
     /// </summary>
     [Redact]
     public IDictionary<string, string> Keys { get; } = new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
@@ -89,7 +89,7 @@ public sealed class RaftBackupOptions
 
     /// <summary>
     /// Whether a silo with <see cref="EncryptWith"/> verifies and restores backups that are not encrypted. The default is
-    /// false, because anybody who can write to the backups' place can make such a backup.
+    /// false, because write access to the backups' place is enough to forge such a backup.
     /// </summary>
     public bool AcceptUnencrypted { get; set; }
 }

@@ -45,8 +45,8 @@ internal sealed class FileTransfer
         new(session, sink, new FolderWriter(sink, download: null), static (_, _) => null);
 
     /// <summary>
-    /// For a job that copies a backup with its chain. The job skips the links whose manifests it finds in the place, so those
-    /// are verified first.
+    /// For a job that copies a backup with its chain. The job skips the links whose manifests it finds in the place, so
+    /// those are verified first.
     /// </summary>
     public static async Task<FileTransfer> DownloadAsync(Session session, IRaftBackupSink sink, string name)
     {

@@ -5,9 +5,9 @@ namespace Orleans.Raft.Tool;
 /// <summary>
 /// Stores the files that a job sends: one backup, or the links of one chain, each in its folder and the oldest first.
 /// <para>
-/// A folder begins with <c>incomplete.json</c> and ends with its manifest. A failure deletes the unfinished folder, and keeps
-/// the others, which are a shorter chain. If the process is killed, the unfinished folder stays. The next download knows it
-/// by the same <c>incomplete.json</c>, and replaces it. No other existing file is ever changed.
+/// A folder begins with <c>incomplete.json</c> and ends with its manifest. A failure deletes the unfinished folder, and
+/// keeps the others, which are a shorter chain. If the process is killed, the unfinished folder stays. The next
+/// download knows it by the same <c>incomplete.json</c>, and replaces it. No other existing file is ever changed.
 /// </para>
 /// </summary>
 /// <param name="sink">The place.</param>

@@ -69,7 +69,7 @@ internal sealed class BackupBenchmark : IBenchmark
             {restore}
 
             The same callers then update random states, in {rounds} rounds of {length.TotalSeconds} s with and without increments.
-            Each window with increments includes one that saves the updates of the {length.TotalSeconds} s before it, and the
+            Each window with increments includes one that saves the updates of an equal time before it, and the
             deletion of their notes.
 
             | | Updates per second | Processor per update (ms) | Longest (ms) | Failed or unknown |

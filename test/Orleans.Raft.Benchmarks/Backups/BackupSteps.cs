@@ -12,8 +12,8 @@ internal enum BackupStep
     StopNoting,
 
     /// <summary>
-    /// Lets the groups note changes again, and continues the chain as if they had never stopped. Its later increments cost what
-    /// real ones do, but lack the changes in between. That spares a full backup in each round.
+    /// Lets the groups note changes again, and continues the chain as if they had never stopped. Its later increments
+    /// cost what real ones do, but lack the changes in between. That spares a full backup in each round.
     /// </summary>
     ResumeNoting,
 }

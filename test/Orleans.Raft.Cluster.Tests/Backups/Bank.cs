@@ -7,9 +7,9 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Backups;
 
 /// <summary>
-/// Tellers that move money between accounts in different groups. A transfer is a debit that notes what it owes, and then a
-/// credit. At any one moment a teller's accounts therefore add up, if the last debit counts while it has no credit.
-/// Accounts from different moments do not.
+/// Tellers that move money between accounts in different groups. A transfer is a debit that notes what it owes, and
+/// then a credit. At any one moment a teller's accounts therefore add up, if the last debit counts while it has no
+/// credit. Accounts from different moments do not.
 /// </summary>
 /// <param name="cluster">Has the accounts.</param>
 /// <param name="pace">The least time between the starts of two transfers of a teller; null for none.</param>

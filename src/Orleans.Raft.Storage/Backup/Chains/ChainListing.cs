@@ -28,8 +28,8 @@ internal sealed class ChainListing
     ) => IncrementName.MayBeBase(name) ? await ReadAsync(sink, cancellationToken) : new(sink, []);
 
     /// <summary>
-    /// Of the marks up to a time, the one to restore: the newest, unless it is of an empty cluster. A cluster that replaces a
-    /// lost one has the same schedule, and takes such backups until it is restored.
+    /// Of the marks up to a time, the one to restore: the newest, unless it is of an empty cluster. A cluster that
+    /// replaces a lost one has the same schedule, and takes such backups until it is restored.
     /// </summary>
     /// <param name="marks">The newest mark of each chain.</param>
     /// <param name="serviceId">The service whose marks are preferred.</param>
@@ -134,8 +134,8 @@ internal sealed class ChainListing
     }
 
     /// <summary>
-    /// Deletes the increments of a full backup, which has the same files. The newest go first, so an interruption leaves a
-    /// shorter chain.
+    /// Deletes the increments of a full backup, which has the same files. The newest go first, so an interruption
+    /// leaves a shorter chain.
     /// </summary>
     public async Task DeleteIncrementsAsync(RaftBackup full, CancellationToken cancellationToken)
     {

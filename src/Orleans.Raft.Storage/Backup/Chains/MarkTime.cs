@@ -3,7 +3,9 @@ using System.Text.RegularExpressions;
 
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>The times with which operators choose a mark, and those that they are shown. No culture or time zone affects them.</summary>
+/// <summary>
+/// The times with which operators choose a mark, and those that they are shown. No culture or time zone affects them.
+/// </summary>
 internal static partial class MarkTime
 {
     /// <summary>Completes a help text or an error.</summary>

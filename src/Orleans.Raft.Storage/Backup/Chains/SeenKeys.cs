@@ -4,8 +4,9 @@ using System.Security.Cryptography;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// The keys of the records that a restore has met in later increments. It is a hash table with linear probing, which holds 16
-/// bytes of each key's SHA-256. A large table is a temporary file, so memory stays bounded however much has changed.
+/// The keys of the records that a restore has met in later increments. It is a hash table with linear probing, which
+/// holds 16 bytes of each key's SHA-256. A large table is a temporary file, so memory stays bounded however much has
+/// changed.
 /// </summary>
 /// <param name="directory">Gets the file; null for the system's temporary directory.</param>
 /// <param name="maxMemoryBytes">The size up to which the table stays in memory. The default holds 2.8 million keys.</param>

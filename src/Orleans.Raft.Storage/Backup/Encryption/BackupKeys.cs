@@ -83,7 +83,7 @@ internal sealed class BackupKeys
         if (backup.Encryption is null && IfUnencrypted is not null)
         {
             throw new RaftException(
-                $"The backup '{backup.Name}' is not encrypted, so anybody who can write to its place may have made it. "
+                $"The backup '{backup.Name}' is not encrypted, so no key proves that it is authentic. "
                     + $"If you trust it, {IfUnencrypted}."
             );
         }

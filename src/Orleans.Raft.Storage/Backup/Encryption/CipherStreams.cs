@@ -5,9 +5,9 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// An encrypted part is 8 magic bytes, a salt (32), and chunks. A chunk is 64 KiB of AES-256-GCM and its tag (16). The last
-/// chunk is shorter, and may be empty. The file's key is derived from the salt, the backup's id and the file's name, so no
-/// other file has it. A chunk's nonce is its number (8, big-endian), three zeros, and 1 for the last chunk or else 0. So a
-/// chunk that is moved, and a file that is cut, fail like a changed one.
+/// chunk is shorter, and may be empty. The file's key is derived from the salt, the backup's id and the file's name, so
+/// no other file has it. A chunk's nonce is its number (8, big-endian), three zeros, and 1 for the last chunk or else
+/// 0. So a chunk that is moved, and a file that is cut, fail like a changed one.
 /// </summary>
 internal static class CipherFormat
 {

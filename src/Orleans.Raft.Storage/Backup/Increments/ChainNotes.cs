@@ -26,18 +26,18 @@ internal sealed record ChainNotes(uint Round, uint Kept)
     public DateTimeOffset? Reached { get; init; }
 
     /// <summary>For how long the groups go on noting while no increment succeeds. Silos without the option need it, too.</summary>
-    public TimeSpan Patience { get; init; }
+    public TimeSpan StallLimit { get; init; }
 
     [JsonIgnore]
     public bool IsNoting => Kept <= Round;
 
     /// <summary>A scheduled full backup is about to take its mark.</summary>
-    public ChainNotes Pin(TimeSpan patience) =>
+    public ChainNotes Pin(TimeSpan stallLimit) =>
         this with
         {
             Round = Math.Max(Round, Kept),
             Pinned = Math.Max(Round, Kept),
-            Patience = patience,
+            StallLimit = stallLimit,
         };
 
     /// <summary>That backup has ended. If it has a link, the next increment begins a new chain on it.</summary>

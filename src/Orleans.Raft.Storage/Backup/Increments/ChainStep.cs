@@ -6,8 +6,8 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// What a <see cref="BackupRun"/> does around its mark to become a link of a chain (docs/safety.md#increments). Before the
-/// mark it raises the round of all groups. Afterwards it reads from the views whether the groups are noting changes, and for
-/// an increment, whether they have noted all since its predecessor.
+/// mark it raises the round of all groups. Afterwards it reads from the views whether the groups are noting changes,
+/// and for an increment, whether they have noted all since its predecessor.
 /// </summary>
 /// <param name="silo">This silo.</param>
 /// <param name="previous">The increment's predecessor; null for a full backup.</param>
@@ -111,9 +111,9 @@ internal sealed class ChainStep(BackupSilo silo, ChainLink? previous, BackupTurn
 
     private async Task<string?> RaiseAsync(RaftGroupId[] groups, CancellationToken cancellationToken)
     {
-        var patience = IncrementSchedule.PatienceOf(silo.Options);
+        var stallLimit = IncrementSchedule.StallLimitOf(silo.Options);
         var (notes, _) = await silo.Ledger.ChangeAsync(
-            now => previous is null && now.Turn == turn ? now with { Chain = now.ChainOrNone.Pin(patience) } : now,
+            now => previous is null && now.Turn == turn ? now with { Chain = now.ChainOrNone.Pin(stallLimit) } : now,
             cancellationToken
         );
 

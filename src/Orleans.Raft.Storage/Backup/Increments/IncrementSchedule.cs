@@ -5,22 +5,22 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>The decisions about increments: when one is due, when they are given up, which are kept, and when they are late.</summary>
 internal static class IncrementSchedule
 {
-    // One increment may fail, and its repetition may be slow, before anybody is alarmed.
+    // One increment may fail, and its repetition may be slow, before an alert fires.
     private const int LateIntervals = 3;
 
-    private static readonly TimeSpan UsualPatience = TimeSpan.FromHours(1);
+    private static readonly TimeSpan UsualStallLimit = TimeSpan.FromHours(1);
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// For how long the groups go on noting changes while no increment succeeds. After a whole
     /// <see cref="RaftBackupOptions.Interval"/>, a full backup is due anyway.
     /// </summary>
-    public static TimeSpan PatienceOf(RaftBackupOptions options) =>
-        Longer(LateIntervals * options.IncrementInterval!.Value, Shorter(UsualPatience, options.Interval!.Value));
+    public static TimeSpan StallLimitOf(RaftBackupOptions options) =>
+        Longer(LateIntervals * options.IncrementInterval!.Value, Shorter(UsualStallLimit, options.Interval!.Value));
 
     /// <summary>How long one increment may take. If its sink hangs, other silos get their attempts before the chain ends.</summary>
     public static TimeSpan TimeoutOf(RaftBackupOptions options) =>
-        Longer(PatienceOf(options) / LateIntervals, options.RetryTimeout);
+        Longer(StallLimitOf(options) / LateIntervals, options.RetryTimeout);
 
     /// <summary>The start of the period that a time is in.</summary>
     public static DateTimeOffset PeriodOf(DateTimeOffset now, TimeSpan interval) =>
@@ -61,8 +61,8 @@ internal static class IncrementSchedule
         && (now - ended) / Shorter(interval, MaxPause) >= Math.Pow(2, last.Extras) * (last.Silo == silo ? 1 : 1.5);
 
     /// <summary>
-    /// Whether the schedule must keep a full backup with its increments: it is extending that chain, or has promised one of
-    /// its marks (docs/safety.md#backup-retention).
+    /// Whether the schedule must keep a full backup with its increments: it is extending that chain, or has promised
+    /// one of its marks (docs/safety.md#backup-retention).
     /// </summary>
     public static bool IsPromised(RaftBackup full, BackupNotes notes, DateTimeOffset now, TimeSpan? keep) =>
         full.Name == notes.Chain?.Last?.Base

@@ -8,9 +8,9 @@ namespace Orleans.Raft.Storage.Backup;
 /// Bounds the space that noted changes take (docs/safety.md#increments). It runs on every silo, whatever its options are,
 /// so it also works after increments have been turned off.
 /// <para>
-/// It ends a chain that has made no progress for <see cref="ChainNotes.Patience"/>. And in the groups that the silo leads,
-/// it deletes the notes that the catalog no longer keeps. It looks at the local rows, so a group with nothing to delete gets
-/// no message.
+/// It ends a chain that has made no progress for <see cref="ChainNotes.StallLimit"/>. And in the groups that the silo leads,
+/// it deletes the notes that the catalog no longer keeps. It looks at the local rows, so a group with nothing to delete
+/// gets no message.
 /// </para>
 /// </summary>
 internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
@@ -68,7 +68,7 @@ internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
 
         // A full backup that has its mark is progress, however long it takes. Its own timeout ends it.
         if (
-            silo.Time.GetElapsedTime(_progress.Since) <= chain.Patience
+            silo.Time.GetElapsedTime(_progress.Since) <= chain.StallLimit
             || (
                 notes is { Chain.Pinned: not null, Turn: { } full }
                 && await peers.IsRunningAsync(full.Silo, full.Run) is not false
@@ -88,7 +88,7 @@ internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
                     : now,
             stopping
         );
-        BackupEvents.LogChainStalled(silo.Logger, chain.Patience);
+        BackupEvents.LogChainStalled(silo.Logger, chain.StallLimit);
     }
 
     // False if it must be tried again.
@@ -123,8 +123,8 @@ internal sealed class NoteSweeper(BackupSilo silo, BackupPeers peers)
         }
     }
 
-    // A group that is noting while the catalog says that none should: either this silo's catalog is behind, or a recovery has
-    // taken the catalog back.
+    // A group that is noting while the catalog says that none should: either this silo's catalog is behind, or a
+    // recovery has taken the catalog back.
     private async Task<uint> KeptForAsync(ChangeRounds rounds, CancellationToken cancellationToken)
     {
         var chain = silo.Ledger.Known.ChainOrNone;

@@ -11,9 +11,9 @@ namespace Orleans.Raft.Storage.Rows;
 /// <remarks>
 /// <para>
 /// A command that changes a row also writes a <b>note</b>: a row whose key is the current <b>round</b> and the changed
-/// row's key. A row that changes often therefore has one note in each round. Rounds are numbered alike in all groups, and the
-/// silo that takes a backup raises the number just before its mark. The next increment reads the notes from that round on.
-/// Afterwards the earlier rounds are no longer <b>kept</b>, and their notes are deleted.
+/// row's key. A row that changes often therefore has one note in each round. Rounds are numbered alike in all groups,
+/// and the silo that takes a backup raises the number just before its mark. The next increment reads the notes from
+/// that round on. Afterwards the earlier rounds are no longer <b>kept</b>, and their notes are deleted.
 /// </para>
 /// <para>
 /// Notes are replicated state, so they outlast elections, restarts and snapshots, and move in splits. A group that
