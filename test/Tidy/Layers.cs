@@ -136,7 +136,7 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
             "Tool",
             "src/Orleans.Raft.Tool/",
             "Orleans.Raft.Tool",
-            ["Abstractions", "Engine", "S3", "Azure", "Orleans"]
+            ["Abstractions", "Engine", "Backup", "S3", "Azure", "Orleans"]
         ),
     ];
 
