@@ -9,6 +9,9 @@ namespace Orleans.Raft.Tool;
 /// <summary><c>orleans-raft</c>: puts the commands together, and reports mistakes in a command line.</summary>
 internal static class CommandLine
 {
+    // After Ctrl+C, a transfer removes its files from an object store, with several requests for each.
+    private static readonly TimeSpan CleanupLimit = TimeSpan.FromSeconds(10);
+
     private const string Name = "orleans-raft";
 
     /// <summary>Runs one command line.</summary>
@@ -69,7 +72,14 @@ internal static class CommandLine
         );
         return parsed.Action is null or ParseErrorAction
             ? Misused(errors, PathOf(parsed), MistakeIn(parsed))
-            : await parsed.InvokeAsync(new InvocationConfiguration { Output = output, Error = errors });
+            : await parsed.InvokeAsync(
+                new InvocationConfiguration
+                {
+                    Output = output,
+                    Error = errors,
+                    ProcessTerminationTimeout = CleanupLimit,
+                }
+            );
     }
 
     private static (Command Root, string Help) Create(Terminal terminal)

@@ -15,7 +15,8 @@ internal sealed class BackupTransfer(bool canRead, TimeProvider time) : IRaftBac
 {
     public const int ChunkBytes = 256 * 1024;
 
-    private static readonly TimeSpan CallerLimit = TimeSpan.FromMinutes(1);
+    // Longer than the caller repeats a request to an object store.
+    private static readonly TimeSpan CallerLimit = TimeSpan.FromMinutes(3);
 
     // Well below the timeout of a call between silos.
     private static readonly TimeSpan PollLimit = TimeSpan.FromSeconds(1);

@@ -149,11 +149,13 @@ internal sealed class BackupRoutes : IAdminRoutes
 
     private static async Task<object?> DownloadAsync(AdminCall call)
     {
-        var (name, transfer) = (NameOf(call), new BackupTransfer(canRead: IsSet(call, "resume"), call.Silo.Time));
+        // A caller that does not ask to resume may be of an earlier release, which takes only one folder.
+        var (name, resumes) = (NameOf(call), IsSet(call, "resume"));
+        var transfer = new BackupTransfer(canRead: resumes, call.Silo.Time);
         var source = await ServiceOf(call).Peers.FindAsync(name, IdOf(call), call.Aborted);
         return await Start(call, "backup-download", $"Download the backup {name}", transfer, "", async job =>
         {
-            var backup = await source.CopyAsync(name, transfer, job, job.Token);
+            var backup = await source.CopyAsync(name, transfer, job, job.Token, withLater: resumes);
             return (backup, $"{MarkTexts.Subject(name)} is copied and intact. It has {Holdings(backup)}.");
         });
     }

@@ -60,14 +60,14 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
 
     /// <summary>The notes after a backup or increment was lost. If increments build on it, their chain ends.</summary>
     public BackupNotes WithoutChainOf(string lost) =>
+        Chain?.Last?.Base == IncrementName.BaseOf(lost) ? this with { Chain = Chain.Drop() } : this;
+
+    /// <summary>Whether a name is of an attempt to extend the current chain that has not become its link.</summary>
+    public bool IsBeyondChain(string name) =>
         Chain?.Last is { } last
-        && last.Base == IncrementName.BaseOf(lost)
-        && (IncrementName.Parse(lost)?.Number ?? 0) <= last.Number
-            ? this with
-            {
-                Chain = Chain.Drop(),
-            }
-            : this;
+        && IncrementName.Parse(name) is { } attempt
+        && attempt.Base == last.Base
+        && attempt.Number > last.Number;
 
     /// <summary>The notes with the newest usable one of some backups as the last good one, in place of a lost one.</summary>
     public BackupNotes Without(string lost, IEnumerable<RaftBackup> backups)

@@ -208,7 +208,11 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     {
         var cluster = silo.Opened.Catalog.Current?.Cluster;
         var own = (await Peers.ListAsync()).SelectMany(place => place.Backups).Where(one => one.Cluster == cluster);
-        await NoteAsync(name, notes => notes.WithDamage(name, isDamaged).Without(name, own).WithoutChainOf(name));
+        await NoteAsync(name, notes =>
+            notes.IsBeyondChain(name)
+                ? notes
+                : notes.WithDamage(name, isDamaged).Without(name, own).WithoutChainOf(name)
+        );
     }
 
     // Commands find a backup by its name, whichever silo has it.

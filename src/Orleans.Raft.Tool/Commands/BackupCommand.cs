@@ -110,6 +110,21 @@ internal sealed class BackupCommand : IRemoteCommand
         }
     }
 
+    /// <summary>Why silos could not look for backups, as sentences that each begin with a space.</summary>
+    public static string FailuresIn(JsonNode all) =>
+        string.Concat(
+            all.Items("places")
+                .Where(static place => place["failure"] is not null)
+                .GroupBy(static place => place.Text("failure"), static place => place.Text("silo"))
+                .Select(static same => $" {string.Join(", ", same)} could not look: {same.Key.TrimEnd('.')}.")
+        );
+
+    // A URL may have a signature, which must reach neither a silo nor the screen.
+    private static string? RequireName(string? name) =>
+        name is not null && LocalFiles.IsUrl(name)
+            ? throw new CommandException(ExitCode.Misused, "the name is a URL. Give the name of a backup on the silos.")
+            : name;
+
     private async Task<int> CreateAsync(Session session, RemoteCommands commands)
     {
         if (session.Get(_to) is not { } path)
@@ -129,12 +144,17 @@ internal sealed class BackupCommand : IRemoteCommand
         var from = session.Get(_backup.From);
         var sink = from is null ? null : BackupPlace.Open(from);
         var all = await (sink is null ? session.Client.GetAsync("backups") : ListAsync(sink, name: null, session));
+        if (all.Items("places") is [_, ..] places && places.All(static place => place["failure"] is not null))
+        {
+            throw new CommandException(ExitCode.Failed, $"The backups cannot be listed.{FailuresIn(all)}");
+        }
+
         return session.Show(all, _ =>
         {
             session.Rows(
                 all.Items("backups"),
-                sink is null
-                    ? "No running silo stores a backup."
+                FailuresIn(all).Length > 0 ? "The silos that could look store no backup."
+                    : sink is null ? "No running silo stores a backup."
                     : $"{(sink is RaftBackupDirectory ? from : sink)} has no backup.",
                 [.. ColumnsOf(all)]
             );
@@ -234,7 +254,7 @@ internal sealed class BackupCommand : IRemoteCommand
 
     private async Task<int> DownloadAsync(Session session)
     {
-        var (name, target) = (session.Get(_copied), BackupPlace.Open(session.Get(_target)!));
+        var (name, target) = (RequireName(session.Get(_copied)), BackupPlace.Open(session.Get(_target)!));
         var backup = _backup.ReadTime(session, name) is { } at
             ? await ChosenBackup.AtAsync(session, at, place: null)
             : new(name!, session.Get(_backup.Id), Sink: null);
@@ -246,7 +266,7 @@ internal sealed class BackupCommand : IRemoteCommand
 
     private async Task<int> DeleteAsync(Session session)
     {
-        var (route, name) = ($"backups/{session.Segment(_stored)}/delete", session.Get(_stored)!);
+        var (name, route) = (RequireName(session.Get(_stored))!, $"backups/{session.Segment(_stored)}/delete");
         var chain = await LocalWork.RunAsync(async () =>
         {
             RaftBackupSinkExtensions.RequireNoIncrement(name);

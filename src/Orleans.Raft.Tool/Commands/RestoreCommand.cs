@@ -66,7 +66,7 @@ internal sealed class RestoreCommand : IRemoteCommand
                 ExitCode.Failed,
                 sink is null
                     ? $"No running silo has a backup '{name}'. See 'orleans-raft backup list'. If the backup is on this "
-                        + "machine, add --from DIRECTORY."
+                        + $"machine, add --from DIRECTORY.{BackupCommand.FailuresIn(all)}"
                     : $"{sink} has no folder '{name}' with a {BackupManifest.Complete}."
             ),
             [var backup, ..] when backup["problem"] is { } problem => throw new CommandException(

@@ -17,6 +17,7 @@ internal static class BackupPlace
     /// <exception cref="CommandException">The text, or a variable that its store needs, is invalid.</exception>
     public static IRaftBackupSink Open(string place)
     {
+        RequireNoConnectionString(place);
         if (!IsStore(place))
         {
             return LocalFiles.IsUrl(place)
@@ -45,6 +46,7 @@ internal static class BackupPlace
     /// <summary>A backup's name, and its place if the text is the path or URL of its folder.</summary>
     public static (string Name, IRaftBackupSink? Sink) Parse(string text)
     {
+        RequireNoConnectionString(text);
         if (!IsPath(text))
         {
             return (text, null);
@@ -70,6 +72,22 @@ internal static class BackupPlace
     /// <summary>The path or URL of a backup's folder, for a message.</summary>
     public static string FolderOf(IRaftBackupSink sink, string name) =>
         sink is RaftBackupDirectory ? Path.Combine($"{sink}", name) : $"{sink}/{name}";
+
+    // It would otherwise become the name of a directory.
+    private static void RequireNoConnectionString(string text)
+    {
+        if (
+            Array.Exists(["AccountKey=", "SharedAccessSignature="], part =>
+                text.Contains(part, StringComparison.OrdinalIgnoreCase)
+            )
+        )
+        {
+            throw new CommandException(
+                ExitCode.Misused,
+                "a connection string belongs in the variable AZURE_STORAGE_CONNECTION_STRING. Give the container's URL here."
+            );
+        }
+    }
 
     private static bool IsStore(string text) => Begins(text, S3) || Begins(text, "https://") || Begins(text, "http://");
 

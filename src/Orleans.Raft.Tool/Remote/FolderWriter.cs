@@ -73,6 +73,16 @@ internal sealed class FolderWriter(IRaftBackupSink sink, string? download)
     /// <summary>Deletes all that this command has written into the current folder.</summary>
     public async Task AbandonAsync()
     {
+        // Another download has completed the folder meanwhile, and its manifest now relies on these files.
+        if (
+            Folder is not null
+            && !IsComplete
+            && await sink.HasAsync(Folder, BackupManifest.Complete, CancellationToken.None)
+        )
+        {
+            return;
+        }
+
         // What is left never counts as a backup, and is recognized as the remains of one.
         var order = _written
             .ToArray()

@@ -34,7 +34,7 @@ internal static class KeyFiles
 
     private static string ReadText(string file)
     {
-        if (IsKey(file) && !File.Exists(file))
+        if ((IsKey(file) || IsKey(file.Split('=', 2)[^1])) && !File.Exists(file))
         {
             throw new CommandException(
                 ExitCode.Misused,

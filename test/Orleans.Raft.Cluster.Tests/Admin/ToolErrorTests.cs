@@ -36,6 +36,14 @@ public sealed class ToolErrorTests
     // Each is rejected before a client is made, so no variable of this process matters.
     [Theory]
     [InlineData("backup create --to s3://user:secret@bucket/shop", "The bucket needs a name")]
+    [InlineData("backup create --to AccountName=a;AccountKey=secret", "belongs in the variable")]
+    [InlineData("restore AccountName=a;AccountKey=a/secret", "belongs in the variable")]
+    [InlineData("backup delete http://127.0.0.1:1/account/backups/b?sig=secret", "the name is a URL")]
+    [InlineData("backup download http://127.0.0.1:1/account/backups/b?sig=secret --to .", "the name is a URL")]
+    [InlineData(
+        "backup verify b --from . --key-file 2027=secretAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
+        "takes the path"
+    )]
     [InlineData("backup list --from s3://", "The bucket needs a name")]
     [InlineData("backup verify s3://bucket", "does not end with a backup's name")]
     [InlineData("backup list --from http://127.0.0.1:1/account?sig=secret", "The container needs a name")]

@@ -14,7 +14,7 @@ namespace Orleans.Raft.Cluster.Tests.Backups;
 
 /// <summary>
 /// A <see cref="Bank"/> on three processes sends encrypted increments to an S3 server, and loses all silos and disks. It is
-/// restored as <c>docs/point-in-time.md</c> says. Where the tool gets a URL it runs as a process, with the server's variables.
+/// restored as <c>docs/backup.md</c> says. Where the tool gets a URL it runs as a process, with the server's variables.
 /// </summary>
 [Trait("Pace", "Alone")]
 public sealed class LostClusterTests(ITestOutputHelper output)

@@ -79,6 +79,17 @@ public sealed class BackupChainTests : IDisposable
     }
 
     [Fact]
+    public async Task A_time_does_not_pass_silently_over_a_full_backup_whose_manifest_is_damaged()
+    {
+        var links = await WriteChainAsync();
+        var later = await _writer.WriteAsync(null, 10, State("a", "10"));
+        await File.WriteAllTextAsync(_writer.PathOf(later, BackupManifest.Complete), "{");
+        var refusal = await Assert.ThrowsAsync<RaftException>(() => Sink.FindBackupAtAsync(Start.AddDays(1)));
+        Assert.Contains(later.Name, refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(links[3].Name, (await Sink.FindBackupAtAsync(Start.AddMinutes(9)))!.Name);
+    }
+
+    [Fact]
     public async Task A_link_of_another_history_or_in_another_place_is_reported()
     {
         var links = await WriteChainAsync();
@@ -113,6 +124,8 @@ public sealed class BackupChainTests : IDisposable
     {
         var links = await WriteChainAsync();
         using var copy = new ChainWriter();
+        await Sink.CopyAsync(links[0].Name, copy.Sink, null, default, withLater: false);
+        Assert.Equal([links[0].Name], await copy.Sink.ListAsync(default));
         await Sink.CopyAsync(links[0].Name, copy.Sink, null, default);
         Assert.Equal(await _writer.MergeAsync(links[3]), await copy.MergeAsync(links[3]));
 

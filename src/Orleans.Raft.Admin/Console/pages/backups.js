@@ -142,7 +142,7 @@ export default {
       recentJobs(view, { jobs: data.jobs.filter(job => /^(backup-|restore)/.test(job.kind)) }),
       card(null, summary(view, data)),
       data.spans.length > 0 && card('Times that can be restored', spans(data), stateAction(view, 'Restore to a time…', () => restoreAt(view, data), 'risky')),
-      card(null, data.backups.length > 0 ? list(view, data) : empty('No running silo has a backup.')),
+      card(null, data.backups.length > 0 ? list(view, data) : empty(data.places.some(place => place.failure) ? 'Not all silos could look for backups.' : 'No running silo has a backup.')),
       data.lastGood && !data.isLastGoodListed && h('p.soft', `The last good backup, ${data.lastGood.name}, is not listed here. It was brought to another machine with the tool, or its silo does not run, or its files were moved.`),
     ],
   ],

@@ -97,20 +97,33 @@ internal sealed class ChainListing
     /// <summary>The newest mark of each chain up to a time.</summary>
     public async Task<List<RaftBackup>> FindMarksAsync(DateTimeOffset time, CancellationToken cancellationToken)
     {
-        var marks = new List<RaftBackup>();
+        var (marks, damaged) = (new List<RaftBackup>(), new List<(DateTimeOffset Begun, string Problem)>());
         foreach (var name in _names.Where(static name => IncrementName.Parse(name) is null).Distinct())
         {
-            // A sink that fails must not look as if it had only older marks.
-            if (
-                await TryReadAsync(name, cancellationToken) is { Problem: null, Increment: null } full
-                && full.Time <= time
-            )
+            try
             {
-                marks.Add(await NewestAsync(full, time, cancellationToken) ?? full);
+                if (
+                    await _sink.FindAsync(name, cancellationToken) is { Problem: null, Increment: null } full
+                    && full.Time <= time
+                )
+                {
+                    marks.Add(await NewestAsync(full, time, cancellationToken) ?? full);
+                }
+            }
+            catch (InvalidDataException exception)
+            {
+                damaged.AddRange(
+                    IncrementName.TimeOf(name) is { } begun && begun <= time ? [(begun, exception.Message)] : []
+                );
             }
         }
 
-        return marks;
+        // Neither a sink that fails nor a damaged manifest may look as if there were only older marks.
+        return damaged.Find(one => marks.TrueForAll(mark => mark.Time < one.Begun)) is { Problem: not null } newest
+            ? throw new RaftException(
+                $"{newest.Problem} To use an older mark, give a time before {MarkTime.Show(newest.Begun)}."
+            )
+            : marks;
     }
 
     /// <summary>Stands for a full backup whose increments are left without it; null if there are none that say so.</summary>

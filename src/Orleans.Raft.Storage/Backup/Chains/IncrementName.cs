@@ -19,15 +19,21 @@ internal sealed partial record IncrementName(string Text, string Base, int Numbe
 
     /// <summary>Takes a name apart; null if it is not an increment's.</summary>
     public static IncrementName? Parse(string name) =>
-        Whole().Match(name) is { Success: true, Groups: var parts }
+        Whole().Match(name) is { Success: true, Groups: var parts } && TimeOf(parts[3].Value) is { } begun
+            ? new(name, parts[1].Value, int.Parse(parts[2].Value, CultureInfo.InvariantCulture), begun)
+            : null;
+
+    /// <summary>The time in a name that the schedule has made; null for any other name.</summary>
+    public static DateTimeOffset? TimeOf(string name) =>
+        MayBeBase(name)
         && DateTimeOffset.TryParseExact(
-            parts[3].Value,
+            name[..^5],
             "yyyyMMdd-HHmmss",
             CultureInfo.InvariantCulture,
             DateTimeStyles.AssumeUniversal,
-            out var begun
+            out var time
         )
-            ? new(name, parts[1].Value, int.Parse(parts[2].Value, CultureInfo.InvariantCulture), begun)
+            ? time
             : null;
 
     /// <summary>The full backup of an increment; any other name as it is.</summary>
@@ -46,7 +52,7 @@ internal sealed partial record IncrementName(string Text, string Base, int Numbe
             .ThenByDescending(static one => one.Text, StringComparer.Ordinal)
             .ToLookup(static one => one.Base);
 
-    [GeneratedRegex(@"\A([0-9]{8}-[0-9]{6}-[0-9a-f]{4})\.([0-9]{5,9})\.([0-9]{8}-[0-9]{6})-[0-9a-f]{4}\z")]
+    [GeneratedRegex(@"\A([0-9]{8}-[0-9]{6}-[0-9a-f]{4})\.([0-9]{5,9})\.([0-9]{8}-[0-9]{6}-[0-9a-f]{4})\z")]
     private static partial Regex Whole();
 
     [GeneratedRegex(@"\A[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\z")]

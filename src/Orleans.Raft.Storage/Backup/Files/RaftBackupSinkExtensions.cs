@@ -261,10 +261,11 @@ public static class RaftBackupSinkExtensions
         string name,
         IRaftBackupSink target,
         IProgress<RaftBackupProgress>? progress,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        bool withLater = true
     )
     {
-        var (backup, chain) = await source.FollowAsync(name, keys: null, progress, cancellationToken);
+        var (backup, chain) = await source.FollowAsync(name, keys: null, withLater, progress, cancellationToken);
         var missing = new List<RaftBackup>();
         foreach (var (place, link) in chain.Links.Reverse().Index())
         {
@@ -304,7 +305,7 @@ public static class RaftBackupSinkExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(sink);
-        var (backup, chain) = await sink.FollowAsync(name, keys, progress, cancellationToken);
+        var (backup, chain) = await sink.FollowAsync(name, keys, withLater: true, progress, cancellationToken);
         var reader = new PartReader(sink, "Verifying", chain.Whole.Bytes, progress);
 
         // The oldest first, so that all before the damage is known to be intact.
@@ -321,13 +322,14 @@ public static class RaftBackupSinkExtensions
         this IRaftBackupSink sink,
         string name,
         BackupKeys? keys,
+        bool withLater,
         IProgress<RaftBackupProgress>? progress,
         CancellationToken cancellationToken
     )
     {
-        var listing = await ChainListing.ReadAsync(sink, name, cancellationToken);
+        var later = withLater ? (await ChainListing.ReadAsync(sink, name, cancellationToken)).Increments[name] : [];
         var newest = name;
-        foreach (var increment in listing.Increments[name])
+        foreach (var increment in later)
         {
             // Not the listing's choice, which passes over what is damaged or lies behind a gap.
             if (await sink.FindAsync(increment.Text, cancellationToken) is { Problem: null })

@@ -33,7 +33,8 @@ internal static class Remedies
         new(
             "catalog-gone",
             $"Only {silos} had the catalog. Start them with their data directories. If none of those is left, start "
-                + "all silos with empty directories, and run 'orleans-raft restore BACKUP'."
+                + "all silos with empty directories, and run 'orleans-raft restore BACKUP'. To include a backup's "
+                + "increments, give --at now in place of its name."
         );
 
     /// <summary>Ends a message of a silo that waits for the catalog's majority, and cannot tell who has survived.</summary>
@@ -346,7 +347,8 @@ internal static class Remedies
         new(
             "restore",
             $"Unless a restore is running, run 'orleans-raft restore {backup}'. 'orleans-raft backup list' shows the "
-                + "backups. For a backup on your own machine, add --from DIRECTORY to both."
+                + "backups. For a backup on your own machine, add --from DIRECTORY to both. To include a backup's "
+                + "increments, give --at now in place of its name, unless a restore is to be completed."
         );
 
     /// <summary>An operator or a restore has paused expiry.</summary>
