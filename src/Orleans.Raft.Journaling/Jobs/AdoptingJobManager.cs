@@ -71,6 +71,9 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
     /// <summary>Orleans' own manager.</summary>
     public ILocalDurableJobManager Inner => _inner;
 
+    // Another cancellation has asked for adoption, so a shard that has an owner may still be opening.
+    private bool IsAdopting => _time.GetElapsedTime(Volatile.Read(ref _checkedAt)) < CheckInterval + OpeningTime;
+
     /// <inheritdoc/>
     public Task<DurableJob> ScheduleJobAsync(ScheduleJobRequest request, CancellationToken cancellationToken) =>
         _inner.ScheduleJobAsync(request, cancellationToken);
@@ -104,7 +107,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
                 (retries, mayGiveUp) = (Deadline.After(OpeningTime, _time), false);
                 CheckShardsSoon();
             }
-            else if (mayGiveUp && retries.HasPassed)
+            else if (mayGiveUp && retries.HasPassed && !(isAhead && IsAdopting))
             {
                 return false;
             }
