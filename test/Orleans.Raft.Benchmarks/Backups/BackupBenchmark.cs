@@ -38,13 +38,15 @@ internal sealed class BackupBenchmark : IBenchmark
                     0
                 )
             );
-            var full = await TimeAsync("A full backup", () => silos.BackupAsync(BackupStep.Full));
+            var full = await TimeAsync("A full backup", () => BackupSteps.RunAsync(silos, BackupStep.Full));
             await silos.MeasureAsync(updates with { Calls = size.States / 100 });
             rows =
             [
                 fill,
                 full,
-                await TimeAsync("An increment after updates of 1 %", () => silos.BackupAsync(BackupStep.Increment)),
+                await TimeAsync("An increment after updates of 1 %", () =>
+                    BackupSteps.RunAsync(silos, BackupStep.Increment)
+                ),
             ];
             writes = await CompareWritesAsync(silos, updates, rounds, length);
         }
@@ -52,7 +54,7 @@ internal sealed class BackupBenchmark : IBenchmark
         Directory.Delete(Path.Combine(arguments.DataDirectory, "source"), recursive: true);
         await using var empty = await StartAsync(arguments, "target");
         var restore = await TimeAsync("Restoring the backup with that increment", () =>
-            empty.BackupAsync(BackupStep.Restore)
+            BackupSteps.RunAsync(empty, BackupStep.Restore)
         );
         return string.Create(
             CultureInfo.InvariantCulture,
@@ -90,7 +92,12 @@ internal sealed class BackupBenchmark : IBenchmark
             [new StorageSettings(StorageKind.Raft, Storage, "16")]
         )
         {
-            BackupDirectory = Path.Combine(arguments.DataDirectory, "backups"),
+            Configuration =
+            {
+                ["Orleans:Raft:Backup:Directory"] = Path.Combine(arguments.DataDirectory, "backups"),
+                ["Orleans:Raft:Backup:Keys:dummy"] = new string('0', 64),
+                ["Orleans:Raft:Backup:EncryptWith"] = "dummy",
+            },
         };
         await silos.StartAsync(SiloCluster.First);
         return silos;
@@ -107,14 +114,14 @@ internal sealed class BackupBenchmark : IBenchmark
         var (without, with, seed) = (new List<Measurement>(), new List<Measurement>(), 0);
         for (var round = 0; round < rounds; round++)
         {
-            await silos.BackupAsync(BackupStep.StopNoting);
+            await BackupSteps.RunAsync(silos, BackupStep.StopNoting);
             await silos.MeasureAsync(updates with { Seed = ++seed }, Sweep);
             without.Add(await silos.MeasureAsync(updates with { Seed = ++seed }, length));
-            await silos.BackupAsync(BackupStep.ResumeNoting);
+            await BackupSteps.RunAsync(silos, BackupStep.ResumeNoting);
             await silos.MeasureAsync(updates with { Seed = ++seed }, length);
             with.Add(
                 await silos.MeasureAsync(updates with { Seed = ++seed }, () =>
-                    Task.WhenAll(silos.BackupAsync(BackupStep.Increment), Pause.ForAsync(length))
+                    Task.WhenAll(BackupSteps.RunAsync(silos, BackupStep.Increment), Pause.ForAsync(length))
                 )
             );
             Console.Error.WriteLine($"without increments: {without[^1]}\nwith increments: {with[^1]}");

@@ -1,4 +1,6 @@
+using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Benchmarks.Silos;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Benchmarks.Backups;
@@ -22,14 +24,20 @@ internal enum BackupStep
 internal sealed record BackupSize(long Records, long Bytes);
 
 /// <summary>Runs the schedule's own code in a worker, at the moments that the benchmark chooses.</summary>
-internal sealed class BackupSteps(IServiceProvider services)
+internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
 {
     private readonly BackupService _service = services.GetRequiredService<BackupService>();
     private ChainLink? _last;
 
     private BackupSilo Silo => _service.Silo;
 
-    public async Task<BackupSize?> TakeAsync(BackupStep step)
+    /// <summary>Has a cluster's first silo take a step.</summary>
+    public static async Task<BackupSize?> RunAsync(SiloCluster silos, BackupStep step) =>
+        (await silos.RunStepAsync<BackupSteps>((int)step)).Deserialize<BackupSize>();
+
+    public async Task<object?> TakeAsync(int number) => await TakeAsync((BackupStep)number);
+
+    private async Task<BackupSize?> TakeAsync(BackupStep step)
     {
         // The silo has started without these, so its own schedule does not run.
         var interval = TimeSpan.FromHours(1);

@@ -20,9 +20,21 @@ internal enum Verb
     /// <summary>Splits the first group of a family, and is answered when that is complete.</summary>
     Split,
 
-    /// <summary>Takes a <see cref="Backups.BackupStep"/>, and is answered when that is complete.</summary>
-    Backup,
+    /// <summary>Runs a <see cref="StepOrder"/>, and is answered when that is complete.</summary>
+    RunStep,
 }
+
+/// <summary>
+/// Code of one benchmark that runs in a worker, and keeps its state there. The worker finds it by its name, because
+/// <c>compare</c> builds this folder without that benchmark. Its constructor takes a silo's services.
+/// </summary>
+internal interface IWorkerSteps
+{
+    Task<object?> TakeAsync(int number);
+}
+
+/// <summary>A step of the <see cref="IWorkerSteps"/> that has a full name.</summary>
+internal sealed record StepOrder(string Type, int Number);
 
 /// <summary>One line of a worker's standard input.</summary>
 internal sealed record Request(int Id, Verb Verb, string Silo, JsonElement Argument);
@@ -42,8 +54,8 @@ internal sealed record SiloSettings(
     /// <summary>The address of its listeners. Others reach them at 127.0.0.1, where a proxy may stand.</summary>
     public required string ListensOn { get; init; }
 
-    /// <summary>Where encrypted backups go; null if there are none.</summary>
-    public string? BackupDirectory { get; init; }
+    /// <summary>Further keys of its configuration.</summary>
+    public Dictionary<string, string?> Configuration { get; init; } = [];
 }
 
 /// <summary>A Raft group, and the silos of its replicas.</summary>

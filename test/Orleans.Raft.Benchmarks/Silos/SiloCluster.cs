@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Text.Json;
-using Orleans.Raft.Benchmarks.Backups;
 using Orleans.Raft.Benchmarks.Network;
 using Orleans.Raft.Benchmarks.Providers;
 
@@ -31,8 +30,8 @@ internal sealed class SiloCluster(
     /// <summary>Whether the autopilot changes nothing by itself.</summary>
     public bool IsOnlyAdvised { get; init; }
 
-    /// <inheritdoc cref="SiloSettings.BackupDirectory"/>
-    public string? BackupDirectory { get; init; }
+    /// <inheritdoc cref="SiloSettings.Configuration"/>
+    public Dictionary<string, string?> Configuration { get; init; } = [];
 
     public IEnumerable<int> ProcessIds => Workers.Select(static worker => worker.Id);
 
@@ -63,7 +62,7 @@ internal sealed class SiloCluster(
                         new SiloSettings(Path.Combine(directory, silo), _ports[silo], voters, storages, IsOnlyAdvised)
                         {
                             ListensOn = $"{Links.Behind(_ports[silo])}",
-                            BackupDirectory = BackupDirectory,
+                            Configuration = Configuration,
                         }
                     )
             )
@@ -83,9 +82,10 @@ internal sealed class SiloCluster(
     /// <inheritdoc cref="Verb.Split"/>
     public Task SplitAsync(string family) => WorkerOf(First[0]).AskAsync(Verb.Split, First[0], family);
 
-    /// <inheritdoc cref="Verb.Backup"/>
-    public async Task<BackupSize?> BackupAsync(BackupStep step) =>
-        (await WorkerOf(First[0]).AskAsync(Verb.Backup, First[0], step)).Deserialize<BackupSize>();
+    /// <inheritdoc cref="Verb.RunStep"/>
+    public Task<JsonElement> RunStepAsync<TSteps>(int number)
+        where TSteps : IWorkerSteps =>
+        WorkerOf(First[0]).AskAsync(Verb.RunStep, First[0], new StepOrder(typeof(TSteps).FullName!, number));
 
     public async Task<Usage> GetUsageAsync()
     {

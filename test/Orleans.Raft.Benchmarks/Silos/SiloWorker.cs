@@ -2,13 +2,13 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Text.Json;
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Console;
 using Orleans.Configuration;
 using Orleans.Hosting;
-using Orleans.Raft.Benchmarks.Backups;
 using Orleans.Raft.Hosting;
 using Orleans.Runtime;
 
@@ -25,7 +25,7 @@ internal sealed class SiloWorker
 
     private readonly ConcurrentDictionary<string, IHost> _hosts = new(StringComparer.Ordinal);
     private readonly Dictionary<string, SiloLoad> _loads = new(StringComparer.Ordinal);
-    private BackupSteps? _backups;
+    private IWorkerSteps? _steps;
     private long _snapshots;
 
     public static void Run()
@@ -99,10 +99,10 @@ internal sealed class SiloWorker
             case Verb.Split:
                 await SplitAsync(silo, argument.GetString()!);
                 return null;
-            case Verb.Backup:
-                return await Task.Run(() =>
-                    (_backups ??= new(_hosts[silo].Services)).TakeAsync(argument.Deserialize<BackupStep>())
-                );
+            case Verb.RunStep:
+                var (type, number) = argument.Deserialize<StepOrder>()!;
+                _steps ??= (IWorkerSteps)Activator.CreateInstance(Type.GetType(type)!, _hosts[silo].Services)!;
+                return await Task.Run(() => _steps.TakeAsync(number));
             default:
                 throw new ArgumentOutOfRangeException(nameof(verb), verb, null);
         }
@@ -125,6 +125,7 @@ internal sealed class SiloWorker
     private IHost Build(string name, SiloSettings settings)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Configuration.AddInMemoryCollection(settings.Configuration);
         builder
             .Logging.AddConsole(static console => console.LogToStandardErrorThreshold = LogLevel.Trace)
             .AddSimpleConsole(static console => (console.SingleLine, console.TimestampFormat) = (true, "HH:mm:ss "))
@@ -147,17 +148,6 @@ internal sealed class SiloWorker
                 options.Autopilot = settings.IsOnlyAdvised ? RaftAutopilotMode.Advise : null;
             });
             silo.Services.AddSingleton<PlacementStrategy, RandomPlacement>();
-            if (settings.BackupDirectory is { } directory)
-            {
-                silo.ConfigureRaftBackups(options =>
-                    (options.Directory, options.Keys["dummy"], options.EncryptWith) = (
-                        directory,
-                        new string('0', 64),
-                        "dummy"
-                    )
-                );
-            }
-
             foreach (var storage in settings.Storages)
             {
                 storage.AddTo(silo);
