@@ -81,8 +81,11 @@ internal sealed class RetentionWatch
         !_cluster.Mix.Has(Fault.LateMembership)
         && _cluster.Membership.Table.Members[silo.SiloAddress].Status is SiloStatus.Active;
 
+    // An increment of a former chain expires with that chain, even while it is being written.
     private bool HasTurn(Written written) =>
-        (written.Plan.Increment is null ? Notes.Turn : Notes.Chain?.Turn) is { } turn && written.Runs(turn.Run);
+        (written.Plan.Increment is null ? Notes.Turn : Notes.Chain?.Turn) is { } turn
+        && written.Runs(turn.Run)
+        && (written.Plan.Increment is null || written.Plan.Increment.Base == Notes.Chain?.Last?.Base);
 
     // A mark of the same chain that is recent by the clock of the deleting silo.
     private string? FindPromised(string name) =>
