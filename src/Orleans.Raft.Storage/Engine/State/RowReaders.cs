@@ -3,6 +3,10 @@ namespace Orleans.Raft.Storage.Engine;
 /// <summary>
 /// Threads for reads that wait for the disk. RocksDB's reads block, so only many threads keep a disk's queue full, and
 /// the thread pool adds threads too slowly for that. They start when needed and end when idle.
+/// <para>
+/// Waking a thread costs as much as a read from the operating system's cache. So only one is woken at a time, and it wakes
+/// the next if reads still wait. On busy processors, the threads that are awake then take most reads.
+/// </para>
 /// </summary>
 internal sealed class RowReaders
 {
@@ -19,6 +23,9 @@ internal sealed class RowReaders
     private int _threads;
     private int _idle;
 
+    // A thread was woken or started, and has not looked at the queues yet.
+    private bool _isWaking;
+
     private int Waiting => _reads.Count + _urgent.Count;
 
     /// <summary>Queues a read, which must not throw. False if too many wait.</summary>
@@ -33,43 +40,71 @@ internal sealed class RowReaders
             }
 
             queue.Enqueue(read);
-            if (Waiting <= _idle || _threads == MaxThreads)
+            if (!NeedsNewThread())
             {
-                Monitor.Pulse(_signal);
                 return true;
             }
-
-            _threads++;
         }
 
-        new Thread(Work, StackBytes) { IsBackground = true, Name = "raft-state-reader" }.UnsafeStart();
+        StartThread();
         return true;
     }
 
+    // Wakes an idle thread, or counts a new one that the caller must start outside the lock.
+    private bool NeedsNewThread()
+    {
+        if (_isWaking || Waiting == 0 || (_idle == 0 && _threads == MaxThreads))
+        {
+            return false;
+        }
+
+        _isWaking = true;
+        if (_idle > 0)
+        {
+            Monitor.Pulse(_signal);
+            return false;
+        }
+
+        _threads++;
+        return true;
+    }
+
+    private void StartThread() =>
+        new Thread(Work, StackBytes) { IsBackground = true, Name = "raft-state-reader" }.UnsafeStart();
+
     private void Work()
     {
-        while (Take() is { } read)
+        for (var isNew = true; Take(isNew) is { } read; isNew = false)
         {
             read();
         }
     }
 
-    private Action? Take()
+    private Action? Take(bool isNew)
     {
+        Action? read;
         lock (_signal)
         {
+            _isWaking &= !isNew;
             for (var isWanted = true; Waiting == 0 && isWanted; _idle--)
             {
                 _idle++;
                 isWanted = Monitor.Wait(_signal, IdleLimit);
+                _isWaking = false;
             }
 
-            if (!_urgent.TryDequeue(out var read) && !_reads.TryDequeue(out read))
+            if (!_urgent.TryDequeue(out read) && !_reads.TryDequeue(out read))
             {
                 _threads--;
             }
 
-            return read;
+            if (!NeedsNewThread())
+            {
+                return read;
+            }
         }
+
+        StartThread();
+        return read;
     }
 }
