@@ -69,7 +69,7 @@ internal sealed class RocksHandles : IDisposable
             .SetCompression(Compression.Lz4)
             .SetLevelCompactionDynamicLevelBytes(true)
             .SetTargetFileSizeBase((ulong)options.StateFileBytes)
-            .SetMaxBytesForLevelBase((ulong)options.StateFileBytes * FilesInFirstLevel)
+            .SetMaxBytesForLevelBase((ulong)FirstLevelBytes(options))
             .SetLevel0FileNumCompactionTrigger(Level0Compacted)
             .SetLevel0SlowdownWritesTrigger(Level0Slowed)
             .SetLevel0StopWritesTrigger(Level0Stopped)
@@ -137,6 +137,11 @@ internal sealed class RocksHandles : IDisposable
             RocksThreads.OnClosed();
         }
     }
+
+    // A level that is smaller than what level 0 brings at once would pass most of it on, a few files at a time, and each
+    // of those rewrites much of the next level.
+    private static long FirstLevelBytes(RaftEngineOptions options) =>
+        Math.Max(options.StateFileBytes * FilesInFirstLevel, options.StateWriteBufferBytes * Level0Compacted);
 
     // The LRU cache has shards, and keeps no row that is larger than one of them. This one needs no locks, and so only
     // one shard. A charge of 0 lets its table grow with the number of blocks.
