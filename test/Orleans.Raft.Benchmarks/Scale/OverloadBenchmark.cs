@@ -5,10 +5,16 @@ using Orleans.Raft.Benchmarks.Silos;
 
 namespace Orleans.Raft.Benchmarks.Scale;
 
-/// <summary>One step of <c>overload</c>: a multiple of the peak rate, and what offering it showed.</summary>
-internal sealed record OverloadStep(double Factor, Measurement Load);
+/// <summary>One step of <c>overload</c>: a multiple of the peak rate of its round, and what offering it showed.</summary>
+internal sealed record OverloadStep(double Factor, double Peak, Measurement Load)
+{
+    public double Share => Load.PerSecond / Peak;
+}
 
-/// <summary>What happens when calls arrive at a fixed rate, below and above what the cluster can do.</summary>
+/// <summary>
+/// What happens when calls arrive at a fixed rate, below and above what the cluster can do. Each round measures the peak
+/// again, because compactions and a machine's other users change it within a minute.
+/// </summary>
 internal sealed class OverloadBenchmark : IBenchmark
 {
     private const string Chart = "overload.svg";
@@ -34,38 +40,44 @@ internal sealed class OverloadBenchmark : IBenchmark
             "reads" => (Operation.Read, "reads a random state"),
             var other => throw new ArgumentException($"--calls is inserts, updates or reads, not '{other}'."),
         };
+
+        // The highest step comes first, and so is nearest to the measurement of the peak.
         var factors = (arguments.Option("--steps") ?? DefaultSteps)
             .Split(',')
             .Select(static factor => double.Parse(factor, CultureInfo.InvariantCulture))
-            .Order()
+            .OrderDescending()
             .ToList();
         await using var cluster = await FilledCluster.CreateAsync(settings, size);
         await cluster.StartAsync();
         await cluster.FillAsync((tenth, load) => Console.Error.WriteLine($"{SizeResults.Tenth(tenth)}: {load}"));
         await cluster.WarmUpAsync();
-        var stream = 20;
-        var peak = arguments.Option("--peak") is null ? await FindPeakAsync() : arguments.Number("--peak", 0);
-        var steps = new List<OverloadStep>();
-        foreach (var factor in factors)
+        var (stream, rounds, all) = (20, arguments.Rounds ?? 3, new List<OverloadStep>());
+        for (var round = 0; round < rounds; round++)
         {
-            var load = await cluster.Silos.MeasureAsync(NextOrder() with { Arrivals = factor * peak }, length);
-            steps.Add(new OverloadStep(factor, load));
-            Console.Error.WriteLine(
-                $"{factor:0.00} × peak: {load}; busy p50 {load.Tally.Busy.Percentile(0.5):0.0} "
-                    + $"p99 {load.Tally.Busy.Percentile(0.99):0.0} ms, {load.Tally.Unsent:N0} not sent"
-                    + (load.Tally.FirstError is { } error ? $"\n    first error: {error}" : "")
-            );
-            await Pause.ForAsync(length / 10);
+            var peak = arguments.Option("--peak") is null ? await FindPeakAsync() : arguments.Number("--peak", 0);
+            foreach (var factor in factors)
+            {
+                var load = await cluster.Silos.MeasureAsync(NextOrder() with { Arrivals = factor * peak }, length);
+                all.Add(new OverloadStep(factor, peak, load));
+                Show(all[^1]);
+                await Pause.ForAsync(length / 10);
+            }
         }
 
+        List<OverloadStep> steps =
+        [
+            .. all.GroupBy(static step => step.Factor)
+                .Select(static same => same.OrderBy(static step => step.Share).ElementAt(same.Count() / 2))
+                .OrderBy(static step => step.Factor),
+        ];
         var folder = Environment.GetCommandLineArgs().Contains("--write") ? "docs" : "artifacts";
         var chart = Path.GetFullPath(arguments.Option("--chart") ?? Path.Combine(Report.RepositoryRoot, folder, Chart));
         Directory.CreateDirectory(Path.GetDirectoryName(chart)!);
-        await File.WriteAllTextAsync(chart, OverloadChart.Draw(steps, peak));
+        await File.WriteAllTextAsync(chart, OverloadChart.Draw(steps));
         Console.Error.WriteLine($"The chart is in {chart}");
         return Print(
             $"Each call {calls} of {size.Bytes:N0} bytes, starting with {size.States:N0} states.\n{settings}",
-            peak,
+            rounds,
             length,
             steps
         );
@@ -92,15 +104,26 @@ internal sealed class OverloadBenchmark : IBenchmark
         }
     }
 
-    private static string Print(string setup, double peak, TimeSpan length, List<OverloadStep> steps)
+    private static void Show(OverloadStep step)
+    {
+        var tally = step.Load.Tally;
+        Console.Error.WriteLine(
+            $"{step.Factor:0.00} × peak: {step.Share:0.00} × peak done, {step.Load}; busy p50 {tally.Busy.Percentile(0.5):0.0} "
+                + $"p99 {tally.Busy.Percentile(0.99):0.0} ms, {tally.Unsent:N0} not sent"
+                + (tally.FirstError is { } error ? $"\n    first error: {error}" : "")
+        );
+    }
+
+    private static string Print(string setup, int rounds, TimeSpan length, List<OverloadStep> steps)
     {
         var text = new StringBuilder(
             $"""
             ## Overload
 
             {setup}
-            The peak rate is {peak:N0} calls per second. Each step offers a multiple of it for {length.TotalSeconds} s,
-            at fixed arrival times. Latency is counted from the time at which a call was due.
+            Each of {rounds} rounds measures the peak rate, and then offers multiples of it for {length.TotalSeconds} s each, at fixed
+            arrival times. Each row is from the round with the median share of the peak. Latency is counted from the
+            time at which a call was due.
 
             ![Latency and completed calls against the offered load]({Chart})
 
@@ -109,7 +132,7 @@ internal sealed class OverloadBenchmark : IBenchmark
 
             """
         );
-        foreach (var (factor, load) in steps)
+        foreach (var (factor, peak, load) in steps)
         {
             var busy = load.Tally.Busy;
             text.AppendLine(
@@ -120,7 +143,7 @@ internal sealed class OverloadBenchmark : IBenchmark
             );
         }
 
-        foreach (var (factor, load) in steps.Where(static step => step.Load.Tally.Unsent > 0))
+        foreach (var (factor, _, load) in steps.Where(static step => step.Load.Tally.Unsent > 0))
         {
             text.AppendLine(
                 $"\nAt {factor} × peak, {load.Tally.Unsent:N0} calls were not sent, because too many were pending."

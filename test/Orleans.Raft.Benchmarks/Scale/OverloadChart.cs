@@ -20,11 +20,11 @@ internal sealed class OverloadChart
     private OverloadChart(List<OverloadStep> steps) =>
         (_steps, _mostFactor) = (steps, Math.Ceiling(2 * steps.Max(static step => step.Factor)) / 2);
 
-    public static string Draw(List<OverloadStep> steps, double peak)
+    public static string Draw(List<OverloadStep> steps)
     {
         var chart = new OverloadChart(steps);
         chart.DrawLatency();
-        chart.DrawRate(peak);
+        chart.DrawRate();
         return $"""
             <svg xmlns="http://www.w3.org/2000/svg" width="880" height="375" viewBox="0 0 880 375" role="img"
                 font-family="sans-serif" font-size="13" fill="{Ink}">
@@ -54,20 +54,20 @@ internal sealed class OverloadChart
         DrawLine("p99 of rejections", Purple, "2 3", static step => step.Load.Tally.Busy.Percentile(0.99));
     }
 
-    private void DrawRate(double peak)
+    private void DrawRate()
     {
-        var most = Math.Max(1, Math.Max(peak, _steps.Max(static step => step.Load.PerSecond)));
+        var most = Math.Max(1, _steps.Max(static step => step.Share));
         var unit = Math.Pow(10, Math.Floor(Math.Log10(most / 5)));
         var tick = unit * ((int[])[1, 2, 5, 10]).First(factor => factor * unit * 5 >= most);
         var ticks = (int)(most / tick) + 1;
         DrawAxes(
             510,
-            "Completed calls per second",
+            "Completed calls (multiple of the peak rate)",
             Enumerable.Range(0, ticks + 1).Select(index => index * tick),
             value => value / (ticks * tick)
         );
-        DrawLine("Completed", Green, "none", static step => step.Load.PerSecond);
-        DrawLine("Peak of a closed loop", Ink, "4 4", _ => peak, hasMarks: false);
+        DrawLine("Completed", Green, "none", static step => step.Share);
+        DrawLine("Peak of a closed loop", Ink, "4 4", static _ => 1, hasMarks: false);
     }
 
     private void DrawAxes(int left, string title, IEnumerable<double> ticks, Func<double, double> height)
