@@ -75,6 +75,40 @@ internal static class PlacementScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task No_group_is_left_with_only_half_of_its_replicas_on_holders(World world)
+    {
+        using var silos = new Scene(world, 3, static orleans => orleans.AddPairs(1));
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
+        silos.Cluster.Machines[2].HoldsReplicas = false;
+        await silos.UntilAsync(() => silos.Cluster.Catalog!.BindingOf("s3")!.Claim is HolderClaim.Declines);
+
+        var refusal = await Assert.ThrowsAnyAsync<RaftException>(() =>
+            silos.Management(0).RemoveReplicaAsync(Family, 0, "s2")
+        );
+        Assert.Contains("no majority on holders", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task The_autopilot_only_advises_in_a_cluster_that_was_founded_without_it(World world)
+    {
+        using var silos = new Scene(world, 3, static orleans => orleans.AddPairs(1));
+        silos.Cluster.Machines.ForEach(static machine => machine.FeatureLevel = FeatureLevels.Autopilot - 1);
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
+        foreach (var silo in (int[])[0, 1, 2])
+        {
+            await silos.StopAsync(silo);
+            silos.Cluster.Machines[silo].FeatureLevel = FeatureLevels.Known;
+            await silos.StartAsync(silo);
+        }
+
+        await silos.UntilAsync(() => silos.Cluster.Catalog!.FeatureLevel == FeatureLevels.Known);
+        await silos.BecomeWholeAsync();
+        Assert.Equal(RaftAutopilotMode.Advise, (await silos.Management(0).GetPlanAsync()).Mode);
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task A_silo_that_comes_back_leads_its_share_again_and_no_group_moved_twice(World world)
     {
         var isAgain = false;
