@@ -11,7 +11,7 @@ namespace Orleans.Raft.Cluster;
 /// worker has no replica at all. So each silo asks every holder and every silo with replicas for a brief report, every
 /// few seconds and when its health is checked, and compares the answers with the catalog. No leader or majority is
 /// involved, so the survey also works during the outages that it is to show. In a large cluster, most silos ask less
-/// often while all is well (<see cref="SurveyPace"/>).
+/// often (<see cref="SurveyPace"/>).
 /// </para>
 /// </summary>
 /// <param name="settings">This silo.</param>
@@ -43,6 +43,7 @@ internal sealed class CopySurvey(
     private readonly ConcurrentDictionary<string, PeerAnswer> _answers = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
     private readonly SiloTimers _timers = new();
+    private readonly SurveyPace _pace = new();
     private volatile Observations _seen = Observations.None;
     private Task _round = Task.CompletedTask;
     private TimeSpan? _roundBegan;
@@ -70,7 +71,7 @@ internal sealed class CopySurvey(
         );
 
     /// <summary>The findings by the last answers; none before the first round has ended.</summary>
-    public CopyFindings Judge() => _asked is not null ? Compare() : CopyFindings.None;
+    public CopyFindings Judge() => _rest?.Findings ?? (_asked is not null ? Compare() : CopyFindings.None);
 
     /// <summary>The findings after a new round, or after a short wait for it. A silo that rests uses its last round.</summary>
     public async Task<CopyFindings> JudgeAnewAsync(CancellationToken cancellationToken)
@@ -145,8 +146,9 @@ internal sealed class CopySurvey(
 
     private Task JoinRoundUnlessRestingAsync() =>
         _rest is { } rest
-        && settings.Clock.Now < rest.Until
-        && !rest.Occupied.Any(members.IsGone)
+        && settings.Clock.Now < rest.Began + rest.Length
+        && !catalog.IsFollowed
+        && !rest.Findings.Answering.Any(members.IsGone)
         && SurveyPace.IsUnchanged(rest.Asked, catalog.Current!)
             ? Task.CompletedTask
             : JoinRoundAsync();
@@ -190,7 +192,7 @@ internal sealed class CopySurvey(
             silo => new SiloObservation(_answers.GetValueOrDefault(silo)?.Report, IsGone: !asked.Contains(silo)),
             StringComparer.Ordinal
         );
-        _seen = _timers.Add(known, occupied, new Observations(found), began);
+        _seen = _timers.Add(known, occupied, new Observations(found), began, _rest?.Length ?? default);
         _firstAsked = CatalogGroups
             .All(known)
             .ToDictionary(static group => group, group => _firstAsked.GetValueOrDefault(group, began));
@@ -202,14 +204,12 @@ internal sealed class CopySurvey(
             .. unlisted.Select(static placement => placement.Group),
         ];
         _asked = known;
-        var rest = SurveyPace.RestAfter(found.Values.Sum(static silo => silo.Report?.Replicas.Count ?? 0));
-        var mayRest =
-            rest > TimeSpan.Zero
-            && !catalog.IsFollowed
-            && !occupied.Any(silo => found[silo].IsDown)
-            && Compare().IsWell;
-        _rest = mayRest ? new Rest(began + rest, known, occupied) : null;
+        var rest = SurveyPace.RestAfter(CatalogGroups.Placements(known).Sum(static one => one.Replicas.Length));
+        var findings = rest > TimeSpan.Zero && !catalog.IsFollowed ? Compare() : null;
+        _rest =
+            findings is not null && _pace.MayRest(findings, known, began) ? new(began, rest, known, findings) : null;
     }
 
-    private sealed record Rest(TimeSpan Until, Catalog Asked, IReadOnlySet<string> Occupied);
+    // The findings are kept, because old answers would not match a catalog in which replicas have moved since.
+    private sealed record Rest(TimeSpan Began, TimeSpan Length, Catalog Asked, CopyFindings Findings);
 }

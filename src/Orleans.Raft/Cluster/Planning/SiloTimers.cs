@@ -22,19 +22,30 @@ internal sealed class SiloTimers
     /// <param name="occupied">The silos that have replicas.</param>
     /// <param name="round">What was found.</param>
     /// <param name="now">When the round began.</param>
-    public Observations Add(Catalog catalog, IReadOnlySet<string> occupied, Observations round, TimeSpan now)
+    /// <param name="rest">How long the observer meant to rest since the last round (<see cref="SurveyPace"/>).</param>
+    public Observations Add(
+        Catalog catalog,
+        IReadOnlySet<string> occupied,
+        Observations round,
+        TimeSpan now,
+        TimeSpan rest = default
+    )
     {
         var hasMajority = round.HasMajority(catalog, occupied);
         var counted = hasMajority && now - _lastMajority is { } gap && gap <= LongestGap ? gap : TimeSpan.Zero;
+
+        // A silo that was declared dead has not run during a rest either: its start would have ended the rest.
+        var rested = hasMajority && now - _lastMajority is { } span && span <= LongestGap + rest ? span : TimeSpan.Zero;
         var timed = new Dictionary<string, SiloObservation>(StringComparer.Ordinal);
         var lastDown = new Dictionary<string, TimeSpan>(StringComparer.Ordinal);
         foreach (var (silo, found) in round.Silos)
         {
             var before = _last.Silos.GetValueOrDefault(silo);
             var isStillDown = found.IsDown && before is { IsDown: true };
+            var passed = found.IsGone && before is { IsGone: true } ? rested : counted;
 
             // A single late answer does not make a silo unsteady.
-            if (isStillDown && counted > TimeSpan.Zero)
+            if (isStillDown && passed > TimeSpan.Zero)
             {
                 lastDown[silo] = now;
             }
@@ -53,7 +64,7 @@ internal sealed class SiloTimers
                     }
                     : found with
                     {
-                        DownFor = (before?.DownFor ?? default) + (isStillDown ? counted : default),
+                        DownFor = (before?.DownFor ?? default) + (isStillDown ? passed : default),
                     };
         }
 
