@@ -492,6 +492,7 @@ internal sealed partial class RaftSilo
             Load = () => Load.Own,
             OnShortOf = _restored.OnShortOf,
             HasAddress = peer => _members.Find(peer) is not null,
+            Neighbors = () => Groups.Neighbors,
             IsEarlierCopy = (peer, store, introduced) =>
                 Catalog.Current?.BindingOf(peer) is { } binding
                 && SenderGuard.IsEarlierCopy(binding, store, introduced),

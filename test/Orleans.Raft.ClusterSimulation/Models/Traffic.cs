@@ -15,14 +15,15 @@ internal sealed class Traffic(World world)
         }
     }
 
-    /// <summary>The bytes per second of the median silo.</summary>
-    public double MedianBytes(string kind) => Median(Of(kind).Select(static one => one.Bytes));
+    /// <summary>The messages per second of the median silo.</summary>
+    public double MedianMessages(string kind) => Median(Of(kind).Select(static one => one.Messages));
 
     /// <summary>A line for each kind, with the rates of the median silo and of the busiest one.</summary>
     public IEnumerable<string> Describe() =>
         from kind in _counts.Keys.Select(static key => key.Kind).Distinct().Order()
         let rates = Of(kind).ToArray()
-        select $"  {kind, -10} median {Median(rates.Select(static one => one.Messages)), 7:f1} messages/s {MedianBytes(kind) / 1000, 8:f1} kB/s, "
+        select $"  {kind, -10} median {MedianMessages(kind), 7:f1} messages/s "
+            + $"{Median(rates.Select(static one => one.Bytes)) / 1000, 8:f1} kB/s, "
             + $"most {rates.Max(static one => one.Messages), 7:f1} messages/s {rates.Max(static one => one.Bytes) / 1000, 8:f1} kB/s";
 
     private static double Median(IEnumerable<double> values) =>

@@ -33,26 +33,66 @@ internal static class ScaleScenarios
         cluster.Asked += request => asked += request.IsBrief && request.Silo == resting.Name ? 1 : 0;
         await world.WaitAsync(Seconds(2));
         await resting.Process.CallAsync(() => resting.Local.Opened.Survey.JudgeAfterRoundAsync(default));
-        await CheckAsync(isWell: true);
+        await CheckAsync(isWell: true, asks: false);
 
         cluster.Machines[0].Kill();
         cluster.Membership.Set(cluster.Machines[0].Silo!, SiloStatus.Dead);
-        await CheckAsync(isWell: false);
-        await CheckAsync(isWell: false);
+        await CheckAsync(isWell: false, asks: true);
+        await CheckAsync(isWell: false, asks: true);
 
-        async Task CheckAsync(bool isWell)
+        // A lack that lasts is reported without asking.
+        await world.WaitAsync(Seconds(10));
+        await resting.Process.CallAsync(() => resting.Local.Opened.Survey.JudgeAfterRoundAsync(default));
+        await CheckAsync(isWell: false, asks: false);
+
+        async Task CheckAsync(bool isWell, bool asks)
         {
             asked = 0;
             await world.WaitAsync(Seconds(1));
             var health = await resting.Process.CallAsync(() => resting.Local.GetHealthWithClusterAsync(default));
-            if (health.Cluster.IsWell != isWell || (asked == 0) != isWell)
+            if (health.Cluster.IsWell != isWell || (asked > 0) != asks)
             {
                 world.Fail(
-                    $"the check should find {(isWell ? "all well without asking" : "a lack by asking")}. After {asked} requests: {health.Describe()}"
+                    $"the check should find {(isWell ? "all well" : "a lack")} {(asks ? "by" : "without")} asking. "
+                        + $"After {asked} requests: {health.Describe()}"
                 );
             }
         }
     }
+
+    [Scenario(Seeds = 1)]
+    public static async Task SilosThatShareNoGroupSendFewerHeartbeats(World world)
+    {
+        const int Silos = 20;
+        const int MessagesPerChannel = 16;
+        var cluster = new SimCluster(world, new Mix { Silos = Silos, Groups = Silos }, new SimSink(world))
+        {
+            AwaitsAllSilos = true,
+        };
+        await AwaitRestAsync(cluster);
+        await ReadEverywhereAsync(cluster);
+        await world.WaitAsync(Seconds(10));
+        var traffic = cluster.Network.Traffic = new Traffic(world);
+        await world.WaitAsync(Seconds(5));
+        var (messages, channels) = (
+            traffic.MedianMessages("Channels"),
+            cluster.Active.Min(static silo => silo.Local.Opened.Channels.Senders.Count())
+        );
+        if (channels < Silos - 3 || messages > 0.75 * channels * MessagesPerChannel)
+        {
+            world.Fail($"an idle silo with {channels} or more channels has {messages:f0} messages per second");
+        }
+
+        // No call fails because a silo has ended unnoticed.
+        cluster.Machines[^1].HasPower = false;
+        cluster.Machines[^1].Kill();
+        await ReadEverywhereAsync(cluster);
+    }
+
+    /// <summary>A free mix on so many silos that most of them share no group.</summary>
+    [Scenario(Seeds = 0)]
+    public static Task ManySilos(World world) =>
+        new Story(world, Mix.Choose(world.Random) with { Silos = 16 }).RunAsync();
 
     private static async Task MeasureAsync(World world, int silos, int zones)
     {

@@ -12,6 +12,7 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     private readonly ConcurrentDictionary<string, ChannelSender> _senders = new(StringComparer.Ordinal);
     private readonly Dictionary<string, ChannelReceiver> _receivers = new(StringComparer.Ordinal);
     private readonly List<long> _roundTrips = [];
+    private readonly List<string> _answering = [];
     private volatile Opening? _open;
     private volatile SiloPhase _phase;
     private volatile bool _isClosed;
@@ -37,6 +38,8 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
 
     /// <inheritdoc/>
     public Distance Distance => new(new TimeSpan(Volatile.Read(ref _roundTripTicks)));
+
+    private HeartbeatPace Pace => field ??= new HeartbeatPace(() => _open!.Settings.Neighbors());
 
     /// <summary>How far this silo's shutdown has come; each batch carries it, and one leaves now.</summary>
     public SiloPhase Phase
@@ -211,15 +214,18 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
         }
 
         _roundTrips.Clear();
-        foreach (var (_, sender) in _senders)
+        _answering.Clear();
+        foreach (var (peer, sender) in _senders)
         {
-            sender.OnTick();
+            sender.OnTick(_phase == SiloPhase.Running ? Pace.StretchOf(peer) : 1);
             if (sender.Distance is { } distance)
             {
                 _roundTrips.Add(distance.RoundTrip.Ticks);
+                _answering.Add(peer);
             }
         }
 
+        Pace.Update(_answering, clock.Now);
         _roundTrips.Sort();
         Volatile.Write(ref _roundTripTicks, _roundTrips.Count == 0 ? 0 : _roundTrips[_roundTrips.Count / 2]);
     }

@@ -28,7 +28,8 @@ namespace Orleans.Raft.Replication;
 /// <em>connected</em>. It breaks again when a receipt is overdue (<see cref="ChannelDeadline"/>), a call fails, or
 /// another incarnation of the peer speaks. A break drops all that is queued and begins a new <em>session</em>, whose
 /// higher number lets the peer discard late batches. When a receipt is late but not yet overdue, a two-way call probes
-/// the peer, since that fails at once for a process that has ended. An idle channel sends empty batches as heartbeats.
+/// the peer, since that fails at once for a process that has ended. An idle channel sends empty batches as heartbeats
+/// (<see cref="HeartbeatPace"/>).
 /// </para>
 /// <para>
 /// <b>Three queues.</b> <em>Control</em> frames, such as heartbeats and votes, go first and have the last open batch to
@@ -87,6 +88,7 @@ internal sealed class ChannelSender
     private TimeSpan _lastReceiptRequest = TimeSpan.FromDays(-1);
     private TimeSpan _nextHandshake = TimeSpan.FromDays(-1);
     private bool _hasAddress = true;
+    private int _stretch = 1;
     private long _dropped;
 
     public ChannelSender(
@@ -216,14 +218,15 @@ internal sealed class ChannelSender
     }
 
     // The end of a peer that stops is to be noticed soon.
-    private TimeSpan IdleInterval => _peerPhase == SiloPhase.Running ? _settings.IdleInterval : _settings.BeatInterval;
+    private TimeSpan IdleInterval =>
+        _peerPhase == SiloPhase.Running ? _settings.IdleInterval * _stretch : _settings.BeatInterval;
 
-    /// <summary>The next tick sends a heartbeat, whenever the last batch left.</summary>
+    /// <summary>The next tick sends a heartbeat, whenever the last batch left, unless heartbeats are stretched.</summary>
     public void MakeHeartbeatDue()
     {
         lock (_gate)
         {
-            _lastSent = _clock.Now - IdleInterval;
+            _lastSent = _stretch == 1 ? _clock.Now - IdleInterval : _lastSent;
         }
     }
 
@@ -254,7 +257,8 @@ internal sealed class ChannelSender
     /// Breaks the session when a batch is overdue; sends a handshake or a heartbeat when nothing was sent lately; sends
     /// a receipt that has found no batch.
     /// </summary>
-    public void OnTick()
+    /// <param name="stretch">The factor by which heartbeats may be rarer.</param>
+    public void OnTick(int stretch = 1)
     {
         var (isOverdue, isLate) = (false, false);
         var hasAddress = _settings.HasAddress(_peer);
@@ -271,6 +275,9 @@ internal sealed class ChannelSender
             _isProbing |= isLate;
             ForgetOverduePart_NeedsGate(now);
             SeeAddress_NeedsGate(hasAddress);
+
+            // A peer that is declared dead is to be given up soon, and each change of a silo's load is to be known soon.
+            _stretch = stretch > 1 && hasAddress && _peerLoad == default && _settings.Load() == default ? stretch : 1;
             if (
                 _received.OnTick()
                 || _control.Count + _load.Count > 0

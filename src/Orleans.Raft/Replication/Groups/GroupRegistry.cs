@@ -40,6 +40,13 @@ internal sealed class GroupRegistry
     /// <summary>The replicas of this silo.</summary>
     public IEnumerable<Replica> Replicas => _held.Select(static group => group.Value.Replica).OfType<Replica>();
 
+    /// <summary>The silos of the groups of which this silo has a replica; names repeat.</summary>
+    public IEnumerable<string> Neighbors =>
+        from pair in _held
+        where pair.Value.Replica is not null
+        from member in pair.Value.Descriptor.Members
+        select member.Silo;
+
     /// <summary>How many groups there are.</summary>
     public int Count => _groups.Count;
 
