@@ -21,6 +21,7 @@ internal static class RarePaths
     public const string BackupMeetsSplit = "a backup waits for a split to seal";
     public const string DriverPaused = "the driver of a split pauses";
     public const string SplitCompared = "the rows of a split are compared";
+    public const string SplitOutrun = "callers outrun a split";
     public const string LateUndo = "a failed call undoes its change late";
     public const string EventsDiscarded = "a call discards its events";
     public const string QueryJudged = "all pages of a query are judged";
@@ -48,6 +49,7 @@ internal static class RarePaths
             BackupMeetsSplit,
             DriverPaused,
             SplitCompared,
+            SplitOutrun,
             LateUndo,
             EventsDiscarded,
             StateExpired,

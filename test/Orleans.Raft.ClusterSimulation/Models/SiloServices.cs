@@ -71,9 +71,7 @@ internal static class SiloServices
         return settings with
         {
             FeatureLevel = machine.FeatureLevel,
-
-            // Notes double the rows that change, and callers at full speed would outrun pages of a single row forever.
-            MaxSplitPageBytes = Math.Max(machine.Mix.SplitPageBytes, machine.Mix.HasIncrements ? 512 : 0),
+            MaxSplitPageBytes = machine.Mix.SplitPageBytes,
             Placement = () => settings.Placement() with { HoldsReplicas = machine.HoldsReplicas },
         };
     }

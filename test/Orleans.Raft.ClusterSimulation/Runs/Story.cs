@@ -6,11 +6,14 @@ namespace Orleans.Raft.ClusterSimulation;
 /// </summary>
 internal sealed class Story
 {
+    private static readonly TimeSpan LongestSplitUnderLoad = Seconds(30);
+
     private readonly World _world;
     private readonly SimCluster _cluster;
     private readonly RowWatch _rows;
     private readonly RetentionWatch _retention;
     private Load? _load;
+    private TimeSpan? _faultsEnded;
 
     public Story(World world, Mix mix)
     {
@@ -18,7 +21,7 @@ internal sealed class Story
         (_world, _cluster) = (world, new SimCluster(world, mix, new SimSink(world)));
         (_rows, _retention) = (new RowWatch(_cluster), new RetentionWatch(_cluster));
         Increments = new IncrementWatch(_cluster);
-        _rows.SplitStep += _ => _load?.OnStep();
+        _rows.SplitStep += _ => OnSplitStep();
         _cluster.Asked += request => (request.Barrier is null ? null : _load)?.OnStep();
     }
 
@@ -59,6 +62,7 @@ internal sealed class Story
         }
 
         _world.Tell("the faults have ended");
+        _faultsEnded = _world.Now;
         await Health.AwaitAsync(_cluster);
         _world.Tell("the cluster is healthy");
         if (_cluster.Mix.Has(Fault.Backup))
@@ -81,6 +85,17 @@ internal sealed class Story
         _cluster.Destroy();
         await Increments.CompareAsync();
         await restores.CheckAsync(workloads);
+    }
+
+    // Callers can outrun pages of a few rows, and a split then waits until the load falls (docs/splits.md).
+    private void OnSplitStep()
+    {
+        _load?.OnStep();
+        if (_world.Now - _faultsEnded > LongestSplitUnderLoad)
+        {
+            _world.Count(RarePaths.SplitOutrun);
+            _load?.Lull();
+        }
     }
 
     // A recovery may lose acknowledged writes, so the callers of this part have keys of their own, and their histories

@@ -24,6 +24,25 @@ internal static class FeatureScenarios
             }
         ).RunAsync();
 
+    [Scenario(Seeds = 1)]
+    public static async Task A_split_that_callers_outrun_ends_when_their_load_falls(World world)
+    {
+        var mix = Short with
+        {
+            Groups = 1,
+            Work = Work.Indexes,
+            SplitPageBytes = 64,
+            NetworkLatency = Millis(12),
+            RequestTimeout = Seconds(1),
+            CallPause = Millis(700),
+        };
+        var story = new Story(world, mix);
+        await story.RunAsync(_ =>
+            new Operator(story.Cluster).Begin(Fault.Split, new RaftGroupId(SiloServices.Storage, 0))
+        );
+        world.RequireReached(RarePaths.SplitOutrun);
+    }
+
     /// <summary>Backups whose requests are late, while leaders change and groups split.</summary>
     [Scenario(Seeds = 1)]
     public static Task BusyBackups(World world) =>

@@ -14,6 +14,7 @@ internal sealed class Load(SimCluster cluster)
     private TaskCompletionSource _rush = new();
     private TaskCompletionSource _step = new();
     private TimeSpan _rushEnd;
+    private TimeSpan _lullEnd;
     private int _rushedCalls;
     private bool _isStopped;
 
@@ -30,6 +31,7 @@ internal sealed class Load(SimCluster cluster)
             {
                 while (!_isStopped)
                 {
+                    await (_world.Now < _lullEnd ? _world.WaitAsync(_lullEnd - _world.Now) : Task.CompletedTask);
                     await call();
                     await (
                         _world.Now < _rushEnd && _rushedCalls++ < MostRushedCalls
@@ -48,6 +50,9 @@ internal sealed class Load(SimCluster cluster)
         _rushEnd = _world.Now + (5 * CallTime);
         Interlocked.Exchange(ref _rush, new()).SetResult();
     }
+
+    /// <summary>Keeps the callers from beginning calls for a while. May be called in any process.</summary>
+    public void Lull() => _lullEnd = _world.Now + Seconds(10);
 
     /// <summary>A split or a backup takes a step. May be called in any process.</summary>
     public void OnStep() => _world.Outside.After(TimeSpan.Zero, () =>
