@@ -64,12 +64,7 @@ internal sealed class OverloadBenchmark : IBenchmark
             }
         }
 
-        List<OverloadStep> steps =
-        [
-            .. all.GroupBy(static step => step.Factor)
-                .Select(static same => same.OrderBy(static step => step.Share).ElementAt(same.Count() / 2))
-                .OrderBy(static step => step.Factor),
-        ];
+        var steps = MediansOf(all);
         var folder = Environment.GetCommandLineArgs().Contains("--write") ? "docs" : "artifacts";
         var chart = Path.GetFullPath(arguments.Option("--chart") ?? Path.Combine(Report.RepositoryRoot, folder, Chart));
         Directory.CreateDirectory(Path.GetDirectoryName(chart)!);
@@ -104,11 +99,19 @@ internal sealed class OverloadBenchmark : IBenchmark
         }
     }
 
+    private static List<OverloadStep> MediansOf(List<OverloadStep> all) =>
+        [
+            .. all.GroupBy(static step => step.Factor)
+                .Select(static same => same.OrderBy(static step => step.Share).ElementAt(same.Count() / 2))
+                .OrderBy(static step => step.Factor),
+        ];
+
     private static void Show(OverloadStep step)
     {
         var tally = step.Load.Tally;
         Console.Error.WriteLine(
-            $"{step.Factor:0.00} × peak: {step.Share:0.00} × peak done, {step.Load}; busy p50 {tally.Busy.Percentile(0.5):0.0} "
+            $"{step.Factor:0.00} × peak: {step.Share:0.00} × peak done, {step.Load}; "
+                + $"busy p50 {tally.Busy.Percentile(0.5):0.0} "
                 + $"p99 {tally.Busy.Percentile(0.99):0.0} ms, {tally.Unsent:N0} not sent"
                 + (tally.FirstError is { } error ? $"\n    first error: {error}" : "")
         );
