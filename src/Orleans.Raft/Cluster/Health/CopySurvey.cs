@@ -71,7 +71,15 @@ internal sealed class CopySurvey(
         );
 
     /// <summary>The findings by the last answers; none before the first round has ended.</summary>
-    public CopyFindings Judge() => _rest?.Findings ?? (_asked is not null ? Compare() : CopyFindings.None);
+    public CopyFindings Judge() =>
+        _rest switch
+        {
+            null => _asked is not null ? Compare() : CopyFindings.None,
+
+            // Old answers show that a death leaves a lack, but not which groups have a majority after their moves.
+            var rest when HasLostSilo(rest) => Compare() with { WithoutMajority = [] },
+            var rest => rest.Findings,
+        };
 
     /// <summary>The findings after a new round, or after a short wait for it. A silo that rests uses its last round.</summary>
     public async Task<CopyFindings> JudgeAnewAsync(CancellationToken cancellationToken)
@@ -148,10 +156,12 @@ internal sealed class CopySurvey(
         _rest is { } rest
         && settings.Clock.Now < rest.Began + rest.Length
         && !catalog.IsFollowed
-        && !rest.Findings.Answering.Any(members.IsGone)
+        && !HasLostSilo(rest)
         && SurveyPace.IsUnchanged(rest.Asked, catalog.Current!)
             ? Task.CompletedTask
             : JoinRoundAsync();
+
+    private bool HasLostSilo(Rest rest) => rest.Silos.Any(members.IsGone);
 
     private Task JoinRoundAsync()
     {
@@ -205,11 +215,16 @@ internal sealed class CopySurvey(
         ];
         _asked = known;
         var rest = SurveyPace.RestAfter(CatalogGroups.Placements(known).Sum(static one => one.Replicas.Length));
-        var findings = rest > TimeSpan.Zero && !catalog.IsFollowed ? Compare() : null;
+
+        // The time for which a silo is down but not dead can only be counted in close rounds.
+        var isTiming = occupied.Any(silo => found[silo] is { IsDown: true, IsGone: false });
+        var findings = rest > TimeSpan.Zero && !catalog.IsFollowed && !isTiming ? Compare() : null;
         _rest =
-            findings is not null && _pace.MayRest(findings, known, began) ? new(began, rest, known, findings) : null;
+            findings is not null && _pace.MayRest(findings, known, began)
+                ? new(began, rest, known, asked, findings)
+                : null;
     }
 
     // The findings are kept, because old answers would not match a catalog in which replicas have moved since.
-    private sealed record Rest(TimeSpan Began, TimeSpan Length, Catalog Asked, CopyFindings Findings);
+    private sealed record Rest(TimeSpan Began, TimeSpan Length, Catalog Asked, string[] Silos, CopyFindings Findings);
 }
