@@ -69,8 +69,25 @@ internal sealed class RowReaders
         return true;
     }
 
-    private void StartThread() =>
-        new Thread(Work, StackBytes) { IsBackground = true, Name = "raft-state-reader" }.UnsafeStart();
+    private void StartThread()
+    {
+        try
+        {
+            new Thread(Work, StackBytes) { IsBackground = true, Name = "raft-state-reader" }.UnsafeStart();
+        }
+        catch (Exception exception) when (exception is OutOfMemoryException or ThreadStartException)
+        {
+            // The process may have no more threads. Those that run take the reads, and the next read tries again.
+            lock (_signal)
+            {
+                _isWaking = false;
+                if (--_threads == 0)
+                {
+                    throw;
+                }
+            }
+        }
+    }
 
     private void Work()
     {
