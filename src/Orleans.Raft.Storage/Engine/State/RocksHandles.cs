@@ -139,9 +139,13 @@ internal sealed class RocksHandles : IDisposable
     }
 
     // A level that is smaller than what level 0 brings at once would pass most of it on, a few files at a time, and each
-    // of those rewrites much of the next level.
+    // of those rewrites much of the next level. The size of files limits it, since that fits the volume.
     private static long FirstLevelBytes(RaftEngineOptions options) =>
-        Math.Max(options.StateFileBytes * FilesInFirstLevel, options.StateWriteBufferBytes * Level0Compacted);
+        Math.Clamp(
+            options.StateWriteBufferBytes * Level0Compacted,
+            options.StateFileBytes * FilesInFirstLevel,
+            options.StateFileBytes * Level0Compacted
+        );
 
     // The LRU cache has shards, and keeps no row that is larger than one of them. This one needs no locks, and so only
     // one shard. A charge of 0 lets its table grow with the number of blocks.
