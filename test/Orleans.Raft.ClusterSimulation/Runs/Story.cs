@@ -21,7 +21,7 @@ internal sealed class Story
         (_world, _cluster) = (world, new SimCluster(world, mix, new SimSink(world)));
         (_rows, _retention) = (new RowWatch(_cluster), new RetentionWatch(_cluster));
         Increments = new IncrementWatch(_cluster);
-        _rows.SplitStep += _ => OnSplitStep();
+        _rows.SplitStep += OnSplitStep;
         _cluster.Asked += request => (request.Barrier is null ? null : _load)?.OnStep();
     }
 
@@ -88,10 +88,14 @@ internal sealed class Story
     }
 
     // Callers can outrun pages of a few rows, and a split then waits until the load falls (docs/splits.md).
-    private void OnSplitStep()
+    private void OnSplitStep(SplitProgress progress)
     {
         _load?.OnStep();
-        if (_world.Now - _faultsEnded > LongestSplitUnderLoad)
+        if (
+            _cluster.Mix.SplitPageBytes <= 512
+            && progress.Stage is SplitStage.Sending or SplitStage.Receiving
+            && _world.Now - _faultsEnded > LongestSplitUnderLoad
+        )
         {
             _world.Count(RarePaths.SplitOutrun);
             _load?.Lull();
