@@ -87,10 +87,15 @@ internal sealed class PlanWatch(SimCluster cluster)
             return;
         }
 
+        // Membership may have given a silo up between the round's last sample and the step.
+        var next = _samples.Where(one => one.Time > step.Time).Take(1);
         cluster.World.Count(RarePaths.Of(step.Kind));
         var objection = step switch
         {
-            { Kind: StepKind.Death } when step.Reason.Contains("(it does not answer)") => WhyNotLost(step.Silo, round),
+            { Kind: StepKind.Death } when step.Reason.Contains("(it does not answer)") => WhyNotLost(
+                step.Silo,
+                [.. round, .. next]
+            ),
             { Kind: StepKind.Repair or StepKind.Drain or StepKind.Relieve, Change: { Add: [] } change } => WhyNotSpare(
                 change,
                 round[^1].Catalog,
