@@ -124,8 +124,9 @@ internal sealed class OverloadBenchmark : IBenchmark
             ## Overload
 
             {setup}
-            Each of {rounds} rounds measures the peak rate, and then offers multiples of it for {length.TotalSeconds} s each, at fixed
-            arrival times. Each row is from the round with the median share of the peak. Latency is counted from the
+            Each of {rounds} rounds measures the peak rate, and then offers multiples of it
+            for {length.TotalSeconds} s each, at fixed arrival times.
+            Each row is from the round with the median share of the peak. Latency is counted from the
             time at which a call was due.
 
             ![Latency and completed calls against the offered load]({Chart})
