@@ -71,7 +71,9 @@ internal static class SiloServices
         return settings with
         {
             FeatureLevel = machine.FeatureLevel,
-            MaxSplitPageBytes = machine.Mix.SplitPageBytes,
+
+            // A split in pages of a single row takes minutes with increments, whose files then fill gigabytes of memory.
+            MaxSplitPageBytes = Math.Max(machine.Mix.SplitPageBytes, machine.Mix.HasIncrements ? 512 : 0),
             Placement = () => settings.Placement() with { HoldsReplicas = machine.HoldsReplicas },
         };
     }
