@@ -29,6 +29,9 @@ internal sealed class Story
 
     public IncrementWatch Increments { get; }
 
+    private bool CatalogSurvivesTwoLosses =>
+        _cluster.Catalog!.PlacementOf(CatalogGroups.MetaId)!.Staying().Count() >= 5;
+
     /// <summary>Runs with the faults of the mix, at random times.</summary>
     public Task RunAsync() =>
         RunAsync(load =>
@@ -107,7 +110,7 @@ internal sealed class Story
     private async Task LoseMajorityAsync()
     {
         await Health.AwaitAsync(_cluster);
-        if (_cluster.Catalog!.PlacementOf(CatalogGroups.MetaId)!.Replicas.Length < 5 || _cluster.Mix.Zones > 0)
+        if (!CatalogSurvivesTwoLosses || _cluster.Mix.Zones > 0)
         {
             // The catalog might lose its majority too, which only the offline recovery repairs.
             return;
@@ -136,7 +139,9 @@ internal sealed class Story
         await (_world.Random.Percent(50) && machines.Length > 2 ? _load!.StopAsync() : Task.CompletedTask);
         _rows.ComparesOwners = false;
         machines[^1].Start();
-        await person.LoseAsync(machines.Take(2));
+
+        // The autopilot may have counted the survivor as lost by now.
+        await (CatalogSurvivesTwoLosses ? person.LoseAsync(machines.Take(2)) : Task.CompletedTask);
         await _load!.StopAsync();
         await Task.WhenAll(workloads.OfType<Bank>().Select(static bank => bank.SettleAsync()));
         await Health.AwaitAsync(_cluster);
