@@ -11,7 +11,7 @@ internal sealed class IncrementWatch
 {
     private readonly SimCluster _cluster;
     private readonly World _world;
-    private readonly List<(string Name, Dictionary<string, byte[]> Twins)> _taken = [];
+    private readonly List<(string Name, Dictionary<(string, long), byte[]> Twins)> _taken = [];
 
     public IncrementWatch(SimCluster cluster)
     {
@@ -66,7 +66,7 @@ internal sealed class IncrementWatch
                 var reader = new PartReader(files, "", 0, progress: null);
                 var merged = await TextsAsync(chain.ReadAsync(part, reader, keys, scratch: null, default));
                 var whole = await TextsAsync(
-                    new BackupReader(new MemoryStream(twins[part.Name])).ReadAsync(part.Name, default)
+                    new BackupReader(new MemoryStream(twins[(part.Name, part.Records)])).ReadAsync(part.Name, default)
                 );
                 if (!merged.SequenceEqual(whole))
                 {

@@ -27,20 +27,24 @@ internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFa
         CancellationToken cancellationToken
     )
     {
-        if (groups[0].Since is not null)
+        if (groups[0].Since is null)
         {
-            using var whole = new MemoryStream();
-            var views = new BackupGroups(silo.Services.GetRequiredService<BackupSilo>());
-            await family.WriteAsync(
-                whole,
-                [.. groups.Select(one => views.Open(one.Id, one.Mark))],
-                static _ => { },
-                cancellationToken
-            );
-            silo.Twins[Name] = whole.ToArray();
+            return await family.WriteAsync(destination, groups, onProgress, cancellationToken);
         }
 
-        return await family.WriteAsync(destination, groups, onProgress, cancellationToken);
+        using var whole = new MemoryStream();
+        var views = new BackupGroups(silo.Services.GetRequiredService<BackupSilo>());
+        await family.WriteAsync(
+            whole,
+            [.. groups.Select(one => views.Open(one.Id, one.Mark))],
+            static _ => { },
+            cancellationToken
+        );
+        var written = await family.WriteAsync(destination, groups, onProgress, cancellationToken);
+
+        // An increment that has timed out may go on beside the next one. Their numbers of records tell them apart.
+        silo.Twins[(Name, written.Records)] = whole.ToArray();
+        return written;
     }
 
     public Task<bool> IsEmptyAsync(CancellationToken cancellationToken) => family.IsEmptyAsync(cancellationToken);

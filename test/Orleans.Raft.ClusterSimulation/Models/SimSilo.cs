@@ -47,8 +47,8 @@ internal sealed class SimSilo : ILocalSiloDetails, ISiloLifecycle
 
     public string Name => Machine.Name;
 
-    /// <summary>By family, what a full backup would have had at the mark of this process's latest increment.</summary>
-    public Dictionary<string, byte[]> Twins { get; } = [];
+    /// <summary>What a full backup would have had at the marks of this process's increments.</summary>
+    public Dictionary<(string Family, long Records), byte[]> Twins { get; } = [];
 
     public SiloAddress SiloAddress { get; }
 
