@@ -130,6 +130,10 @@ public sealed class StopTests : IDisposable
         await silos.StartAsync(0, 1, 2);
         await ReadyAsync(silos, 0, 1, 2);
         await silos.BecomeWholeAsync();
+        var membership = silos[2].GetRequiredService<IClusterMembershipService>();
+        await Until.TrueAsync(() =>
+            membership.CurrentSnapshot.Members.Values.Count(static one => one.Status is SiloStatus.Active) == 3
+        );
         await silos.StopAsync(2, 1, 0);
         var warning = Assert.Single(Said(NoMajority));
         Assert.StartsWith(

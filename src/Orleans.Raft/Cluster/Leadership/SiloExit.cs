@@ -99,7 +99,7 @@ internal sealed partial class SiloExit(
     {
         var staying = channels
             .Senders.Where(channel =>
-                channel.Value is { PeerIncarnation.IsDefault: false, PeerPhase: SiloPhase.Running }
+                channel.Value.PeerPhase is SiloPhase.Running
                 && !IsSilentForLong(channel.Value)
                 && members.IsActive(channel.Key)
             )
