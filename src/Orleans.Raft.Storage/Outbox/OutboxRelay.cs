@@ -9,6 +9,7 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Wire;
 using Orleans.Serialization;
 
 namespace Orleans.Raft.Storage.Outbox;
@@ -208,7 +209,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
             var carried = await _carrier.CarryAsync(source, lane, queues, maxEvents, cancellationToken);
 
             // One event is enough to let a subscriber go on, and leaves the reserve to other lanes.
-            return carried is Carried.Blocked && await RejectsDeliveriesAsync(group, lane)
+            return carried is Carried.Blocked && await NeedsReserveAsync(source, lane, cancellationToken)
                 ? await _carrier.CarryAsync(source, lane, queues.WithReserve, 1, cancellationToken)
                 : carried;
         }
@@ -219,23 +220,37 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
     }
 
     // Whether the lane is so full that it holds up subscribers, which may be those that have to empty its queue.
-    private async Task<bool> RejectsDeliveriesAsync(RaftGroupId group, OutboxLane lane)
+    // An oversized lane could use up the queue's reserve and still be full, so it gets more room of its own.
+    private async Task<bool> NeedsReserveAsync(IRaftGroup source, OutboxLane lane, CancellationToken cancellationToken)
     {
-        if (!_raft.TryFind(group, out var runtime) || runtime.Replica is not { } replica)
+        var options = _services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(source.Id.Name);
+        var head = await ReadHeadAsync(source.Id, lane);
+        var limit = EventOperation.LimitOf(options, WriteOrigin.Delivery);
+        if (head.IsOversized(limit) && _raft.Opened.Catalog.FeatureLevel >= FeatureLevels.OversizedLanes)
         {
+            await source.ProposeAsync(OutboxMessage.AcceptExcess(lane, limit).Encode(), cancellationToken);
             return false;
         }
 
-        var options = _services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(group.Name);
+        return head.CountedBytes >= limit;
+    }
+
+    // Empty if the lane is, or if the replica has left.
+    private async Task<OutboxHead> ReadHeadAsync(RaftGroupId group, OutboxLane lane)
+    {
+        if (!_raft.TryFind(group, out var runtime) || runtime.Replica is not { } replica)
+        {
+            return default;
+        }
+
         var page = OutboxPage.Decode(
             group,
             await replica.QueryAsync(new OutboxMessage(OutboxMessageKind.Lanes).Encode())
         );
-        return page.Rows.Any(row =>
-            OutboxKeys.LaneOf(row.Key.Span) == lane
-            && OutboxHead.Decode(row.Value.ToArray(), page.Slots).Bytes
-                >= EventOperation.LimitOf(options, WriteOrigin.Delivery)
-        );
+        return page
+            .Rows.Where(row => OutboxKeys.LaneOf(row.Key.Span) == lane)
+            .Select(row => OutboxHead.Decode(row.Value.ToArray(), page.Slots))
+            .FirstOrDefault();
     }
 
     private IEnumerable<Measurement<long>> ObservePending() =>

@@ -70,8 +70,11 @@ internal static class FeatureLevels
     /// <summary>Groups note which rows change, and the catalog records a chain of increments.</summary>
     public const int Increments = 11;
 
+    /// <summary>If a restore or a split leaves an outbox lane beyond its limits, they count from there.</summary>
+    public const int OversizedLanes = 12;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = Increments;
+    public const int Known = OversizedLanes;
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

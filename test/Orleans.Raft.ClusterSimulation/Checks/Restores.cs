@@ -43,12 +43,14 @@ internal sealed class Restores
             };
             _world.Tell($"the backup {name} is restored into {silos} new silos");
             var cluster = new SimCluster(_world, mix, files, prefix: "r");
+            var rows = new RowWatch(cluster);
             await new RestoreTrial(cluster, backup, notes).RunAsync();
             foreach (var workload in workloads)
             {
                 await workload.CheckRestoredAsync(cluster, moment);
             }
 
+            await rows.CheckOwnersAsync();
             _world.Count(backup.Increment is null ? RarePaths.BackupRestored : RarePaths.IncrementRestored);
             cluster.Destroy();
         }

@@ -105,8 +105,11 @@ internal sealed class RowWatch
             var options = silo
                 .Services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>()
                 .Get(SiloServices.Storage);
+            var head = OutboxHead.Decode(value, default);
+
+            // Until its next write, a lane has the size at which a restore or a split has left it.
             Bound(
-                OutboxHead.Decode(value, default).Bytes,
+                head.Term == 0 ? 0 : head.CountedBytes,
                 5L * Math.Max(options.MaxOutboxBytes, options.MaxStateSize),
                 "a lane of the outbox",
                 replica

@@ -183,11 +183,8 @@ internal static class IncrementScenarios
         var hold = new TaskCompletionSource();
         sink.Hold = (name, file) =>
             file == BackupManifest.Complete && IncrementName.Parse(name) is null ? hold.Task : Task.CompletedTask;
-        await silos.UntilAsync(() =>
-            sink.Names.Any(name =>
-                name != first.Base && IncrementName.Parse(name) is null && sink.Has(name, "1-states.bak")
-            )
-        );
+        await silos.UntilAsync(() => FindSecond() is not null);
+        var second = FindSecond();
         for (var key = 0; key < 4; key++)
         {
             await silos.WriteAsync(0, key, "during the backup");
@@ -196,10 +193,14 @@ internal static class IncrementScenarios
 
         hold.SetResult();
         await silos.UntilAsync(() => watch.Chain.Last?.Base != first.Base);
-        var second = watch.Chain.Last!.Base;
         var next = await watch.NextAsync();
         Assert.Equal((second, 4), (next.Base, next.Records));
         await watch.CompareAsync();
+
+        string? FindSecond() =>
+            sink.Names.FirstOrDefault(name =>
+                name != first.Base && IncrementName.Parse(name) is null && sink.Has(name, "1-states.bak")
+            );
     }
 
     [Scenario(Seeds = 1)]

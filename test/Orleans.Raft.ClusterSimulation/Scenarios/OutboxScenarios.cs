@@ -1,4 +1,6 @@
+using Orleans.Raft.Storage.Provider;
 using Orleans.Storage;
+using Orleans.Streams;
 using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
@@ -6,6 +8,8 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>Situations of the outbox that random faults bring about too seldom.</summary>
 internal static class OutboxScenarios
 {
+    private static IAsyncStream<Payment> Payments => SimActivation.StreamOf<Payment>(StreamId.Create("payments", "c"));
+
     // The clear stores the events of the uncertain write. If that write applied afterwards, they would be published twice.
     [Scenario(Seeds = 1)]
     public static async Task A_clear_keeps_an_uncertain_first_write_from_applying(World world)
@@ -43,6 +47,76 @@ internal static class OutboxScenarios
         cluster.Destroy();
     }
 
+    // Together, the lanes have more events than one lane and the queue can take with their reserves.
+    [Scenario(Seeds = 1)]
+    public static async Task A_cycle_drains_after_a_restore_has_merged_full_lanes(World world)
+    {
+        var mix = new Mix
+        {
+            Silos = 1,
+            Founders = 1,
+            Groups = 40,
+            Work = Work.Bank,
+            HasTinyQueues = true,
+            HasTinyReserves = true,
+        };
+        var source = new SimCluster(world, mix, new SimSink(world));
+        await Health.AwaitAsync(source);
+        var paid = new List<int>();
+        for (var serial = 0; serial < 200; serial++)
+        {
+            var outcome = await PayOnceAsync(source, new Payment(serial, "a", [], Hops: 2, new byte[3600]), false);
+            paid.AddRange(outcome is Outcome.Done ? [serial] : []);
+        }
+
+        Assert.InRange(paid.Count, 70, 100);
+        var backup = await source.CallAsync(static silo =>
+            silo.Services.GetRequiredService<IRaftBackups>().CreateAsync()
+        );
+        source.Destroy();
+        var restored = new SimCluster(world, mix with { Groups = 1, WaitsForRestore = true }, source.Sink, prefix: "r");
+        var rows = new RowWatch(restored);
+        await new RestoreTrial(restored, backup, notes: []).RunAsync();
+
+        // Both groups of a split count their events again.
+        await new Operator(restored).Begin(Fault.Split, new RaftGroupId(SiloServices.Storage, 0));
+        await Health.AwaitAsync(restored);
+        var arrived = new List<int>();
+        var agents = new QueueAgents(restored, async (_, _, payment) =>
+        {
+            arrived.AddRange(payment.Hops == 0 ? [payment.Serial] : []);
+            return payment.Hops == 0
+                || await PayOnceAsync(restored, payment with { Hops = payment.Hops - 1 }, true) is Outcome.Done;
+        });
+        agents.MayRest = false;
+        agents.Start();
+        await world.UntilAsync("the cycle has stopped", Seconds(120), () =>
+            arrived.Count >= paid.Count ? null : $"{arrived.Count} of {paid.Count} payments have arrived"
+        );
+        agents.Stop();
+        Assert.Equal(paid, arrived.Order());
+        await rows.CheckOwnersAsync();
+        restored.Destroy();
+    }
+
+    private static async Task<Outcome> PayOnceAsync(SimCluster cluster, Payment payment, bool isDelivery)
+    {
+        var account = await ActivateAsync(await cluster.AnyAsync(), GrainId.Create("account", $"{payment.Serial}"));
+        return await Outcomes.OfAsync(
+            account.Silo.Process.CallAsync(() =>
+                account.CallAsync(() =>
+                {
+                    if (isDelivery)
+                    {
+                        DeliveryMark.Set();
+                    }
+
+                    return account.Outbox.WriteAsync([RaftOutboxEvent.Create(Payments, payment)]);
+                })
+            )
+        );
+    }
+
     private static Task<SimActivation> ActivateAsync(SimSilo silo, GrainId id) =>
         silo.Process.CallAsync(async () =>
         {
@@ -55,10 +129,7 @@ internal static class OutboxScenarios
         account.Silo.Process.CallAsync(() =>
             account.CallAsync(() =>
             {
-                account.Outbox.Add(
-                    SimActivation.StreamOf<Payment>(StreamId.Create("payments", "c")),
-                    new Payment(1, "a", [], 0, [])
-                );
+                account.Outbox.Add(Payments, new Payment(1, "a", [], 0, []));
                 return account.Persistent.WriteStateAsync();
             })
         );

@@ -121,6 +121,41 @@ public sealed class OutboxMoveTests
     }
 
     [Fact]
+    public void Only_a_lane_without_a_write_since_its_split_gets_an_excess_which_shrinks_with_it()
+    {
+        var model = new SplitModel(SplitModel.States, 1, seed: 1);
+        using var silo = NewSilo(model, _queues);
+        var grains = Enumerable.Range(0, 16).Select(key => new ModelGrain(silo, key)).ToArray();
+        model.Order.Run(async () =>
+        {
+            await WriteAsync(grains, 1);
+            var (lane, _) = (await ModelQueues.LanesOfAsync(model[0]))[0];
+
+            // Without an excess, replicas of earlier releases write the same row.
+            Assert.Equal(52, (await AcceptAsync(1)).Encode().Length);
+            await model.DriveAsync(model.Plan(0));
+            var counted = await AcceptAsync(long.MaxValue);
+            Assert.Equal(0, (await AcceptAsync(counted.Bytes + 1)).Excess);
+            Assert.Equal(counted.Bytes, (await AcceptAsync(counted.Bytes)).Excess);
+            await WriteAsync(grains, 2);
+            var head = await AcceptAsync(1);
+            Assert.Equal(counted.Bytes, head.Excess);
+            Assert.InRange(head.CountedBytes, 1, head.Bytes - 1);
+
+            var row = new StateRow(OutboxKeys.EventOf(lane, new(0, 1, 0)), new byte[head.CountedBytes]);
+            Assert.Equal(0, head.Without(row).CountedBytes);
+            Assert.Equal(head.Without(row).Bytes, head.Without(row).With(row).Excess);
+
+            async Task<OutboxHead> AcceptAsync(long limit)
+            {
+                await model[0].ProposeAsync(OutboxMessage.AcceptExcess(lane, limit).Encode(), default);
+                var stored = model[0].Rows.Single(one => one.Key.SequenceEqual(OutboxKeys.HeadOf(lane)));
+                return OutboxHead.Decode(stored.Value, default);
+            }
+        });
+    }
+
+    [Fact]
     public void An_event_that_is_added_during_a_write_goes_with_the_next_one_and_during_a_read_fails_it()
     {
         var model = new SplitModel(SplitModel.States, 1, seed: 1);

@@ -9,6 +9,8 @@ namespace Orleans.Raft.Storage.Provider;
 /// <param name="Bytes">The size of their rows.</param>
 /// <param name="Term">The term of the current run; 0 if there is none.</param>
 /// <param name="Run">The id of the current run.</param>
+/// <param name="Excess">How many of the bytes do not count toward the lane's limits: its smallest size since it was found
+/// oversized (docs/safety.md#cycles). Stored only if it is not 0.</param>
 internal readonly record struct OutboxHead(
     SlotRange Slots,
     long First,
@@ -16,9 +18,13 @@ internal readonly record struct OutboxHead(
     long Events,
     long Bytes,
     long Term,
-    ulong Run
+    ulong Run,
+    long Excess = 0
 )
 {
+    /// <summary>The size that is compared with the lane's limits.</summary>
+    public long CountedBytes => Bytes - Excess;
+
     /// <summary>Decodes the row. A lane without one has never had an event.</summary>
     public static OutboxHead Decode(byte[]? row, SlotRange owned)
     {
@@ -32,7 +38,8 @@ internal readonly record struct OutboxHead(
                 Read(),
                 Read(),
                 Read(),
-                reader.UInt64()
+                reader.UInt64(),
+                reader.IsAtEnd ? 0 : Read()
             );
 
         long Read() => (long)reader.UInt64();
@@ -51,6 +58,12 @@ internal readonly record struct OutboxHead(
         };
     }
 
+    /// <summary>
+    /// Whether a restore or a split has left it at this limit or beyond. After a write it has a run and no longer counts
+    /// as such, so writes can't raise their own limit.
+    /// </summary>
+    public bool IsOversized(long limit) => Term == 0 && CountedBytes >= limit;
+
     /// <summary>The head without the row of its first event.</summary>
     public OutboxHead Without(StateRow row) =>
         this with
@@ -59,21 +72,22 @@ internal readonly record struct OutboxHead(
             First = Events == 1 ? Next : OutboxId.Decode(row.Key).Number,
             Events = Events - 1,
             Bytes = Bytes - SizeOf(row),
+            Excess = Math.Min(Excess, Bytes - SizeOf(row)),
         };
 
     public byte[] Encode()
     {
-        ReadOnlySpan<long> values = [First, Next, Events, Bytes, Term];
-        var bytes = new byte[(2 * sizeof(ushort)) + (values.Length * sizeof(long)) + sizeof(ulong)];
+        ReadOnlySpan<long> values = [First, Next, Events, Bytes, Term, unchecked((long)Run), Excess];
+        values = Excess == 0 ? values[..^1] : values;
+        var bytes = new byte[(2 * sizeof(ushort)) + (values.Length * sizeof(long))];
         var writer = new ByteWriter(bytes);
         writer.UInt16(Slots.First);
         writer.UInt16(Slots.Last);
         foreach (var value in values)
         {
-            writer.UInt64((ulong)value);
+            writer.UInt64(unchecked((ulong)value));
         }
 
-        writer.UInt64(Run);
         return bytes;
     }
 

@@ -26,6 +26,12 @@ internal enum OutboxMessageKind : byte
     /// <see cref="Wire.FeatureLevels.CountedLanes"/> on.
     /// </summary>
     CountingWrite = 7,
+
+    /// <summary>
+    /// A command that gives the lane in its key an <see cref="OutboxHead.Excess"/>, if it is oversized for the limit in its
+    /// body (8). From <see cref="Wire.FeatureLevels.OversizedLanes"/> on.
+    /// </summary>
+    AcceptExcess = 8,
 }
 
 /// <summary>
@@ -46,6 +52,14 @@ internal readonly record struct OutboxMessage(
 
     /// <summary>Whether its body is an <see cref="OutboxWrite"/>.</summary>
     public bool IsWrite => Kind is OutboxMessageKind.Write or OutboxMessageKind.CountingWrite;
+
+    /// <summary>An <see cref="OutboxMessageKind.AcceptExcess"/>.</summary>
+    public static OutboxMessage AcceptExcess(OutboxLane lane, long limit)
+    {
+        var body = new byte[sizeof(long)];
+        new ByteWriter(body).UInt64((ulong)limit);
+        return new(OutboxMessageKind.AcceptExcess, lane.Encode(), body);
+    }
 
     /// <summary>Decodes a message; false if the bytes are none.</summary>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out OutboxMessage message)

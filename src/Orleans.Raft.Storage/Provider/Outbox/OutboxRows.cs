@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.IO.Hashing;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
@@ -56,7 +57,7 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
             .Select(static one => one.Lane)
             .Distinct()
             .ToDictionary(static lane => lane, lane => HeadOf(rows, lane, own.Slots[0]));
-        if (heads.Values.Any(head => head.Bytes >= write.MaxBytes))
+        if (heads.Values.Any(head => head.CountedBytes >= write.MaxBytes))
         {
             foreach (var (lane, head) in heads)
             {
@@ -159,6 +160,26 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
             rows.Put(row.Key, row.Value);
         }
 
+        return GrainVerdict.Written;
+    }
+
+    /// <summary>Applies a <see cref="OutboxMessageKind.AcceptExcess"/>.</summary>
+    public GrainVerdict AcceptExcess(IScannedRows rows, in OutboxMessage command)
+    {
+        var lane = OutboxLane.Decode(command.Key.Span);
+        if (lane.Provider is null || command.Body.Length != sizeof(long))
+        {
+            return GrainVerdict.Malformed;
+        }
+
+        if (facts.Of(rows).Slots is not [var owned])
+        {
+            return GrainVerdict.NotOwned;
+        }
+
+        var head = HeadOf(rows, lane, owned);
+        var isOversized = head.IsOversized(BinaryPrimitives.ReadInt64LittleEndian(command.Body.Span));
+        rows.Put(OutboxKeys.HeadOf(lane), (isOversized ? head with { Excess = head.Bytes } : head).Encode());
         return GrainVerdict.Written;
     }
 

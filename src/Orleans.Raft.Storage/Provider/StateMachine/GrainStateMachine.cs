@@ -137,6 +137,7 @@ internal sealed class GrainStateMachine(GroupOrigin origin, string serviceId = "
             OutboxMessageKind.Write or OutboxMessageKind.CountingWrite => GrainVerdict.Malformed,
             OutboxMessageKind.Remove => Outbox.Remove(rows, message),
             OutboxMessageKind.Restore => Outbox.Restore(rows, message),
+            OutboxMessageKind.AcceptExcess => Outbox.AcceptExcess(rows, message),
             _ => throw new NotSupportedException(
                 $"The command at {position} is for the outbox, and only a later release knows it. Upgrade this silo."
             ),
