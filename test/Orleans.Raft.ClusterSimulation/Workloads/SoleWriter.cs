@@ -14,6 +14,7 @@ internal sealed class SoleWriter(SimCluster cluster, Load load)
     private readonly Random _random = cluster.World.Random;
     private GrainState<Note> _state = new(new Note());
     private int _lost;
+    private SimSilo? _home;
 
     // An ETag stands for only so many lost writes. Then another grain takes over.
     private GrainId Id => GrainId.Create(Name, $"{_lost / Expectation.MaxOperations}");
@@ -21,8 +22,8 @@ internal sealed class SoleWriter(SimCluster cluster, Load load)
     public void Start() =>
         load.Add(async () =>
         {
-            var id = Id;
-            var call = cluster.CallAsync(silo =>
+            var (silo, id) = (await NextSiloAsync(), Id);
+            var call = silo.Process.CallAsync(() =>
                 _random.Next(5) switch
                 {
                     0 => StorageOf(silo).ReadStateAsync(Name, id, _state, load.NextToken()),
@@ -50,6 +51,23 @@ internal sealed class SoleWriter(SimCluster cluster, Load load)
             await StorageOf(silo).WriteStateAsync(Name, Id, _state);
             return true;
         });
+
+    // The grain migrates for each call. If clears delete the record it stays, because only the same silo's later commands
+    // keep a lost first write from creating it again.
+    private async Task<SimSilo> NextSiloAsync()
+    {
+        if (!cluster.Mix.DeletesOnClear)
+        {
+            return await cluster.AnyAsync();
+        }
+
+        if (_home is not { IsActive: true, Process.IsAlive: true })
+        {
+            (_home, _lost, _state) = (await cluster.AnyAsync(), _lost + Expectation.MaxOperations, new(new Note()));
+        }
+
+        return _home;
+    }
 
     private static IGrainStorage StorageOf(SimSilo silo) =>
         silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage);
