@@ -15,6 +15,13 @@ internal sealed class Losses(SimCluster cluster)
 
     public bool HasCopy => _copy is not null;
 
+    /// <summary>Gives one replica a row that the others lack.</summary>
+    public static Task AddWrongRowAsync(SimSilo silo, RaftGroupId group)
+    {
+        silo.Machine.Cluster.Note(Fault.WrongRow, silo.Name);
+        return silo.Process.CallAsync(() => PutWrongRowAsync(silo, silo.Local.Opened.Groups.ReplicaOf(group)!));
+    }
+
     /// <summary>Notes whether the last loss has been repaired.</summary>
     public void Observe() =>
         _isRedundant =
@@ -99,17 +106,16 @@ internal sealed class Losses(SimCluster cluster)
         }
     }
 
-    private async Task AddWrongRowAsync(SimSilo silo)
+    private Task AddWrongRowAsync(SimSilo silo) =>
+        _world.Random.Pick(silo.Replicas.Where(static one => one.Rows is not null && one.HasApplied(1))) is { } replica
+            ? PutWrongRowAsync(silo, replica)
+            : Task.CompletedTask;
+
+    private static Task PutWrongRowAsync(SimSilo silo, Replica replica)
     {
-        if (
-            _world.Random.Pick(silo.Replicas.Where(static one => one.Rows is not null && one.HasApplied(1))) is
-            { } replica
-        )
-        {
-            _world.Tell($"{replica.Group} gets a wrong row");
-            var batch = new StateBatch(silo.Machine.Disk.States!, replica.Generation);
-            batch.Put(WrongKey, [1]);
-            await silo.Machine.Disk.States!.WriteAsync(batch);
-        }
+        silo.Machine.World.Tell($"{replica.Group} gets a wrong row");
+        var batch = new StateBatch(silo.Machine.Disk.States!, replica.Generation);
+        batch.Put(WrongKey, [1]);
+        return silo.Machine.Disk.States!.WriteAsync(batch).AsTask();
     }
 }

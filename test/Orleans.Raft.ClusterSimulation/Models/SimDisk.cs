@@ -22,6 +22,9 @@ internal sealed class SimDisk(SimMachine machine)
 
     public bool IsFull { get; set; }
 
+    /// <summary>If set, a scrub takes so long, and then finds damage that nothing else shows.</summary>
+    public TimeSpan? ScrubFailsAfter { get; set; }
+
     /// <summary>The duration of an access that begins now.</summary>
     public TimeSpan NextLatency() =>
         (machine.World.Random.Between(machine.Mix.DiskLatency, 4 * machine.Mix.DiskLatency) * Slowness)
@@ -62,8 +65,8 @@ internal sealed class SimDisk(SimMachine machine)
 
     async Task<string?> IDataDirectory.ScrubAsync(ILogStore log, Func<long, Task> pace)
     {
-        await machine.World.WaitAsync(NextLatency());
-        return ((IDataDirectory)this).FindMissing();
+        await machine.World.WaitAsync(ScrubFailsAfter ?? NextLatency());
+        return ScrubFailsAfter is null ? ((IDataDirectory)this).FindMissing() : "a checksum is wrong";
     }
 
     string IDataDirectory.SetAside(string damage)

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Orleans.Raft.Core;
 
 namespace Orleans.Raft.ClusterSimulation;
 
@@ -14,6 +15,7 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
         var target = _cluster.Processes[
             silos.Find(peer) ?? throw new RaftUnavailableException($"No address of the silo {peer} is known yet.")
         ];
+        batch = _cluster.Network.Lagging.Count > 0 ? WithoutEntriesForLagging(batch, target.Machine) : batch;
         _cluster.Network.Traffic?.Add("Channels", own, target, batch.Length);
         _cluster.Network.Send(own, target, batch, mayRepeat: true, () =>
             target.Endpoint?.Post(_ => target.Local.Receive(batch), null)
@@ -41,7 +43,7 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
                 answered.SetResult(new PeerAnswer { Failure = "it refuses the connection" })
             );
         }
-        else
+        else if (!request.HasCatalog || !_cluster.Network.Lagging.Contains((own.Machine, CatalogGroups.MetaId)))
         {
             _cluster.Network.Send(own, target, question, mayRepeat: false, () =>
                 target.Endpoint?.Post(_ => _cluster.World.Spawn(AnswerAsync), null)
@@ -67,6 +69,17 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
                 answered.SetResult(PeerAnswer.Parser.ParseFrom(answer))
             );
         }
+    }
+
+    private byte[] WithoutEntriesForLagging(byte[] batch, SimMachine receiver)
+    {
+        var (header, items) = ChannelCodec.Read(batch);
+        var kept = Array.FindAll(items, item =>
+            !_cluster.Network.Lagging.Contains((receiver, new RaftGroupId(item.GroupName, item.GroupIndex)))
+            || item.Kind is not ChannelItemKind.Message
+            || item.ReadMessage().Type is not (MessageType.MsgApp or MessageType.MsgSnap)
+        );
+        return kept.Length == items.Length ? batch : ChannelCodec.Encode(header, kept);
     }
 
     private async Task<PeerAnswer?> WithinTimeoutAsync(Task<PeerAnswer?> call) =>

@@ -8,6 +8,9 @@ internal sealed class SimNetwork(World world, Mix mix)
     /// <summary>Each tells whether the way from one machine to another is cut.</summary>
     public List<Func<SimMachine, SimMachine, bool>> Cuts { get; } = [];
 
+    /// <summary>Replicas that hear their leaders, and get no entries. A silo whose catalog lags can't fetch it either.</summary>
+    public HashSet<(SimMachine Machine, RaftGroupId Group)> Lagging { get; } = [];
+
     /// <summary>Null unless a scenario measures it.</summary>
     public Traffic? Traffic { get; set; }
 

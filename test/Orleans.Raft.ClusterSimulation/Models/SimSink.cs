@@ -94,6 +94,13 @@ internal sealed class SimSink(World world) : IRaftBackupSink
         return copy;
     }
 
+    /// <summary>The content of a file.</summary>
+    public byte[] this[string backup, string file]
+    {
+        get => _files[(backup, file)];
+        set => _files[(backup, file)] = value;
+    }
+
     public override string ToString() => "the object store";
 
     private async Task ArriveAsync(SinkAccess access, string file, CancellationToken cancellationToken)

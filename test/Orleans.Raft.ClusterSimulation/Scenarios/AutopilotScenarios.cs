@@ -92,13 +92,7 @@ internal static class AutopilotScenarios
                 await damaged.StopAsync();
                 damaged.Start();
                 await Health.AwaitAsync(cluster);
-                cluster.Note(Fault.WrongRow, damaged.Name);
-                var batch = new StateBatch(
-                    damaged.Disk.States!,
-                    damaged.Silo!.Local.Opened.Groups.ReplicaOf(group)!.Generation
-                );
-                batch.Put(StateKeys.OfUser([0, 200]), [1]);
-                await damaged.Silo.Process.CallAsync(() => damaged.Disk.States!.WriteAsync(batch).AsTask());
+                await Losses.AddWrongRowAsync(damaged.Silo!, group);
                 await AwaitStepAsync(cluster, StepKind.Damage);
                 var other = cluster.Machines.Skip(1).First(one => one.Silo != cluster.LeaderOf(group));
                 other.Kill();

@@ -45,6 +45,22 @@ internal static class IncrementScenarios
         ).RunAsync();
 
     [Scenario(Seeds = 1)]
+    public static async Task A_chain_is_kept_until_its_last_mark_is_too_old(World world)
+    {
+        var mix = new Mix
+        {
+            Silos = 1,
+            Founders = 1,
+            Groups = 1,
+            CallPause = Seconds(16),
+            Work = Incremental,
+            KeepIncrements = Seconds(20),
+        };
+        await new Story(world, mix).RunAsync(_ => world.WaitAsync(Seconds(60)));
+        world.RequireReached(RarePaths.BackupExpired);
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task The_writer_of_an_increment_crashes_at_each_step(World world)
     {
         using var silos = await StartAsync(world);
