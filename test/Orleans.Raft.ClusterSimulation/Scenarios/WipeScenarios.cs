@@ -7,6 +7,32 @@ namespace Orleans.Raft.ClusterSimulation;
 internal static class WipeScenarios
 {
     [Scenario(Seeds = 1)]
+    public static async Task A_silo_that_has_just_renewed_its_directory_answers_operators_or_says_why_not(World world)
+    {
+        using var silos = new Scene(world, 4, static orleans => orleans.AddPairs(2));
+        await silos.StartAsync(0, 1, 2, 3);
+        await silos.BecomeWholeAsync();
+        var (disk, management, calls) = (silos[3].Machine.Disk, silos.Management(3), new List<Task>());
+        disk.Content.IsDamaged = true;
+        for (var end = world.Now + Health.Limit; disk.Content.IsDamaged; await world.WaitAsync(Millis(1)))
+        {
+            Assert.True(world.Now < end, "the directory is not renewed");
+        }
+
+        // For some of this time the silo knows its cluster, and no group yet.
+        for (var step = 0; step < 100; step++, await world.WaitAsync(Millis(1)))
+        {
+            calls.AddRange(management.CheckRemovableAsync("s1"), management.CheckCanStopAsync("s1"));
+            calls.AddRange(management.GetGroupsAsync(), management.GetSilosAsync(), management.DescribeAsync());
+            calls.AddRange(management.GetPlanAsync(), management.GetEventsAsync(), management.GetRecoveryPlansAsync());
+        }
+
+        Assert.All(await Task.WhenAll(calls.Select(Outcomes.OfAsync)), static outcome =>
+            Assert.True(outcome is Outcome.Done or Outcome.Failed)
+        );
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task A_wiped_silo_is_given_new_replicas_while_writes_go_on_and_holds_every_acknowledged_write(
         World world
     )

@@ -128,9 +128,14 @@ internal sealed class ControlGroup(GroupRegistry groups, GroupFinder finder, Sil
         CancellationToken stopping
     )
     {
+        if (!groups.TryFind(CatalogGroups.MetaId, out var group))
+        {
+            return null;
+        }
+
         try
         {
-            return groups.TryFind(CatalogGroups.MetaId, out var group) ? await call(group.Client) : null;
+            return await call(group.Client);
         }
         catch (Exception exception) when (!stopping.IsCancellationRequested)
         {
