@@ -38,6 +38,18 @@ internal static class AutopilotScenarios
             away.ForEach(static one => one.Start());
         });
 
+    /// <summary>The planner can't reach a silo that the others and membership see as running.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task CutFromPlanner(World world) => RunAsync(world, Quiet, async cluster =>
+        {
+            await world.WaitAsync(Seconds(10));
+            var planner = cluster.LeaderOf(CatalogGroups.MetaId)!.Machine;
+            var other = cluster.Machines.First(one => one != planner);
+            cluster.Network.Cuts.Add((from, to) => (from, to) == (planner, other) || (from, to) == (other, planner));
+            await world.WaitAsync(2 * cluster.Mix.DeadAfter);
+            cluster.Network.Cuts.Clear();
+        });
+
     /// <summary>One of three silos is lost, and no other can take its replicas.</summary>
     [Scenario(Seeds = 1)]
     public static Task LossWithoutSpare(World world) => RunAsync(world, Quiet, async cluster =>

@@ -8,6 +8,15 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>Situations of the outbox that random faults bring about too seldom.</summary>
 internal static class OutboxScenarios
 {
+    private static readonly Mix Alone = new()
+    {
+        Silos = 1,
+        Founders = 1,
+        Groups = 1,
+        Work = Work.Bank,
+        HasTinyQueues = true,
+    };
+
     private static IAsyncStream<Payment> Payments => SimActivation.StreamOf<Payment>(StreamId.Create("payments", "c"));
 
     // The clear stores the events of the uncertain write. If that write applied afterwards, they would be published twice.
@@ -47,56 +56,71 @@ internal static class OutboxScenarios
         cluster.Destroy();
     }
 
-    // Together, the lanes have more events than one lane and the queue can take with their reserves.
+    [Scenario(Seeds = 1)]
+    public static async Task Both_halves_of_a_split_relay_their_events_of_one_run(World world)
+    {
+        var cluster = new SimCluster(world, Alone, new SimSink(world));
+        var rows = new RowWatch(cluster);
+        var paid = await FillAsync(cluster, payments: 200, bytes: 0);
+        await SplitAndDrainAsync(cluster, rows, paid);
+    }
+
+    // Together, the lanes have more events than two lanes and the queue can take with their reserves.
     [Scenario(Seeds = 1)]
     public static async Task A_cycle_drains_after_a_restore_has_merged_full_lanes(World world)
     {
-        var mix = new Mix
-        {
-            Silos = 1,
-            Founders = 1,
-            Groups = 40,
-            Work = Work.Bank,
-            HasTinyQueues = true,
-            HasTinyReserves = true,
-        };
-        var source = new SimCluster(world, mix, new SimSink(world));
-        await Health.AwaitAsync(source);
-        var paid = new List<int>();
-        for (var serial = 0; serial < 200; serial++)
-        {
-            var outcome = await PayOnceAsync(source, new Payment(serial, "a", [], Hops: 2, new byte[3600]), false);
-            paid.AddRange(outcome is Outcome.Done ? [serial] : []);
-        }
-
+        var mix = Alone with { HasTinyReserves = true };
+        var source = new SimCluster(world, mix with { Groups = 40 }, new SimSink(world));
+        var paid = await FillAsync(source, payments: 200, bytes: 3600);
         Assert.InRange(paid.Count, 70, 100);
         var backup = await source.CallAsync(static silo =>
             silo.Services.GetRequiredService<IRaftBackups>().CreateAsync()
         );
         source.Destroy();
-        var restored = new SimCluster(world, mix with { Groups = 1, WaitsForRestore = true }, source.Sink, prefix: "r");
+
+        var restored = new SimCluster(world, mix with { WaitsForRestore = true }, source.Sink, prefix: "r");
         var rows = new RowWatch(restored);
         await new RestoreTrial(restored, backup, notes: []).RunAsync();
+        await SplitAndDrainAsync(restored, rows, paid);
+    }
 
-        // Both groups of a split count their events again.
-        await new Operator(restored).Begin(Fault.Split, new RaftGroupId(SiloServices.Storage, 0));
-        await Health.AwaitAsync(restored);
+    // Pays without a subscriber, until the queue and the lanes are full. Returns the payments that were accepted.
+    private static async Task<List<int>> FillAsync(SimCluster cluster, int payments, int bytes)
+    {
+        await Health.AwaitAsync(cluster);
+        var paid = new List<int>();
+        for (var serial = 0; serial < payments; serial++)
+        {
+            var payment = new Payment(serial, "a", [], Hops: 2, new byte[bytes]);
+            paid.AddRange(await PayOnceAsync(cluster, payment, isDelivery: false) is Outcome.Done ? [serial] : []);
+        }
+
+        Assert.InRange(paid.Count, 1, payments - 1);
+        return paid;
+    }
+
+    // The subscriber passes each payment on to its own stream, until it has no hops left.
+    private static async Task SplitAndDrainAsync(SimCluster cluster, RowWatch rows, List<int> paid)
+    {
+        await new Operator(cluster).Begin(Fault.Split, new RaftGroupId(SiloServices.Storage, 0));
+        await Health.AwaitAsync(cluster);
         var arrived = new List<int>();
-        var agents = new QueueAgents(restored, async (_, _, payment) =>
+        var agents = new QueueAgents(cluster, async (_, _, payment) =>
         {
             arrived.AddRange(payment.Hops == 0 ? [payment.Serial] : []);
             return payment.Hops == 0
-                || await PayOnceAsync(restored, payment with { Hops = payment.Hops - 1 }, true) is Outcome.Done;
+                || await PayOnceAsync(cluster, payment with { Hops = payment.Hops - 1 }, isDelivery: true)
+                    is Outcome.Done;
         });
         agents.MayRest = false;
         agents.Start();
-        await world.UntilAsync("the cycle has stopped", Seconds(120), () =>
-            arrived.Count >= paid.Count ? null : $"{arrived.Count} of {paid.Count} payments have arrived"
+        await cluster.World.UntilAsync("payments do not arrive", Seconds(120), () =>
+            arrived.Count >= paid.Count ? null : $"{arrived.Count} of {paid.Count} have"
         );
         agents.Stop();
         Assert.Equal(paid, arrived.Order());
         await rows.CheckOwnersAsync();
-        restored.Destroy();
+        cluster.Destroy();
     }
 
     private static async Task<Outcome> PayOnceAsync(SimCluster cluster, Payment payment, bool isDelivery)
