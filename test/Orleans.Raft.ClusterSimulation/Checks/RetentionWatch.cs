@@ -50,6 +50,7 @@ internal sealed class RetentionWatch
         if (written is { IsUnderWay: true } && written.Writer.Process == _world.Running)
         {
             written.IsFinished = file == BackupManifest.Incomplete && IsComplete(name) && IsMember(written.Writer);
+            written.IsPromised = written.IsFinished && (!written.Plan.IsScheduled || HasTurn(written));
             return;
         }
 
@@ -93,7 +94,7 @@ internal sealed class RetentionWatch
             _cluster.Mix.HasIncrements
             && !_cluster.Mix.Has(Fault.WrongClocks)
             && IncrementName.BaseOf(mark) == IncrementName.BaseOf(name)
-            && _backups[mark].IsFinished
+            && _backups[mark].IsPromised
             && (mark == name || IsComplete(mark))
             && _world.Running.Time.GetUtcNow() - _cluster.Sink.ManifestOf(mark, BackupManifest.Complete).Time
                 < _cluster.Mix.KeepIncrements
@@ -103,6 +104,9 @@ internal sealed class RetentionWatch
     {
         /// <summary>Whether it was completed by a silo that no other could take for dead.</summary>
         public bool IsFinished { get; set; }
+
+        /// <summary>Whether it also had its turn then. Otherwise the successor may have listed it as incomplete.</summary>
+        public bool IsPromised { get; set; }
 
         public bool IsUnderWay => Writer.Process.IsAlive && Runs(Plan.Id);
 
