@@ -9,7 +9,6 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Provider;
-using Orleans.Raft.Wire;
 using Orleans.Serialization;
 
 namespace Orleans.Raft.Storage.Outbox;
@@ -226,7 +225,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
         var options = _services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(source.Id.Name);
         var head = await ReadHeadAsync(source.Id, lane);
         var limit = EventOperation.LimitOf(options, WriteOrigin.Delivery);
-        if (head.IsOversized(limit) && _raft.Opened.Catalog.FeatureLevel >= FeatureLevels.OversizedLanes)
+        if (head.IsOversized(limit) && OutboxMessage.KnowsExcess(_raft.Opened.Catalog.FeatureLevel))
         {
             await source.ProposeAsync(OutboxMessage.AcceptExcess(lane, limit).Encode(), cancellationToken);
             return false;

@@ -53,6 +53,9 @@ internal readonly record struct OutboxMessage(
     /// <summary>Whether its body is an <see cref="OutboxWrite"/>.</summary>
     public bool IsWrite => Kind is OutboxMessageKind.Write or OutboxMessageKind.CountingWrite;
 
+    /// <summary>Whether the replicas of a cluster at this feature level take <see cref="AcceptExcess"/>.</summary>
+    public static bool KnowsExcess(int featureLevel) => featureLevel >= Wire.FeatureLevels.OversizedLanes;
+
     /// <summary>An <see cref="OutboxMessageKind.AcceptExcess"/>.</summary>
     public static OutboxMessage AcceptExcess(OutboxLane lane, long limit)
     {
