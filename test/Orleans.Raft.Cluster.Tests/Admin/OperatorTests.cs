@@ -139,9 +139,17 @@ public sealed class OperatorTests
         await scene.ExpectAsync("reminder list basket --prefix b", 0, "bob  expire    02:00:00  2100-01-01T00:00:00Z");
         await scene.ExpectAsync("reminder list --prefix c", 0, "No reminder matches");
 
-        AdminSilo.Of(scene.Silos[0]).History.Sample();
-        var points = (await client.GetAsync("history")).Items("points");
-        Assert.Contains(points, point => (double)point["writesPerSecond"]! > 0 && (double)point["writeP99"]! > 0);
+        // A sample replaces the timer's if both round to the same time, and the writes may have been in that one.
+        await Until.AsyncTrue(
+            async () =>
+            {
+                await scene.Grains.GetGrain<IBasketGrain>(Odd).AddAsync("tea");
+                AdminSilo.Of(scene.Silos[0]).History.Sample();
+                return (await client.GetAsync("history")).Items("points");
+            },
+            static points =>
+                points.Any(point => (double)point["writesPerSecond"]! > 0 && (double)point["writeP99"]! > 0)
+        );
     }
 
     private static async Task<string[]> KeysAsync(AdminScene scene, string line) =>
