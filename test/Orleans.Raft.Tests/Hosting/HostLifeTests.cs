@@ -795,16 +795,6 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         await _disk.WriteAsync(birth);
     }
 
-    /// <summary>The system's time, but for leaps.</summary>
-    private sealed class LeapingTime : TimeProvider
-    {
-        private long _ahead;
-
-        public void Leap(TimeSpan by) => Interlocked.Add(ref _ahead, (long)(by.TotalSeconds * TimestampFrequency));
-
-        public override long GetTimestamp() => base.GetTimestamp() + Interlocked.Read(ref _ahead);
-    }
-
     private sealed class Lines : ILoggerProvider, ILogger
     {
         public ConcurrentQueue<string> All { get; } = new();
