@@ -16,6 +16,9 @@ internal sealed class RowWatch
     // Of each group, the facts of the replica that is furthest ahead.
     private readonly Dictionary<RaftGroupId, (long Index, GroupFacts Facts)> _latest = [];
 
+    // The largest size at which a restore or a split has left a lane, in any group. Its bound counts from there.
+    private readonly Dictionary<OutboxLane, long> _inherited = [];
+
     public RowWatch(SimCluster cluster)
     {
         _cluster = cluster;
@@ -105,12 +108,11 @@ internal sealed class RowWatch
             var options = silo
                 .Services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>()
                 .Get(SiloServices.Storage);
-            var head = OutboxHead.Decode(value, default);
-
-            // Until its next write, a lane has the size at which a restore or a split has left it.
+            var (head, lane) = (OutboxHead.Decode(value, default), OutboxKeys.LaneOf(key));
+            _inherited[lane] = Math.Max(_inherited.GetValueOrDefault(lane), head.Term == 0 ? head.Bytes : 0);
             Bound(
-                head.Term == 0 ? 0 : head.CountedBytes,
-                5L * Math.Max(options.MaxOutboxBytes, options.MaxStateSize),
+                head.Bytes,
+                _inherited[lane] + (5L * Math.Max(options.MaxOutboxBytes, options.MaxStateSize)),
                 "a lane of the outbox",
                 replica
             );

@@ -47,6 +47,11 @@ internal static class AutopilotScenarios
             var other = cluster.Machines.First(one => one != planner);
             cluster.Network.Cuts.Add((from, to) => (from, to) == (planner, other) || (from, to) == (other, planner));
             await world.WaitAsync(2 * cluster.Mix.DeadAfter);
+            if (cluster.Catalog!.Events.FirstOrDefault(static step => step.Kind is StepKind.Death) is { } death)
+            {
+                throw new ViolationException($"a running silo counts as lost: {death}");
+            }
+
             cluster.Network.Cuts.Clear();
         });
 

@@ -104,6 +104,7 @@ internal static class OutboxScenarios
     {
         await new Operator(cluster).Begin(Fault.Split, new RaftGroupId(SiloServices.Storage, 0));
         await Health.AwaitAsync(cluster);
+        Assert.Equal(2, cluster.Catalog!.FamilyOf(SiloServices.Storage)!.Count);
         var arrived = new List<int>();
         var agents = new QueueAgents(cluster, async (_, _, payment) =>
         {

@@ -27,8 +27,11 @@ internal static class WipeScenarios
             calls.AddRange(management.GetPlanAsync(), management.GetEventsAsync(), management.GetRecoveryPlansAsync());
         }
 
-        Assert.All(await Task.WhenAll(calls.Select(Outcomes.OfAsync)), static outcome =>
-            Assert.True(outcome is Outcome.Done or Outcome.Failed)
+        var outcomes = await Task.WhenAll(calls.Select(Outcomes.OfAsync));
+        Assert.All(outcomes, static outcome => Assert.True(outcome is Outcome.Done or Outcome.Failed));
+        Assert.Contains(calls, static call =>
+            call is Task<RaftSiloCheck> { IsCompletedSuccessfully: true } check
+            && check.Result.Description.Contains("it is unknown where the replicas are", StringComparison.Ordinal)
         );
     }
 
