@@ -12,20 +12,22 @@ internal sealed class Ledger(World world, Mix mix, bool isStrict)
     private readonly Dictionary<(string From, string To), int> _lastSerials = [];
     private Dictionary<int, TimeSpan> _minted = [];
     private Ledger? _original;
-    private int _coins;
     private int _serials;
+
+    /// <summary>How many coins callers have tried to mint.</summary>
+    public int Coins { get; private set; }
 
     /// <summary>A ledger for a restored cluster, which has the same coins and another future.</summary>
     public Ledger ForRestore() =>
         new(world, mix, isStrict)
         {
             _minted = new(_minted),
-            _coins = _coins,
+            Coins = Coins,
             _serials = _serials,
             _original = this,
         };
 
-    public int NewCoin() => ++_coins;
+    public int NewCoin() => ++Coins;
 
     public void OnMinted(int coin) => _minted.Add(coin, world.Now);
 

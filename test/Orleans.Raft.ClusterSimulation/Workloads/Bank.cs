@@ -11,6 +11,9 @@ internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger l
     private const int Accounts = 6;
     private const int Purses = 4;
 
+    // One account may collect all coins, and must still fit into MaxStateSize together with a payment.
+    private const int MostCoinsInTinyStates = 600;
+
     private readonly World _world = cluster.World;
     private readonly Dictionary<string, AccountGrain> _directory = [];
 
@@ -103,7 +106,7 @@ internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger l
     private async Task CallOnceAsync(string name, bool mayClear)
     {
         var (choice, to) = (_world.Random.Next(10), AnyAccount());
-        if (choice >= 4)
+        if (choice >= 4 || (cluster.Mix.HasTinyReserves && ledger.Coins >= MostCoinsInTinyStates))
         {
             await (
                 choice == 4 || (choice == 5 && !mayClear) ? CallAsync(name, "reads", static grain => grain.ReadAsync())
