@@ -43,7 +43,7 @@ internal static class RarePaths
             BackupExpired,
             IncrementCompared,
             IncrementRestored,
-            "BackupEvents.LogChainEnded",
+            "BackupService.LogChainEnded",
             TurnLost,
             BarrierDelayed,
             BackupMeetsSplit,
