@@ -62,22 +62,16 @@ internal sealed class BackupRun(
 
             if (showsFiles && !await IsListedAsync())
             {
-                throw Deleted();
+                throw Deleted(plan);
             }
 
-            await BackupManifest.WriteAsync(sink, backup, BackupManifest.Complete, cancellationToken);
-
-            // A deletion may have been under way at that check (docs/safety.md#backup-turn).
-            foreach (var part in showsFiles ? backup.Parts : [])
-            {
-                if (!await sink.HasAsync(plan.Name, part.File, cancellationToken))
-                {
-                    throw Deleted();
-                }
-            }
-
-            await sink.DeleteAsync(plan.Name, BackupManifest.Incomplete, cancellationToken);
-            return plan.IsScheduled ? await sink.GetCompleteAsync(plan.Name, cancellationToken) : backup;
+            // With its manifest the backup is listed, and may be in use at once. A silo that stops must not delete it then.
+            cancellationToken.ThrowIfCancellationRequested();
+            using var abort = new CancellationTokenSource();
+            var never = Timeout.InfiniteTimeSpan;
+            await using var grace = silo.Time.CreateTimer(_ => abort.Cancel(), state: null, never, never);
+            await using var cancellation = cancellationToken.Register(() => grace.Change(CleanupLimit, never));
+            return await CompleteAsync(backup, showsFiles, abort.Token);
         }
         catch (Exception)
         {
@@ -86,8 +80,23 @@ internal sealed class BackupRun(
         }
 
         async Task<bool> IsListedAsync() => (await sink.FindAsync(plan.Name, cancellationToken))?.Id == plan.Id;
+    }
 
-        RaftException Deleted() => new($"The backup '{plan.Name}' was deleted while it was being written.");
+    private async Task<RaftBackup> CompleteAsync(RaftBackup backup, bool showsFiles, CancellationToken abort)
+    {
+        await BackupManifest.WriteAsync(sink, backup, BackupManifest.Complete, abort);
+
+        // A deletion may have been under way at the last check (docs/safety.md#backup-turn).
+        foreach (var part in showsFiles ? backup.Parts : [])
+        {
+            if (!await sink.HasAsync(backup.Name, part.File, abort))
+            {
+                throw Deleted(backup);
+            }
+        }
+
+        await sink.DeleteAsync(backup.Name, BackupManifest.Incomplete, abort);
+        return backup.IsScheduled ? await sink.GetCompleteAsync(backup.Name, abort) : backup;
     }
 
     private async Task<RaftBackup> PlanAsync(string name, bool isScheduled, CancellationToken cancellationToken)
@@ -359,6 +368,9 @@ internal sealed class BackupRun(
             BackupEvents.LogNotDeleted(silo.Logger, exception, plan.Name);
         }
     }
+
+    private static RaftException Deleted(RaftBackup backup) =>
+        new($"The backup '{backup.Name}' was deleted while it was being written.");
 
     private static void RequireNoRestore(RestoreNote? restore)
     {

@@ -92,6 +92,28 @@ internal static class IncrementScenarios
         );
     }
 
+    [Scenario]
+    public static async Task An_increment_that_was_listed_stays_when_its_writer_stops(World world)
+    {
+        using var silos = await StartAsync(world);
+        var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
+        await watch.NextAsync();
+        var (listed, stopping) = ("", default(Task));
+        sink.Delay = (access, _) => world.WaitAsync(Seconds(access is SinkAccess.Delete ? 3 : 0));
+        sink.Stored += (name, file) =>
+        {
+            if (file == BackupManifest.Complete && listed == "")
+            {
+                (listed, var writer) = (name, silos.Cluster[world.Running.Name]);
+                world.Outside.After(TimeSpan.Zero, () => stopping = writer.StopAsync());
+            }
+        };
+        await silos.UntilAsync(() => stopping is { IsCompleted: true });
+        Assert.Null((await sink.VerifyAsync(listed)).Problem);
+        await watch.NextAsync();
+        await watch.CompareAsync();
+    }
+
     [Scenario(Seeds = 1)]
     public static async Task An_increment_has_each_change_once_and_nothing_else(World world)
     {
@@ -172,6 +194,12 @@ internal static class IncrementScenarios
         hasMore = true;
         await silos.StopAsync(0, 1, 2, 3, 4);
         await silos.StartAsync(0, 1, 2, 3, 4);
+
+        // The new provider's groups know themselves that they lack the chain's earlier rounds.
+        await silos.UntilAsync(
+            () => Task.FromResult(watch.Chain.Turn?.Failure ?? ""),
+            static failure => failure.Contains("has not noted all changes", StringComparison.Ordinal)
+        );
         await RequireNewChainAsync();
 
         // The survivor has all rounds, so only the catalog tells that it may lack writes.
