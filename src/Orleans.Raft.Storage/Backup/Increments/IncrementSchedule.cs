@@ -58,7 +58,10 @@ internal static class IncrementSchedule
     /// </summary>
     public static bool NeedsBase(BackupNotes notes, string silo, DateTimeOffset now, TimeSpan interval) =>
         notes is { Chain: null or { Last: null }, Turn: { Ended: { } ended, Failure: null } last }
-        && (now - ended) / Shorter(interval, MaxPause) >= Math.Pow(2, last.Extras) * (last.Silo == silo ? 1 : 1.5);
+        && now - ended
+            >= new Backoff(Shorter(interval, MaxPause) * (last.Silo == silo ? 1 : 1.5), TimeSpan.MaxValue).After(
+                last.Extras
+            );
 
     /// <summary>
     /// Whether the schedule must keep a full backup with its increments: it is extending that chain, or has promised

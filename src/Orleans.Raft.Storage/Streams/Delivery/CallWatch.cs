@@ -52,7 +52,7 @@ internal sealed class CallWatch(IOptions<SiloMessagingOptions> options, GrainPro
 
     /// <summary>How long a delivery is awaited before a probe may declare it lost. Doubles with each that was.</summary>
     public TimeSpan WaitBeforeProbe(GrainId subscriber, int lost) =>
-        ResponseTimeout * (Interleaves(subscriber) ? InterleavedTimeouts : 1) * (1 << Math.Min(lost, 8));
+        Backoff.Doubling(ResponseTimeout * (Interleaves(subscriber) ? InterleavedTimeouts : 1), times: 8).After(lost);
 
     /// <summary>Whether an error shows that a silo, a client or a group is unavailable, for the call or for its handler.</summary>
     /// <param name="error">The delivery's error.</param>

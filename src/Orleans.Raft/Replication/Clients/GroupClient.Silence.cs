@@ -21,7 +21,9 @@ internal sealed partial class GroupClient
     private TimeSpan AskAfter => _settings.ResendAfter / 2;
 
     private TimeSpan ResendPauseOf(int bytes, int openAttempts) =>
-        _settings.ResendAfter * Math.Min(1 + (bytes / BytesPerResendPause), 4) * (1 << Math.Min(openAttempts, 4));
+        Backoff
+            .Doubling(_settings.ResendAfter * Math.Min(1 + (bytes / BytesPerResendPause), 4), times: 4)
+            .After(openAttempts);
 
     // The first command in the queue is the one that probes a busy leader.
     private TimeSpan BusyPause_NeedsGate() =>
