@@ -14,6 +14,7 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
 {
     private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly Backoff Jitter = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(1));
 
     public IServiceProvider Services => services;
 
@@ -102,21 +103,23 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
     )
     {
         var deadline = Deadline.After(Options.RetryTimeout, Time);
-        for (var count = 1; ; count++)
+        for (var pauses = 0; ; pauses++)
         {
             cancellationToken.ThrowIfCancellationRequested();
             var failure = await attempt();
-            if (failure is null || deadline.HasPassed)
+            if (failure is null)
+            {
+                return null;
+            }
+
+            // Writes get at least twice the time for which they were held. Chance keeps two backups from colliding again.
+            var pause = (2 * Options.MaxHold) + (Jitter.After(pauses) * Platform.Current.Random.NextDouble());
+            if (!await deadline.TryPauseAsync(pause, cancellationToken))
             {
                 return failure;
             }
 
-            // Writes get at least twice the time for which they were held. Chance keeps two backups from colliding again.
             progress?.Report(new(0, 0, $"Trying again, because {failure}."));
-            var pause =
-                (2 * Options.MaxHold)
-                + TimeSpan.FromMilliseconds(Platform.Current.Random.Next(Math.Min(count, 10) * 100));
-            await Task.Delay(pause, Time, cancellationToken);
         }
     }
 }

@@ -102,13 +102,12 @@ internal sealed class RenewalCheck(RaftSiloSettings settings, IClusterMembers me
                 DirectoryWatch.LogKept(settings.Logger, settings.Silo, logged);
             }
 
-            if (obstacle is null or { IsLasting: true } || deadline.HasPassed)
+            if (obstacle is null or { IsLasting: true } || !await deadline.TryPauseAsync(Pause, cancellationToken))
             {
                 return obstacle is null;
             }
 
             await members.RefreshAsync().CompletesWithinAsync(PeerClient.Timeout, settings.Time, cancellationToken);
-            await Task.Delay(Pause, settings.Time, cancellationToken);
         }
     }
 

@@ -123,9 +123,8 @@ internal sealed class RaftManagement(
 
         var transfer = new LeaderTransfer { Group = group.Id.ToString(), Replica = target.Value };
         var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
-        var last = "no leader is known";
-        using var timer = new PeriodicTimer(settings.TickInterval, settings.Time);
-        for (var round = 0; !deadline.HasPassed; round++)
+        var (last, round) = ("no leader is known", 0);
+        do
         {
             var status = await GetStatusAsync(runtime, cancellationToken);
             if (status.Leader == silo)
@@ -134,7 +133,7 @@ internal sealed class RaftManagement(
             }
 
             // The node abandons a failed transfer after an election timeout, so the request is repeated that often.
-            if (status.Leader is { } leader && round % settings.ElectionTicks == 0)
+            if (round++ % settings.ElectionTicks == 0 && status.Leader is { } leader)
             {
                 var outcome = await raft.Peers.ActAsync(leader, new PeerRequest { Transfer = transfer });
                 last = outcome.Reason;
@@ -143,9 +142,7 @@ internal sealed class RaftManagement(
                     throw new RaftException($"{group.Id}: the replica on {silo} does not vote (yet): {last}.");
                 }
             }
-
-            await timer.WaitForNextTickAsync(cancellationToken);
-        }
+        } while (await deadline.TryPauseAsync(settings.TickInterval, cancellationToken));
 
         throw new RaftUnavailableException(
             $"{group.Id}: leadership did not come to {silo} within {settings.RequestTimeout}: {last}."
@@ -247,8 +244,7 @@ internal sealed class RaftManagement(
     {
         var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         var last = "no leader is known";
-        using var timer = new PeriodicTimer(settings.TickInterval * 2, settings.Time);
-        while (!deadline.HasPassed)
+        do
         {
             if ((await GetStatusAsync(runtime, cancellationToken)).Leader is { } leader)
             {
@@ -261,9 +257,7 @@ internal sealed class RaftManagement(
 
                 last = outcome.Reason;
             }
-
-            await timer.WaitForNextTickAsync(cancellationToken);
-        }
+        } while (await deadline.TryPauseAsync(settings.TickInterval * 2, cancellationToken));
 
         throw new RaftUnavailableException(
             $"{mark.Group}: no leader took the mark for checksums within {settings.RequestTimeout}: {last}."
