@@ -34,6 +34,19 @@ public sealed class FenceTests
         );
     }
 
+    [Fact]
+    public async Task Each_symbol_that_would_spoil_a_replay_is_refused()
+    {
+        var entries = File.ReadLines(Path.Combine(Repository.Current.Root, "src/BannedSymbols.txt"))
+            .Count(static line => line.Contains(';', StringComparison.Ordinal));
+        var (_, printed) = await BuildAsync("Core.Fence", "Unseeded");
+        var lines = printed
+            .Split('\n')
+            .Where(static line => line.Contains(": error RS0030", StringComparison.Ordinal))
+            .DistinctBy(static line => line[..line.IndexOf(',', StringComparison.Ordinal)]);
+        Assert.True(lines.Count() == entries, $"{entries} lines should be refused:{Environment.NewLine}{printed}");
+    }
+
     private static async Task<(int Code, string Printed)> BuildAsync(string fence, string arrows)
     {
         var scratch =
