@@ -5,7 +5,7 @@ using Xunit;
 namespace Orleans.Raft.Simulation;
 
 /// <summary>
-/// Three bugs of the kill list are planted and found in every run; <c>bash test/Mutants/run</c> plants them all.
+/// Three bugs of the kill list are planted and found in every run. <c>test/Mutants/run</c> plants the others.
 /// </summary>
 [Trait("Suite", "Slow")]
 public sealed class MutantTests(MutantTests.Table table) : IClassFixture<MutantTests.Table>
