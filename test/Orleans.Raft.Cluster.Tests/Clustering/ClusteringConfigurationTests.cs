@@ -2,6 +2,7 @@ using ClusteringSilo;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
@@ -14,7 +15,7 @@ namespace Orleans.Raft.Cluster.Tests.Clustering;
 public sealed class ClusteringConfigurationTests : IDisposable
 {
     private readonly TemporaryDirectory _data = new();
-    private readonly int[] _ports = SiloSet.FreePorts(3);
+    private readonly int[] _ports = SiloSet.FreePorts(5);
 
     public void Dispose() => _data.Dispose();
 
@@ -78,6 +79,36 @@ public sealed class ClusteringConfigurationTests : IDisposable
         Assert.StartsWith(message, refused.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Timers_of_Orleans_that_outlast_an_interrupted_start_log_no_failure()
+    {
+        var ticks = new WarningLines(LogLevel.Trace, "Orleans.Runtime.DeploymentLoadPublisher");
+        var warnings = new WarningLines(category: "Orleans");
+        var silo = Build(Settings(), (host, settings) =>
+        {
+            settings["Orleans:Clustering:Voters:s2"] = $"127.0.0.1:{_ports[3]}";
+            settings["Orleans:Clustering:Voters:s3"] = $"127.0.0.1:{_ports[4]}";
+            host.Configuration.AddInMemoryCollection(settings);
+            host.Logging.SetMinimumLevel(LogLevel.Trace).AddProvider(ticks).AddProvider(warnings);
+            host.UseOrleans(orleans =>
+                orleans.Configure<DeploymentLoadPublisherOptions>(static load =>
+                    load.DeploymentLoadPublisherRefreshTime = TimeSpan.FromSeconds(2)
+                )
+            );
+            host.Services.AddSingleton(_ => new SlowToDispose(() => Count("PublishStatistics") >= 3));
+        });
+        var starting = silo.StartAsync(CancellationToken.None);
+        await Until.TrueAsync(() => Count("Starting DeploymentLoadPublisher") > 0, static () => "no timer is started");
+        silo.Services.GetRequiredService<SlowToDispose>();
+        silo.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => starting);
+        warnings.Lines.Clear();
+        await ((IAsyncDisposable)silo).DisposeAsync();
+        Assert.Empty(warnings.Lines);
+
+        int Count(string line) => ticks.Lines.Count(one => one == line);
+    }
+
     private static IHost Build(
         Dictionary<string, string?> settings,
         Action<HostApplicationBuilder, Dictionary<string, string?>> configure
@@ -106,4 +137,9 @@ public sealed class ClusteringConfigurationTests : IDisposable
             ["Orleans:GrainStorage:carts:Groups"] = "1",
             ["Orleans:Raft:DataDirectory"] = _data.Path,
         };
+
+    private sealed class SlowToDispose(Func<bool> mayEnd) : IAsyncDisposable
+    {
+        public async ValueTask DisposeAsync() => await Until.TrueAsync(mayEnd, static () => "the timer does not tick");
+    }
 }
