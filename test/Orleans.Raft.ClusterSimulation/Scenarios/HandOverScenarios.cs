@@ -22,11 +22,17 @@ internal static class HandOverScenarios
         var (silo, first) = (cluster.LeaderOf(Source)!, new List<Task>());
         await WriteAsync(silo, "early");
         await new Operator(cluster).Begin(Fault.Split, Source);
+        await PollAsync(cluster, static progress => progress.Stage is SplitStage.Sending);
+
+        // A silo's first command for a group needs other answers before it can be sent.
+        var idle = ChangeCodec.Encode(new ChangeCommand { Rounds = new() });
+        var opening = silo.Process.CallAsync(() => silo.Local.Groups.Get(Target).ProposeAsync(idle, default).AsTask());
         await PollAsync(cluster, progress =>
         {
-            first.AddRange(progress.Stage is SplitStage.Sending ? [WriteAsync(silo, $"{first.Count}")] : []);
+            first.Add(WriteAsync(silo, $"{first.Count}"));
             return progress.Stage is SplitStage.Sealed;
         });
+        Assert.True(opening.IsCompletedSuccessfully);
         cluster.Network.Lagging.UnionWith(cluster.Machines.Select(static one => (one, Target)));
         await world.WaitAsync(Millis(50));
 
