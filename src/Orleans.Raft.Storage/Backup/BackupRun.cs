@@ -24,6 +24,9 @@ internal sealed class BackupRun(
 
     private static readonly TimeSpan CleanupLimit = TimeSpan.FromSeconds(5);
 
+    // Half of what a stop waits for, which leaves time to clean up.
+    private static readonly TimeSpan FinishLimit = TimeSpan.FromSeconds(3);
+
     private readonly BackupBarrier _barrier = new(silo.Opened.Peers, () => silo.Running, silo.Time);
     private readonly BackupGroups _owners = new(silo);
 
@@ -70,7 +73,7 @@ internal sealed class BackupRun(
             using var abort = new CancellationTokenSource();
             var never = Timeout.InfiniteTimeSpan;
             await using var grace = silo.Time.CreateTimer(_ => abort.Cancel(), state: null, never, never);
-            await using var cancellation = cancellationToken.Register(() => grace.Change(CleanupLimit, never));
+            await using var cancellation = cancellationToken.Register(() => grace.Change(FinishLimit, never));
             return await CompleteAsync(backup, showsFiles, abort.Token);
         }
         catch (Exception)

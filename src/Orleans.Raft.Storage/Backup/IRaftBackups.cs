@@ -26,7 +26,7 @@ public interface IRaftBackups
     /// letter or digit. Null makes a name from the time.</param>
     /// <param name="sink">Where it goes; null for <see cref="Sink"/>.</param>
     /// <param name="progress">Counts groups.</param>
-    /// <param name="cancellationToken">Ends the backup. One that is already storing its manifest gets five seconds to
+    /// <param name="cancellationToken">Ends the backup. One that is already storing its manifest gets three seconds to
     /// succeed.</param>
     /// <exception cref="ArgumentException">The name is invalid.</exception>
     /// <exception cref="RaftUnavailableException">A group stayed without a leader, or no attempt to hold writes
