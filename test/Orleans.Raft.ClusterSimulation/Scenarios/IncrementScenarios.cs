@@ -99,7 +99,7 @@ internal static class IncrementScenarios
         var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
         await watch.NextAsync();
         var (listed, stopping) = ("", default(Task));
-        sink.Delay = (access, _) => world.WaitAsync(Seconds(access is SinkAccess.Delete ? 3 : 0));
+        sink.Delay = (access, _) => world.WaitAsync(Seconds(access is SinkAccess.Delete ? 1 : 0));
         sink.Stored += (name, file) =>
         {
             if (file == BackupManifest.Complete && listed == "")
@@ -110,6 +110,34 @@ internal static class IncrementScenarios
         };
         await silos.UntilAsync(() => stopping is { IsCompleted: true });
         Assert.Null((await sink.VerifyAsync(listed)).Problem);
+        await watch.NextAsync();
+        await watch.CompareAsync();
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task An_increment_that_takes_too_long_is_ended(World world)
+    {
+        using var silos = await StartAsync(world, interval: Seconds(90), more: static orleans =>
+            orleans.ConfigureRaftBackups(static backups => backups.RetryTimeout = Seconds(10))
+        );
+        var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
+        await watch.NextAsync();
+        var (run, writer) = (Guid.Empty, default(SimSilo));
+        sink.Hold = (name, file) =>
+        {
+            if (writer is not null || file != "1-states.bak" || IncrementName.Parse(name) is null)
+            {
+                return Task.CompletedTask;
+            }
+
+            (run, writer) = (
+                sink.ManifestOf(name, BackupManifest.Incomplete).Id,
+                silos.Cluster[world.Running.Name].Silo
+            );
+            return new TaskCompletionSource().Task;
+        };
+        await silos.UntilAsync(() => writer is not null);
+        await silos.UntilAsync(() => !writer!.Services.GetRequiredService<BackupSilo>().Runs.ContainsKey(run));
         await watch.NextAsync();
         await watch.CompareAsync();
     }

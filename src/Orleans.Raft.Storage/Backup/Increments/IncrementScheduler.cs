@@ -76,6 +76,11 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
             BackupEvents.LogFailed(Silo.Logger, exception, name);
             return (null, limit.IsCancellationRequested ? $"It took longer than {timeout}." : Shorten(exception));
         }
+        finally
+        {
+            // The limit ends the wait first, and disposing the source would keep the cancellation from the run.
+            await either.CancelAsync();
+        }
     }
 
     private async Task<ChainLink> WriteAsync(
