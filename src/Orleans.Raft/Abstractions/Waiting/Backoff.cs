@@ -10,7 +10,8 @@ namespace Orleans.Raft;
 internal readonly record struct Backoff(TimeSpan First, TimeSpan Longest, double Factor = 2)
 {
     /// <summary>Pauses that double a number of times, and then stay the same.</summary>
-    public static Backoff Doubling(TimeSpan first, int times) => new(first, first * Math.Pow(2, times));
+    public static Backoff Doubling(TimeSpan first, int times) =>
+        new(first, new Backoff(first, TimeSpan.MaxValue).After(times));
 
     /// <summary>The pause that follows a number of earlier ones. A negative number counts as none.</summary>
     public TimeSpan After(long pauses)
