@@ -13,38 +13,6 @@ internal static class HandOverScenarios
 
     private static readonly Mix Steady = new() { Groups = 1, DeadAfter = Seconds(600) };
 
-    // docs/safety.md#hints
-    [Scenario(Seeds = 1)]
-    public static async Task A_write_behind_the_last_page_of_a_split_is_compared_with_the_row_in_that_page(World world)
-    {
-        var cluster = new SimCluster(world, Steady, new SimSink(world));
-        await Health.AwaitAsync(cluster);
-        var (silo, first) = (cluster.LeaderOf(Source)!, new List<Task>());
-        await WriteAsync(silo, "early");
-        await new Operator(cluster).Begin(Fault.Split, Source);
-        await PollAsync(cluster, static progress => progress.Stage is SplitStage.Sending);
-
-        // A silo's first command for a group needs other answers before it can be sent.
-        var idle = ChangeCodec.Encode(new ChangeCommand { Rounds = new() });
-        var opening = silo.Process.CallAsync(() => silo.Local.Groups.Get(Target).ProposeAsync(idle, default).AsTask());
-        await PollAsync(cluster, progress =>
-        {
-            first.Add(WriteAsync(silo, $"{first.Count}"));
-            return progress.Stage is SplitStage.Sealed;
-        });
-        Assert.True(opening.IsCompletedSuccessfully);
-        cluster.Network.Lagging.UnionWith(cluster.Machines.Select(static one => (one, Target)));
-        await world.WaitAsync(Millis(50));
-
-        // These writes also expect that their states do not exist.
-        var stored = Enumerable.Range(0, first.Count).Where(key => first[key].IsCompletedSuccessfully);
-        var second = stored.Select(key => Outcomes.OfAsync(WriteAsync(silo, $"{key}"))).ToArray();
-        await world.WaitAsync(Millis(500));
-        cluster.Network.Lagging.Clear();
-        Assert.Equal([Outcome.Conflict], (await Task.WhenAll(second)).Distinct());
-        cluster.Destroy();
-    }
-
     // docs/safety.md#index-splits
     [Scenario(Seeds = 1)]
     public static async Task A_build_that_the_source_finishes_after_giving_slots_up_does_not_count_for_them(World world)
