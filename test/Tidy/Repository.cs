@@ -35,7 +35,9 @@ internal sealed class Repository
     {
         Root = root;
         Source = Read("src");
-        Tests = Read("test");
+
+        // The files that must not build are wrong on purpose.
+        Tests = [.. Read("test").Where(file => !file.Path.StartsWith("test/Fences/Wrong/", StringComparison.Ordinal))];
         Samples = Read("samples");
     }
 
