@@ -105,6 +105,9 @@ internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, 
     /// <summary>How many backups were complete in the period before this one began.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int Extras { get; init; }
+
+    /// <summary>Whether a period is later than this turn's. The silo's clock may have been set back during the turn.</summary>
+    public bool IsBefore(DateTimeOffset period) => period > Period || period > Ended;
 }
 
 /// <summary>A restore.</summary>

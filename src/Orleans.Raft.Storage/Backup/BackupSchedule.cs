@@ -26,7 +26,7 @@ internal static class BackupSchedule
         // goes first, so that the backups stay together where the silos do not share their directory.
         return last.Failure is not null
             ? now - last.Ended >= Shorter(interval / 2, MaxRetryPause) * (isOwn ? 2 : 1)
-            : period > last.Period && (isOwn || now - period >= Shorter(interval / 2, MaxHeadStart));
+            : last.IsBefore(period) && (isOwn || now - period >= Shorter(interval / 2, MaxHeadStart));
     }
 
     /// <summary>

@@ -47,7 +47,7 @@ internal static class IncrementSchedule
                         : link.Silo == silo ? 1
                         : 1.5
                     ),
-            { Ended: not null } last => period > last.Period && (link.Silo == silo || now - period >= pause),
+            { Ended: not null } last => last.IsBefore(period) && (link.Silo == silo || now - period >= pause),
             _ => true,
         };
     }

@@ -1,0 +1,47 @@
+using Orleans.Raft.Storage.Backup;
+using Xunit;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>The schedule of backups, when clocks are wrong or its work is interrupted.</summary>
+internal static class ScheduleScenarios
+{
+    private static readonly TimeSpan Interval = Seconds(20);
+
+    [Scenario(Seeds = 1)]
+    public static async Task The_schedule_continues_after_a_clock_was_corrected_during_a_turn(World world)
+    {
+        using var silos = await StartAsync(world, count: 1, increments: Seconds(4));
+        var (watch, clock) = (new IncrementWatch(silos.Cluster), silos[0].Process.Clock);
+        await watch.NextAsync();
+        await silos.UntilAsync(() =>
+            watch.Chain.Turn is { Ended: not null } && NotesOf(silos).Turn is { Ended: not null }
+        );
+
+        var (hold, future) = (new TaskCompletionSource(), clock.GetUtcNow().AddHours(1));
+        silos.Cluster.Sink.Delay = (_, _) => hold.Task;
+        clock.Error = TimeSpan.FromDays(1);
+        await silos.UntilAsync(() => watch.Chain.Turn!.Period > future && NotesOf(silos).Turn!.Period > future);
+        clock.Error = default;
+        hold.SetResult();
+        await silos.UntilAsync(() => watch.Chain.Turn!.Period < future && NotesOf(silos).Turn!.Period < future);
+        await watch.NextAsync();
+    }
+
+    private static BackupNotes NotesOf(Scene silos) => BackupNotes.Parse(silos.Cluster.Catalog!.BackupNotes);
+
+    private static async Task<Scene> StartAsync(World world, int count, TimeSpan? increments = null)
+    {
+        var silos = new Scene(world, count, orleans =>
+            orleans
+                .AddNotes(groups: 1)
+                .AddRaft(raft => raft.InitialSilos = Scene.Names(count))
+                .ConfigureRaftBackups(backups =>
+                    (backups.Interval, backups.IncrementInterval, backups.Keep) = (Interval, increments, 1)
+                )
+        );
+        await silos.StartAsync([.. Enumerable.Range(0, count)]);
+        await silos.UntilAsync(() => silos.Cluster.Catalog is not null && NotesOf(silos).LastGood is not null);
+        return silos;
+    }
+}
