@@ -47,12 +47,13 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
 
     private async Task RunOnceAsync(CancellationToken stopping)
     {
-        var known = silo.Ledger.Known;
+        var (known, now) = (silo.Ledger.Known, silo.Time.GetUtcNow());
         var last = TurnOf(known);
         if (
             silo.Opened.Catalog.Current is not { FeatureLevel: >= FeatureLevels.Backups }
             || silo.Ledger.WhyClosed is not null
-            || !IsDue(known, silo.Time.GetUtcNow())
+            || !IsDue(known, now)
+            || IsLeftToOwner(last, now)
             || (last is { Ended: null } && await peers.IsRunningAsync(last.Silo, last.Run) is not false)
         )
         {
@@ -61,6 +62,11 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
 
         await ClaimAndTakeAsync(last, stopping);
     }
+
+    // A success in the future means that one of two clocks is wrong. If this silo took the next turn, the other would find
+    // the one after it due at once, and their backups would displace all earlier ones.
+    private bool IsLeftToOwner(BackupTurn? last, DateTimeOffset now) =>
+        last is { Failure: null } && last.Ended > now && last.Silo != silo.Name && !silo.IsGone(last.Silo);
 
     /// <summary>Does the work now, unless another silo claims it first.</summary>
     /// <param name="last">The latest turn, which no silo is running.</param>

@@ -28,6 +28,21 @@ internal static class ScheduleScenarios
         await watch.NextAsync();
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task One_wrong_clock_does_not_multiply_the_backups(World world)
+    {
+        using var silos = await StartAsync(world, count: 3);
+        var taken = 0;
+        silos.Cluster.Sink.Stored += (_, file) => taken += file == BackupManifest.Complete ? 1 : 0;
+        silos[1].Process.Clock.Error = TimeSpan.FromDays(1);
+        await world.WaitAsync(3 * Interval);
+        Assert.InRange(taken, 3, 5);
+
+        // The others continue when the silo with that clock is gone.
+        await silos.StopAsync(1);
+        await silos.UntilAsync(() => NotesOf(silos).LastGood!.Silo != "s2");
+    }
+
     private static BackupNotes NotesOf(Scene silos) => BackupNotes.Parse(silos.Cluster.Catalog!.BackupNotes);
 
     private static async Task<Scene> StartAsync(World world, int count, TimeSpan? increments = null)
