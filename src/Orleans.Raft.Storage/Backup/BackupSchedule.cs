@@ -25,7 +25,7 @@ internal static class BackupSchedule
         // After a failure the other silos try first, since the cause may be one silo's disk. After a success the same silo
         // goes first, so that the backups stay together where the silos do not share their directory.
         return last.Failure is not null
-            ? now - last.Ended >= Shorter(interval / 2, MaxRetryPause) * (isOwn ? 2 : 1)
+            ? (now - last.Ended)?.Duration() >= Shorter(interval / 2, MaxRetryPause) * (isOwn ? 2 : 1)
             : last.IsBefore(period) && (isOwn || now - period >= Shorter(interval / 2, MaxHeadStart));
     }
 

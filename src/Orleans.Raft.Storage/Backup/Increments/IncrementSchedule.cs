@@ -58,7 +58,7 @@ internal static class IncrementSchedule
     /// </summary>
     public static bool NeedsBase(BackupNotes notes, string silo, DateTimeOffset now, TimeSpan interval) =>
         notes is { Chain: null or { Last: null }, Turn: { Ended: { } ended, Failure: null } last }
-        && now - ended
+        && (now - ended).Duration()
             >= new Backoff(Shorter(interval, MaxPause) * (last.Silo == silo ? 1 : 1.5), TimeSpan.MaxValue).After(
                 last.Extras
             );

@@ -145,7 +145,7 @@ internal static class AuditVerdicts
     // A rebuilt group is audited again at once. A dispute may end when a silo returns, or an operator has acted.
     private static bool IsWorthRepeating(Catalog catalog, GroupAudit last, DateTimeOffset now) =>
         last.Outcome is AuditOutcome.Disputed
-            ? now - last.Time >= Auditor.LongestRetry
+            ? (now - last.Time).Duration() >= Auditor.LongestRetry
             : last.Outcome is AuditOutcome.Damaged
                 && catalog.PlacementOf(last.Group) is { } placement
                 && placement.NextReplica > last.NextReplica
