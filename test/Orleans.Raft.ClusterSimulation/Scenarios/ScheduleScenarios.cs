@@ -43,6 +43,22 @@ internal static class ScheduleScenarios
         await silos.UntilAsync(() => NotesOf(silos).LastGood!.Silo != "s2");
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task Notes_do_not_pile_up_while_only_full_backups_succeed(World world)
+    {
+        using var silos = await StartAsync(world, count: 1, increments: Seconds(10));
+        var watch = new IncrementWatch(silos.Cluster);
+        silos.Cluster.Sink.Hold = static (name, _) =>
+            IncrementName.Parse(name) is null ? Task.CompletedTask : Task.FromException(new SinkException());
+        for (var period = 0; period < 8; period++)
+        {
+            await silos.WriteAsync(0, 0, $"{period}");
+            await world.WaitAsync(Interval);
+        }
+
+        Assert.InRange(watch.CountNotes(), 1, 3);
+    }
+
     private static BackupNotes NotesOf(Scene silos) => BackupNotes.Parse(silos.Cluster.Catalog!.BackupNotes);
 
     private static async Task<Scene> StartAsync(World world, int count, TimeSpan? increments = null)

@@ -41,11 +41,18 @@ internal sealed record ChainNotes(uint Round, uint Kept)
         };
 
     /// <summary>That backup has ended. If it has a link, the next increment begins a new chain on it.</summary>
+    /// <remarks>An increment may still be running on the former link, so only the rounds before both are given up.</remarks>
     public ChainNotes Unpin(ChainLink? link) =>
-        (link is not null && Pinned is not null && Kept <= link.Round ? Reach(link) : this) with
-        {
-            Pinned = null,
-        };
+        link is not null && Pinned is not null && Kept <= link.Round
+            ? Reach(link) with
+            {
+                Kept = Math.Max(Kept, Math.Min(link.Round, Last?.Round ?? link.Round)),
+                Pinned = null,
+            }
+            : this with
+            {
+                Pinned = null,
+            };
 
     /// <summary>An increment is complete. If a new chain has begun meanwhile, it stays the end of the old one.</summary>
     public ChainNotes Extend(ChainLink previous, ChainLink link) =>
