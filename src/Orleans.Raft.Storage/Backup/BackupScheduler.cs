@@ -45,6 +45,12 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
             var run = new BackupRun(Silo, Peers, Silo.RequireSink(), progress: null, step);
             backup = await run.RunAsync(name, isScheduled: true, either.Token).WaitAsync(limit.Token);
             BackupEvents.LogTaken(Silo.Logger, name, backup.Time, Silo.Sink);
+
+            // A successor keeps the backup that the catalog names, and must not keep one that this silo is deleting.
+            await Silo.Ledger.ChangeAsync(
+                notes => notes.Turn == own ? notes.With(backup, Silo.Time.GetUtcNow()) : notes,
+                either.Token
+            );
             await DeleteExpiredAsync(backup, own, either.Token);
         }
         catch (Exception exception) when (!stopping.IsCancellationRequested)
@@ -75,6 +81,9 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         try
         {
             var cluster = (await Silo.RequireLevelAsync(cancellationToken)).Cluster;
+
+            // The current chain may get another mark after the listing, and end before the notes are read.
+            var extended = Silo.Ledger.Known.Chain?.Last?.Base;
             var listing = await ChainListing.ReadAsync(sink, cancellationToken).WaitAsync(cancellationToken);
             var all = await listing.ListAsync(cancellationToken).WaitAsync(cancellationToken);
             var notes = await Silo.Ledger.ReadAsync(cancellationToken);
@@ -90,7 +99,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
             expired.AddRange(
                 await FindAbandonedAsync(sink, all.Where(one => one.Cluster == cluster), cancellationToken)
             );
-            foreach (var backup in expired.Concat(trimmed))
+            foreach (var backup in expired.Concat(trimmed).Where(one => one.Name != extended))
             {
                 // If this silo has lost its turn, the list may have the backup that its successor is writing.
                 if ((await Silo.Ledger.ReadAsync(cancellationToken)).Turn != own)

@@ -65,7 +65,7 @@ internal sealed class RetentionWatch
                 "the current increments need it",
             { IsFinished: true } when file == BackupManifest.Complete && FindPromised(name) is { } mark =>
                 $"the mark {mark} needs it, and is within KeepIncrements",
-            { IsFinished: true } when file == BackupManifest.Complete && !_backups.Keys.Any(IsComplete) =>
+            { IsPromised: true } when file == BackupManifest.Complete && !_backups.Keys.Any(IsComplete) =>
                 "it is the only complete one",
             _ => null,
         };

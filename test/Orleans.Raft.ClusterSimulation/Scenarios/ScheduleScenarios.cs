@@ -59,6 +59,17 @@ internal static class ScheduleScenarios
         Assert.InRange(watch.CountNotes(), 1, 3);
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task A_backup_is_deleted_only_when_the_catalog_names_its_successor(World world)
+    {
+        using var silos = await StartAsync(world, count: 1);
+        var (first, named) = (NotesOf(silos).LastGood!.Name, default(string));
+        silos.Cluster.Sink.Deleted += (name, file) =>
+            named ??= name == first && file == BackupManifest.Complete ? NotesOf(silos).LastGood!.Name : null;
+        await silos.UntilAsync(() => named is not null);
+        Assert.NotEqual(first, named);
+    }
+
     private static BackupNotes NotesOf(Scene silos) => BackupNotes.Parse(silos.Cluster.Catalog!.BackupNotes);
 
     private static async Task<Scene> StartAsync(World world, int count, TimeSpan? increments = null)
