@@ -36,6 +36,19 @@ internal sealed class RowWatch
         {
             field = value;
             _latest.Clear();
+
+            // A new replica may replay the log from its start, with slots that the group has long given up.
+            foreach (var silo in _cluster.Active)
+            {
+                foreach (var replica in silo.Replicas.Where(static one => one.IsLeader))
+                {
+                    if (replica.Rows?.Get(GroupFacts.Key) is { } facts)
+                    {
+                        var applied = silo.Machine.Disk.States!.GetApplied(replica.Generation);
+                        CompareOwners(replica.Group, applied.Position.Index, GroupFacts.Decode(facts));
+                    }
+                }
+            }
         }
     } = true;
 
