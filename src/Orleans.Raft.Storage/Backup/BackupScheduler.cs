@@ -45,12 +45,6 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
             var run = new BackupRun(Silo, Peers, Silo.RequireSink(), progress: null, step);
             backup = await run.RunAsync(name, isScheduled: true, either.Token).WaitAsync(limit.Token);
             BackupEvents.LogTaken(Silo.Logger, name, backup.Time, Silo.Sink);
-
-            // A successor keeps the backup that the catalog names, and must not keep one that this silo is deleting.
-            await Silo.Ledger.ChangeAsync(
-                notes => notes.Turn == own ? notes.With(backup, Silo.Time.GetUtcNow()) : notes,
-                either.Token
-            );
             await DeleteExpiredAsync(backup, own, either.Token);
         }
         catch (Exception exception) when (!stopping.IsCancellationRequested)
@@ -96,6 +90,16 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
                 now,
                 Silo.Options
             );
+            if (verified is not null && expired.Exists(one => one.Id == notes.LastGood?.Id))
+            {
+                // A successor keeps the backup that the catalog names, so this silo must not be deleting that one.
+                (notes, _) = await Silo.Ledger.ChangeAsync(
+                    current => current.Turn == own ? current.With(verified, now) : current,
+                    cancellationToken
+                );
+                expired.RemoveAll(one => one.Id == notes.LastGood?.Id);
+            }
+
             expired.AddRange(
                 await FindAbandonedAsync(sink, all.Where(one => one.Cluster == cluster), cancellationToken)
             );
