@@ -5,11 +5,15 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>Takes the scheduled backups, and deletes those that have expired.</summary>
 internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : TurnScheduler(silo, peers)
 {
+    protected override TimeSpan Interval => Silo.Options.Interval!.Value;
+
     // Null if backups are to get no increments, or some silos don't know them yet.
     private TimeSpan? IncrementInterval =>
         Silo.Opened.Catalog.Current?.FeatureLevel >= FeatureLevels.Increments ? Silo.Options.IncrementInterval : null;
 
     protected override BackupTurn? TurnOf(BackupNotes notes) => notes.Turn;
+
+    protected override DateTimeOffset? LastMarkOf(BackupNotes notes) => notes.LastGood?.Time;
 
     protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) =>
         notes with

@@ -12,9 +12,15 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
 {
     private const int MaxFailureLength = 500;
 
+    // The latest turn, and since when this silo has known it.
+    private (BackupTurn? Turn, long Since) _seen;
+
     protected BackupSilo Silo => silo;
 
     protected BackupPeers Peers => peers;
+
+    /// <summary>How often the work is due.</summary>
+    protected abstract TimeSpan Interval { get; }
 
     /// <summary>Looks for due work several times in each interval.</summary>
     public Task RunAsync(TimeSpan interval, CancellationToken stopping) =>
@@ -33,6 +39,9 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
     /// <summary>The latest turn for this work.</summary>
     protected abstract BackupTurn? TurnOf(BackupNotes notes);
 
+    /// <summary>When this work has last succeeded.</summary>
+    protected abstract DateTimeOffset? LastMarkOf(BackupNotes notes);
+
     /// <summary>The notes with a turn that has just been claimed.</summary>
     protected abstract BackupNotes Claim(BackupNotes notes, BackupTurn own);
 
@@ -49,11 +58,12 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
     {
         var (known, now) = (silo.Ledger.Known, silo.Time.GetUtcNow());
         var last = TurnOf(known);
+        _seen = last == _seen.Turn ? _seen : (last, silo.Time.GetTimestamp());
         if (
             silo.Opened.Catalog.Current is not { FeatureLevel: >= FeatureLevels.Backups }
             || silo.Ledger.WhyClosed is not null
             || !IsDue(known, now)
-            || IsLeftToOwner(last, now)
+            || (last?.Ended > now && MustWaitBehind(last, now - LastMarkOf(known)))
             || (last is { Ended: null } && await peers.IsRunningAsync(last.Silo, last.Run) is not false)
         )
         {
@@ -63,10 +73,16 @@ internal abstract class TurnScheduler(BackupSilo silo, BackupPeers peers)
         await ClaimAndTakeAsync(last, stopping);
     }
 
-    // A success in the future means that one of two clocks is wrong. If this silo took the next turn, the other would find
-    // the one after it due at once, and their backups would displace all earlier ones.
-    private bool IsLeftToOwner(BackupTurn? last, DateTimeOffset now) =>
-        last is { Failure: null } && last.Ended > now && last.Silo != silo.Name && !silo.IsGone(last.Silo);
+    // A turn has ended in the future, so one of two clocks is wrong. Its owner finds each turn of this silo outdated at
+    // once. If this silo did the same, their backups would displace all earlier ones. So it only fills gaps.
+    private bool MustWaitBehind(BackupTurn last, TimeSpan? sinceMark) =>
+        last.Silo != silo.Name
+        && !silo.IsGone(last.Silo)
+        && (
+            last.Failure is null
+                ? silo.Time.GetElapsedTime(_seen.Since) < 2 * Interval
+                : sinceMark >= TimeSpan.Zero && sinceMark < Interval
+        );
 
     /// <summary>Does the work now, unless another silo claims it first.</summary>
     /// <param name="last">The latest turn, which no silo is running.</param>

@@ -38,7 +38,16 @@ internal static class ScheduleScenarios
         await world.WaitAsync(3 * Interval);
         Assert.InRange(taken, 3, 5);
 
+        // An object store may refuse the requests of a silo whose clock is wrong.
+        taken = 0;
+        silos.Cluster.Sink.Delay = (_, _) =>
+            world.Running.Name == "s2" ? Task.FromException(new SinkException()) : Task.CompletedTask;
+        await world.WaitAsync(4 * Interval);
+        Assert.InRange(taken, 3, 5);
+
         // The others continue when the silo with that clock is gone.
+        silos.Cluster.Sink.Delay = null;
+        await silos.UntilAsync(() => NotesOf(silos) is { LastGood.Silo: "s2", Turn.Ended: not null });
         await silos.StopAsync(1);
         await silos.UntilAsync(() => NotesOf(silos).LastGood!.Silo != "s2");
     }

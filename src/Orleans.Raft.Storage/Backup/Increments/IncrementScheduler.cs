@@ -7,7 +7,11 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
     // Whether the turn before this silo's claim may have left files.
     private bool _followsFailure;
 
+    protected override TimeSpan Interval => interval;
+
     protected override BackupTurn? TurnOf(BackupNotes notes) => notes.Chain?.Turn;
+
+    protected override DateTimeOffset? LastMarkOf(BackupNotes notes) => notes.Chain?.Last?.Time;
 
     protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) =>
         notes with
