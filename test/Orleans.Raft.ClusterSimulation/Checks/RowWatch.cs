@@ -38,16 +38,17 @@ internal sealed class RowWatch
             _latest.Clear();
 
             // A new replica may replay the log from its start, with slots that the group has long given up.
-            foreach (var silo in _cluster.Active)
+            var present =
+                from silo in _cluster.Active
+                from replica in silo.Replicas
+                let facts = replica.Rows?.Get(GroupFacts.Key)
+                where facts is not null
+                let index = silo.Machine.Disk.States!.GetApplied(replica.Generation).Position.Index
+                orderby index descending
+                select (replica.Group, index, facts);
+            foreach (var (group, index, facts) in present)
             {
-                foreach (var replica in silo.Replicas.Where(static one => one.IsLeader))
-                {
-                    if (replica.Rows?.Get(GroupFacts.Key) is { } facts)
-                    {
-                        var applied = silo.Machine.Disk.States!.GetApplied(replica.Generation);
-                        CompareOwners(replica.Group, applied.Position.Index, GroupFacts.Decode(facts));
-                    }
-                }
+                CompareOwners(group, index, GroupFacts.Decode(facts));
             }
         }
     } = true;

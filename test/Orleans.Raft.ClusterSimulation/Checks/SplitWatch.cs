@@ -23,7 +23,20 @@ internal sealed class SplitWatch(SimCluster cluster)
     private readonly HashSet<(string Silo, ulong Incarnation)> _owners = [];
 
     /// <summary>Begins to watch. No group may be recovered from now on.</summary>
-    public void Start() => cluster.Applied += OnApplied;
+    public void Start()
+    {
+        // A new replica may replay the steps of a split from before a recovery.
+        foreach (var replica in cluster.Active.SelectMany(static silo => silo.Replicas))
+        {
+            var now = SplitProgress.Parser.ParseFrom(replica.Rows?.Get([0, 1]) ?? []);
+            if (now.Index > (_latest.GetValueOrDefault(replica.Group)?.Index ?? 0))
+            {
+                _latest[replica.Group] = now;
+            }
+        }
+
+        cluster.Applied += OnApplied;
+    }
 
     private static GroupFacts FactsOf(IStateReader rows) => GroupFacts.Decode(rows.Get(GroupFacts.Key)!);
 
