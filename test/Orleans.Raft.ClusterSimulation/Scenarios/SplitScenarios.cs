@@ -2,6 +2,7 @@ using System.Globalization;
 using Microsoft.Extensions.Configuration;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster.Tests.Splits;
+using Orleans.Raft.Storage.Rows;
 using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
@@ -156,6 +157,40 @@ internal static class SplitScenarios
         );
         await silos.AssertHasAsync(2, States, "x");
         await silos.WriteAllAsync(2, States, "y");
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_new_replica_that_replays_an_old_split_is_not_taken_for_a_second_owner(World world)
+    {
+        using var silos = new Scene(world, 4, static orleans => orleans.AddNotes(1));
+        var rows = new RowWatch(silos.Cluster) { ComparesOwners = false };
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(Provider);
+
+        // The log is too large for one batch, so a new replica stores the slots from before the split.
+        var text = new string('x', 32 << 10);
+        await silos.WriteAllAsync(0, States, text);
+        await SplitAsync(silos, 0);
+
+        // The checks go on as after a recovery.
+        rows.ComparesOwners = true;
+        new SplitWatch(silos.Cluster).Start();
+        var hasReplayed = false;
+        silos.Cluster.Applied += (_, batch) =>
+            hasReplayed |=
+                batch.Rows.GetValueOrDefault(StateKeys.OfUser(GroupFacts.Key)) is { } row
+                && GroupFacts.Decode(row).Slots.Contains(SlotMap.All);
+
+        await silos.StartAsync(3);
+        foreach (var group in (int[])[1, 0])
+        {
+            await silos.UntilDoneAsync(() => silos.Management(0).ReplaceReplicaAsync(Provider, group, "s3", "s4"));
+            await silos.BecomeWholeAsync(Provider);
+        }
+
+        Assert.True(hasReplayed, "no replica has stored the slots from before the split");
+        await rows.CheckOwnersAsync();
+        await silos.AssertHasAsync(3, States, text);
     }
 
     private static CatalogFamily FamilyOf(Scene silos, int silo) => silos[silo].Local.Groups.Find(Provider)!;
