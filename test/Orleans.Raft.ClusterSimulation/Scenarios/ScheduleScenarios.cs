@@ -79,16 +79,66 @@ internal static class ScheduleScenarios
         Assert.NotEqual(first, named);
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task A_silo_that_has_lost_its_turn_spares_the_increment_that_its_successor_is_writing(
+        World world
+    )
+    {
+        using var silos = await StartAsync(world, count: 3, increments: Seconds(4), interval: TimeSpan.FromDays(1));
+        var (watch, sink) = (new IncrementWatch(silos.Cluster), silos.Cluster.Sink);
+        await watch.NextAsync();
+
+        // An increment fails, so the silo with the next turn looks for its remains. That listing is slow.
+        var (listing, writing) = (new Halt(world), new Halt(world));
+        sink.Hold = static (_, _) => Task.FromException(new SinkException());
+        sink.Delay = (access, _) => listing.PassAsync(access is SinkAccess.List);
+        await silos.UntilAsync(() => listing.IsReached);
+
+        var (former, lost) = (silos.Cluster[listing.Process!.Name].Silo!, watch.Chain.Turn!.Run);
+        sink.Hold = (_, file) => writing.PassAsync(file == BackupManifest.Complete);
+        await former.Process.CallAsync(() => TakeTurnAwayAsync(former, world.Running.NewGuid()));
+        await silos.UntilAsync(() => writing.IsReached);
+
+        var begun = sink.Names.Single(name => sink.Has(name, BackupManifest.Incomplete));
+        var runs = former.Services.GetRequiredService<BackupSilo>().Runs;
+        Assert.True(runs.ContainsKey(lost), "the former silo has given up too early");
+        listing.Release();
+        await silos.UntilAsync(() => !runs.ContainsKey(lost));
+        Assert.True(sink.Has(begun, BackupManifest.Incomplete), $"{former.Name} has deleted {begun}");
+        writing.Release();
+        await silos.UntilAsync(() => watch.Chain.Last!.Name == begun);
+    }
+
+    // Stands for a silo that is declared dead and does not learn of it: the others find that the turn is not being run.
+    private static Task TakeTurnAwayAsync(SimSilo silo, Guid run) =>
+        silo
+            .Services.GetRequiredService<BackupLedger>()
+            .ChangeAsync(
+                notes =>
+                    notes.Chain!.Turn is { Ended: null } turn && turn.Silo == silo.Name
+                        ? notes with
+                        {
+                            Chain = notes.Chain with { Turn = turn with { Run = run } },
+                        }
+                        : notes,
+                default
+            );
+
     private static BackupNotes NotesOf(Scene silos) => BackupNotes.Parse(silos.Cluster.Catalog!.BackupNotes);
 
-    private static async Task<Scene> StartAsync(World world, int count, TimeSpan? increments = null)
+    private static async Task<Scene> StartAsync(
+        World world,
+        int count,
+        TimeSpan? increments = null,
+        TimeSpan? interval = null
+    )
     {
         var silos = new Scene(world, count, orleans =>
             orleans
                 .AddNotes(groups: 1)
                 .AddRaft(raft => raft.InitialSilos = Scene.Names(count))
                 .ConfigureRaftBackups(backups =>
-                    (backups.Interval, backups.IncrementInterval, backups.Keep) = (Interval, increments, 1)
+                    (backups.Interval, backups.IncrementInterval, backups.Keep) = (interval ?? Interval, increments, 1)
                 )
         );
         await silos.StartAsync([.. Enumerable.Range(0, count)]);

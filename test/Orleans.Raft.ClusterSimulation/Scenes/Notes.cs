@@ -35,8 +35,10 @@ internal static class Notes
         StorageOf(silos[silo]).WriteStateAsync(Name, GrainId.Create(Name, $"{key}"), state);
 
     public static async Task ClearAsync(this Scene silos, int silo, int key) =>
-        await StorageOf(silos[silo])
-            .ClearStateAsync(Name, GrainId.Create(Name, $"{key}"), await silos.ReadAsync(silo, key));
+        await silos.ClearAsync(silo, key, await silos.ReadAsync(silo, key));
+
+    public static Task ClearAsync(this Scene silos, int silo, int key, GrainState<Note> state) =>
+        StorageOf(silos[silo]).ClearStateAsync(Name, GrainId.Create(Name, $"{key}"), state);
 
     public static Task<string?[]> WriteAllAsync(this Scene silos, int silo, int count, string text) =>
         Task.WhenAll(Enumerable.Range(0, count).Select(key => silos.WriteAsync(silo, key, text)));
