@@ -62,9 +62,7 @@ internal static class RarePaths
             Of(StepKind.Rebuild),
             Of(StepKind.Balance),
             .. Enum.GetNames<Outcome>().Select(static outcome => $"calls: {outcome}"),
-            .. Enum.GetValues<Fault>()
-                .Except([Fault.None, Fault.LateMembership, Fault.CancelledCalls])
-                .Select(static fault => $"fault: {fault}"),
+            .. Enum.GetValues<Fault>().Except([Fault.None]).Select(static fault => $"fault: {fault}"),
             .. Enum.GetNames<SplitStage>().Append("Sending again").Select(static stage => $"split: {stage}"),
             nameof(RaftEvent.SnapshotInstalled),
             nameof(RaftEvent.ReplicaSleep),

@@ -24,7 +24,13 @@ internal sealed class SimMembership(SimCluster cluster)
         var member = new ClusterMember(silo.SiloAddress, status, silo.Name);
         var table = Table = new(Table.Members.SetItem(silo.SiloAddress, member), new(Table.Version.Value + 1));
         cluster.World.Tell($"membership: {silo.Name} is {status}", isDetail: status is not SiloStatus.Dead);
-        var latest = cluster.Mix.Has(Fault.LateMembership) ? Seconds(10) : Millis(50);
+        var latest = Millis(50);
+        if (cluster.Mix.Has(Fault.LateMembership))
+        {
+            cluster.World.Count($"fault: {Fault.LateMembership}");
+            latest = Seconds(10);
+        }
+
         foreach (var reader in cluster.Living)
         {
             reader.Process.After(cluster.World.Random.Between(Millis(2), latest), () => reader.Membership.Take(table));

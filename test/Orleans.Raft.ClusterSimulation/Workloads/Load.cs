@@ -69,6 +69,7 @@ internal sealed class Load(SimCluster cluster)
             return default;
         }
 
+        _world.Count($"fault: {Fault.CancelledCalls}");
         var source = new CancellationTokenSource();
         _world.Running.After(_world.Random.Between(Millis(0.01), 8 * CallTime), source.Cancel);
         return _world.Random.Percent(15) ? new CancellationToken(canceled: true) : source.Token;
