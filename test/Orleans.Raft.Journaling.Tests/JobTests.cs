@@ -37,13 +37,7 @@ public sealed class JobTests
             await source.Services.GetRequiredService<IRaftBackups>().CreateAsync("b", sink);
             await target.Services.GetRequiredService<IRaftBackups>().RestoreAsync("b", sink);
 
-            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-            while (!await JobsOf(target).CancelAsync(job, limit.Token))
-            {
-                await timer.WaitForNextTickAsync(limit.Token);
-            }
-
+            await Until.TrueAsync(() => JobsOf(target).CancelAsync(job, None), "the restored job is cancelled");
             Assert.False(await JobsOf(target).CancelAsync(job, None));
         }
         finally
@@ -65,20 +59,19 @@ public sealed class JobTests
             var grains = silo.Services.GetRequiredService<IGrainFactory>();
             var management = grains.GetGrain<IRaftManagementGrain>(0);
             await management.SplitGroupAsync(FamilySettings.Journals, 0);
-            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-            while ((await management.GetEventsAsync()).Count(static step => step.Kind is RaftPlanStepKind.Split) < 2)
-            {
-                await timer.WaitForNextTickAsync(limit.Token);
-            }
+            await Until.TrueAsync(
+                async () =>
+                    (await management.GetEventsAsync()).Count(static step => step.Kind is RaftPlanStepKind.Split) >= 2,
+                "the split is complete"
+            );
 
             Assert.Equal(20, await silo.Services.GetRequiredService<IJournalStorageCatalog>().ListAsync().CountAsync());
             await Assert.AllAsync(jobs, async job => Assert.True(await JobsOf(silo).CancelAsync(job, None)));
             await ScheduleAsync(TimeProvider.System.GetUtcNow());
-            while (await grains.GetGrain<ILedgerGrain>("a").DescribeAsync() != "1;1;1")
-            {
-                await timer.WaitForNextTickAsync(limit.Token);
-            }
+            await Until.TrueAsync(
+                async () => await grains.GetGrain<ILedgerGrain>("a").DescribeAsync() == "1;1;1",
+                "the new job has run"
+            );
         }
         finally
         {

@@ -61,12 +61,10 @@ public sealed class LargeStateTests(ProvidersFixture fixture) : IClassFixture<Pr
         for (var silo = 0; silo < 3; silo++)
         {
             var replica = fixture.Replica(silo, group)!;
-            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-            while (await replica.AskAsync(node => node.Applied) < 400 || replica.CompactableEntries >= 200)
-            {
-                Assert.True(await timer.WaitForNextTickAsync(limit.Token));
-            }
+            await Until.TrueAsync(
+                async () => await replica.AskAsync(node => node.Applied) >= 400 && replica.CompactableEntries < 200,
+                "the replica has applied all writes and cut its log"
+            );
         }
 
         foreach (var grain in grains)

@@ -87,20 +87,21 @@ public sealed class LeavingSilosTests
         });
 
     // The silo's former replica may not have left yet.
-    private static async Task EventuallyAsync(Func<Task> action)
-    {
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (true)
-        {
-            try
+    private static Task EventuallyAsync(Func<Task> action) =>
+        Until.TrueAsync(
+            async () =>
             {
-                await action();
-                return;
-            }
-            catch (RaftException exception) when (exception.Message.Contains("still leaving", StringComparison.Ordinal))
-            {
-                await timer.WaitForNextTickAsync();
-            }
-        }
-    }
+                try
+                {
+                    await action();
+                    return true;
+                }
+                catch (RaftException exception)
+                    when (exception.Message.Contains("still leaving", StringComparison.Ordinal))
+                {
+                    return false;
+                }
+            },
+            "the former replica has left"
+        );
 }

@@ -31,12 +31,7 @@ public sealed class RecoveredClusterTests
         await Task.WhenAll(silos.Select(silo => silo.StartAsync()));
         Assert.Equal(7, SumMachine.Number(await GroupOf(silos[1]).ProposeAsync(SumMachine.Bytes(4), limit.Token)));
 
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (!await IsFollowerAsync("s1"))
-        {
-            await timer.WaitForNextTickAsync(limit.Token);
-        }
-
+        await Until.TrueAsync(() => IsFollowerAsync("s1"), "s1 has a follower");
         await GroupOf(silos[1]).TransferLeadershipAsync("s1", limit.Token);
         Assert.Equal(7, SumMachine.Number(await GroupOf(silos[0]).ProposeAsync(SumMachine.Bytes(0), limit.Token)));
         await StopAsync(silos);

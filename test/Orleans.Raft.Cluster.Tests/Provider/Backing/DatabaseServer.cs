@@ -96,21 +96,20 @@ internal sealed class DatabaseServer : IAsyncDisposable
         await process.WaitForSuccessAsync();
     }
 
-    private static async Task ReachedAsync(Func<Task> connect)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-        while (true)
-        {
-            try
+    private static Task ReachedAsync(Func<Task> connect) =>
+        Until.TrueAsync(
+            async () =>
             {
-                await connect();
-                return;
-            }
-            catch (Exception exception) when (exception is NpgsqlException or System.Net.Sockets.SocketException)
-            {
-                await timer.WaitForNextTickAsync(limit.Token);
-            }
-        }
-    }
+                try
+                {
+                    await connect();
+                    return true;
+                }
+                catch (Exception exception) when (exception is NpgsqlException or System.Net.Sockets.SocketException)
+                {
+                    return false;
+                }
+            },
+            "the database server accepts connections"
+        );
 }

@@ -61,11 +61,10 @@ public sealed class ChangingMembersTests : IAsyncLifetime, IDisposable
             raft.Opened.Requests.RetireAsync("s2", _limit.Token)
         );
 
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (!(await raft.Management.GetStatusAsync()).SelectMany(group => group.Replicas).All(IsOnLast))
-        {
-            await timer.WaitForNextTickAsync(_limit.Token);
-        }
+        await Until.TrueAsync(
+            async () => (await raft.Management.GetStatusAsync()).SelectMany(group => group.Replicas).All(IsOnLast),
+            "all replicas are on s3"
+        );
 
         Assert.Equal(1, SumMachine.Number(await Group(0).ProposeAsync(SumMachine.Bytes(0), _limit.Token)));
         Assert.Equal(2, SumMachine.Number(await Group(1).ProposeAsync(SumMachine.Bytes(0), _limit.Token)));
