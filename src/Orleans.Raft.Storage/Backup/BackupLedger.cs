@@ -78,6 +78,7 @@ internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> o
         CancellationToken cancellationToken
     )
     {
+        // Unlike ControlGroup.ChangeAsync, this also continues after an unknown outcome.
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
             try

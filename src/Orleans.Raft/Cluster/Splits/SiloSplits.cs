@@ -55,6 +55,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
     /// <summary>Stores an operator's request to split a group, and returns the new group.</summary>
     public async Task<RaftGroupId> RequestAsync(RaftGroupId group, CancellationToken cancellationToken)
     {
+        // Unlike ControlGroup.ChangeAsync, this also waits for obstacles that pass.
         var deadline = Deadline.After(settings.RequestTimeout, settings.Time);
         while (true)
         {
