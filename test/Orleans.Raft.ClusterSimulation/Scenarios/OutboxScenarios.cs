@@ -1,3 +1,4 @@
+using Orleans.Configuration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Storage;
 using Orleans.Streams;
@@ -73,12 +74,33 @@ internal static class OutboxScenarios
         var source = new SimCluster(world, mix with { Groups = 40 }, new SimSink(world));
         var paid = await FillAsync(source, payments: 200, bytes: 3600);
         Assert.InRange(paid.Count, 70, 100);
+        await RestoreAndDrainAsync(source, mix, paid);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_backup_has_the_pending_events_of_a_group_that_fill_several_pages(World world)
+    {
+        var mix = Alone with
+        {
+            ConfigureMore = static silo =>
+                silo.Services.Configure<RaftGrainStorageOptions>(SiloServices.Storage, static storage =>
+                    storage.MaxOutboxBytes = 400 << 10
+                ),
+        };
+        var source = new SimCluster(world, mix, new SimSink(world));
+        var paid = await FillAsync(source, payments: 130, bytes: 3600);
+        Assert.InRange(paid.Count, 100, 129);
+        await RestoreAndDrainAsync(source, mix, paid);
+    }
+
+    private static async Task RestoreAndDrainAsync(SimCluster source, Mix mix, List<int> paid)
+    {
         var backup = await source.CallAsync(static silo =>
             silo.Services.GetRequiredService<IRaftBackups>().CreateAsync()
         );
         source.Destroy();
 
-        var restored = new SimCluster(world, mix with { WaitsForRestore = true }, source.Sink, prefix: "r");
+        var restored = new SimCluster(source.World, mix with { WaitsForRestore = true }, source.Sink, prefix: "r");
         var rows = new RowWatch(restored);
         await new RestoreTrial(restored, backup, notes: []).RunAsync();
         await SplitAndDrainAsync(restored, rows, paid);

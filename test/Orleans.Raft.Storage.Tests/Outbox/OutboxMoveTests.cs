@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Tests.Splits;
+using Orleans.Raft.Wire;
 using Orleans.Runtime;
 using Orleans.Storage;
 using Xunit;
@@ -44,6 +45,55 @@ public sealed class OutboxMoveTests
     }
 
     [Fact]
+    public void A_target_relays_its_events_although_it_has_copied_a_head_that_the_source_counted_after_Seal()
+    {
+        var met = 0;
+        for (var attempt = 0; attempt < 48; attempt++)
+        {
+            var (model, queues) = (new SplitModel(SplitModel.States, 1, seed: attempt), new ModelQueues());
+            using var silo = NewSilo(model, queues);
+            var grain = new ModelGrain(silo, attempt % 4);
+            model.Order.Run(async () =>
+            {
+                var driving = model.DriveAsync(model.Plan(0));
+                await Task.WhenAll(driving, WriteLaterAsync(turns: attempt / 2), CountAfterSealAsync(driving));
+                met +=
+                    HeadsOf(model[1]).Count(static row => OutboxHead.Decode(row.Value, default).Events == 0)
+                    * model[1].Rows.Count(static row => OutboxKeys.IsEvent(row.Key));
+                await queues.CarryAsync(model[0], model[1]);
+            });
+            Assert.Equal([1], queues.EventsOf<int>(grain.Stream));
+
+            async Task WriteLaterAsync(int turns)
+            {
+                await model.Order.YieldAsync(turns);
+                await grain.AddAndWriteAsync(1);
+            }
+
+            async Task CountAfterSealAsync(Task driving)
+            {
+                while (!driving.IsCompleted && model[0].Status.Progress.Stage is not SplitStage.Sealed)
+                {
+                    await model.Order.YieldAsync();
+                }
+
+                foreach (var head in HeadsOf(model[0]))
+                {
+                    model[0]
+                        .Apply(
+                            new OutboxMessage(OutboxMessageKind.Remove, OutboxKeys.LaneOf(head.Key).Encode()).Encode()
+                        );
+                }
+            }
+        }
+
+        Assert.NotEqual(0, met);
+
+        static StateRow[] HeadsOf(ModelGroup group) =>
+            [.. group.Rows.Where(static row => row.Key.AsSpan().StartsWith(OutboxKeys.Heads.From.Span))];
+    }
+
+    [Fact]
     public void After_a_recovery_a_relayed_event_is_not_repeated_and_a_new_one_is_not_taken_for_a_lost_one()
     {
         var (before, after) = (
@@ -75,9 +125,13 @@ public sealed class OutboxMoveTests
     }
 
     [Theory]
-    [InlineData(1)]
-    [InlineData(3)]
-    public void Events_that_are_restored_into_other_groups_in_any_order_enter_their_streams_once(int groups)
+    [InlineData(1, false)]
+    [InlineData(1, true)]
+    [InlineData(3, false)]
+    public void Events_that_are_restored_into_other_groups_in_any_order_enter_their_streams_once(
+        int groups,
+        bool splits
+    )
     {
         var (before, after) = (
             new SplitModel(SplitModel.States, 2, seed: 1),
@@ -102,6 +156,7 @@ public sealed class OutboxMoveTests
             var owners = new SlotOwners(
                 await GroupFamily.FindAsync(second.GetRequiredService<IRaftGroupFactory>(), SplitModel.States, default)
             );
+            Assert.True(!splits || await after.TryDriveAsync(after.Plan(0)));
             var rows = before[0].Rows.Concat(before[1].Rows).Where(static row => OutboxKeys.IsEvent(row.Key)).Reverse();
             foreach (var row in rows.Concat(rows))
             {
@@ -114,8 +169,9 @@ public sealed class OutboxMoveTests
             }
 
             await WriteAsync([.. grains.Select((_, key) => new ModelGrain(second, key))], 3);
-            await _queues.CarryAsync([.. owners.Family.Groups]);
-            Assert.True(await _queues.CarryAsync([.. owners.Family.Groups]));
+            IRaftGroup[] all = [.. Enumerable.Range(0, after.Family.Count).Select(index => after[index])];
+            await _queues.CarryAsync(all);
+            Assert.True(await _queues.CarryAsync(all));
         });
         Assert.All(grains, grain => Assert.Equal([1, 2, 3], _queues.EventsOf<int>(grain.Stream)));
     }
