@@ -54,6 +54,86 @@ public sealed class SplitScheduleTests
     }
 
     [Fact]
+    public void A_late_page_from_before_a_recovery_does_not_mix_two_histories()
+    {
+        var run = RecordSplit();
+        for (var target = 0; IsPending(target + 1); target++)
+        {
+            for (var turns = 0; turns < 8; turns++)
+            {
+                var model = Replay(run, source: Keys / 2, target);
+                var moved = RowsOf(model[0], isUpper: true);
+                Recover(model);
+                model.Order.Run(async () =>
+                {
+                    var driving = model.DriveAsync(1);
+                    await model.Order.YieldAsync(turns);
+                    model[1].Apply(run[1].Log[target]);
+                    await driving;
+                });
+                Assert.Equal(moved, RowsOf(model[1], isUpper: true));
+            }
+        }
+
+        bool IsPending(int target) => Replay(run, source: 0, target)[1].Status.IsPending;
+    }
+
+    [Fact]
+    public void A_late_driver_does_not_delete_the_incomplete_copy_that_another_has_decided_to_serve()
+    {
+        var (run, refused) = (RecordSplit(), 0);
+        for (var turns = 0; turns < 8; turns++)
+        {
+            var model = Replay(run, source: Keys, target: 1);
+            var copied = RowsOf(model[1], isUpper: true);
+            Assert.NotEmpty(copied);
+            Recover(model);
+            var reset = new SplitCommand
+            {
+                Kind = SplitCommand.Types.Kind.Reset,
+                Token = model[1].Status.Token,
+                History = SplitDriver.CutShort,
+            };
+            model.Order.Run(async () =>
+            {
+                var driving = model.TryDriveAsync(1);
+                await model.Order.YieldAsync(turns);
+                model[1].Apply(SplitCodec.Encode(reset));
+                await driving;
+            });
+
+            // The command came between the driver's read and its own Reset.
+            if (model[1].Status.Progress.History is SplitDriver.CutShort)
+            {
+                refused++;
+                Assert.Equal(copied, RowsOf(model[1], isUpper: true));
+            }
+        }
+
+        Assert.NotEqual(0, refused);
+    }
+
+    [Fact]
+    public void A_Seal_that_only_the_survivor_has_does_not_make_the_copy_of_lost_writes_count()
+    {
+        // In some of these splits, the target copies a write from after the first Turn.
+        foreach (var run in Enumerable.Range(1, 12).Select(RecordSplit))
+        {
+            var source = run[0].Log.FindIndex(static one => CommandOf(one)?.Kind is SplitCommand.Types.Kind.Turn);
+            var seal = new SplitCommand(CommandOf(run[0].Log[source])) { Kind = SplitCommand.Types.Kind.Seal };
+            var model = Replay(run, source, run[1].Log.FindIndex(static one => CommandOf(one)?.Page?.IsLast is true));
+            Assert.True(SplitCodec.ReadAnswer(model[0].Apply(SplitCodec.Encode(seal))).IsDone);
+            var moved = RowsOf(model[0], isUpper: true);
+            Recover(model);
+            model.Order.Run(() => model.DriveAsync(1));
+            Assert.Equal(moved, RowsOf(model[1], isUpper: true));
+        }
+
+        static SplitCommand? CommandOf(ReadOnlyMemory<byte> command) =>
+            SplitCodec.IsMessage(command) ? SplitCodec.TryRead(SplitCommand.Parser, command) : null;
+    }
+
+    [Fact]
     public void Groups_that_are_recovered_from_before_a_finished_split_get_the_slots_that_the_catalog_says()
     {
         var run = RecordSplit();
@@ -231,9 +311,9 @@ public sealed class SplitScheduleTests
     }
 
     // A split under a writer that creates, changes and deletes states.
-    private static SplitModel RecordSplit()
+    private static SplitModel RecordSplit(int seed = 7)
     {
-        var model = new SplitModel(SplitModel.States, 1, seed: 7);
+        var model = new SplitModel(SplitModel.States, 1, seed);
         using var silo = model.NewSilo(options => options.DeleteStateOnClear = true);
         var storage = silo.GetRequiredKeyedService<IGrainStorage>(SplitModel.States);
         var states = Enumerable.Range(0, 2 * Keys).Select(_ => new GrainState<Cart> { State = new("x") }).ToArray();

@@ -44,6 +44,9 @@ internal interface ISplitPort
 /// <param name="pace">Decides the size of pages, and when to seal.</param>
 internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port, SplitPace pace)
 {
+    /// <summary>The history of a target that is to serve an incomplete copy. No source ever has it.</summary>
+    public const ulong CutShort = ulong.MaxValue;
+
     /// <summary>Does what can be done now. True if the split is complete; otherwise call it again later.</summary>
     public async Task<bool> RunAsync()
     {
@@ -74,8 +77,8 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
         if (!source.Owns(split.Slots.First) && !(IsOwn(source) && source.Progress.Stage is SplitStage.Sealed))
         {
             // Either another driver has finished, and the token is outdated. Or the target was recovered from a replica
-            // that lacks rows which the source no longer has; it then serves what it has.
-            return await SendAsync(target, Kind.Put, receiver, new SplitPage { IsLast = true });
+            // that lacks rows which the source no longer has.
+            return await ServeIncompleteAsync(receiver);
         }
 
         if (!IsOwn(source))
@@ -88,8 +91,23 @@ internal sealed class SplitDriver(GroupSplit split, int target, ISplitPort port,
             receiver = await SendAsync(target, Kind.Reset, receiver, history: source.Progress.History);
         }
 
-        receiver = await ReclaimAsync(target, receiver, static one => one.Progress.Stage is SplitStage.Clearing);
+        receiver = await ReclaimAsync(target, receiver, static one =>
+            one.Progress is { Stage: SplitStage.Clearing, History: not CutShort }
+        );
         return await CopyAsync(receiver);
+    }
+
+    // The rows are not of one moment, so the indexes must be built again. Reset deletes only their definitions.
+    private async Task<SplitAnswer> ServeIncompleteAsync(SplitAnswer receiver)
+    {
+        if (receiver.Progress.History is not CutShort)
+        {
+            receiver = await SendAsync(target, Kind.Reset, receiver, history: CutShort);
+        }
+
+        return receiver.Progress.History is CutShort
+            ? await SendAsync(target, Kind.Put, receiver, new SplitPage { IsLast = true })
+            : receiver;
     }
 
     private async Task<SplitAnswer> CopyAsync(SplitAnswer receiver)

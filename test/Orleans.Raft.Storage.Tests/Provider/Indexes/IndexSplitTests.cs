@@ -88,6 +88,45 @@ public sealed class IndexSplitTests
         }
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_target_that_serves_a_copy_which_was_cut_short_builds_its_index_again(bool isSplitDone)
+    {
+        var run = new SplitModel(SplitModel.States, 1, seed: 1);
+        using var first = new IndexSilo(run, ByText);
+        run.Order.Run(async () =>
+        {
+            await first.FillAsync(30);
+            await first.BuildAsync();
+
+            // Some states change after the copy has passed them, and before it reaches their entries.
+            var splitting = run.DriveAsync(run.Plan(0));
+            for (var round = 0; round < 4; round++)
+            {
+                await Task.WhenAll(Enumerable.Range(0, 30).Select(key => first.WriteAsync(key, $"round {round}")));
+            }
+
+            await splitting;
+        });
+        for (var copied = 0; copied < run[1].Log.Count; copied++)
+        {
+            var model = new SplitModel(SplitModel.States, 1, seed: 1);
+            using var silo = new IndexSilo(model, ByText);
+            var target = model.Plan(0);
+            model.Family = isSplitDone ? run.Family : model.Family;
+            run[0].Log.ForEach(command => model[0].Apply(command));
+            run[1].Log[..copied].ForEach(command => model[1].Apply(command));
+            Recover(model);
+            model.Order.Run(async () =>
+            {
+                await (isSplitDone ? Task.CompletedTask : model.DriveAsync(target));
+                await silo.BuildAsync();
+                Assert.Equal(await silo.ListAsync(), await silo.QueryAsync());
+            });
+        }
+    }
+
     [Fact]
     public void A_page_fetches_few_more_states_than_it_returns()
     {
