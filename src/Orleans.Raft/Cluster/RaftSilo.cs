@@ -369,7 +369,7 @@ internal sealed partial class RaftSilo
             ),
             PeerRequest.QuestionOneofCase.Catalog => new PeerAnswer
             {
-                Catalog = Catalog.Answer(request.Catalog, request.TakesDelta),
+                Catalog = Catalog.Answer(request.Catalog, request.TakesDelta, request.WantsVersion),
             },
             PeerRequest.QuestionOneofCase.Barrier or PeerRequest.QuestionOneofCase.Backup => await Backups.AnswerAsync(
                 request

@@ -98,20 +98,36 @@ internal sealed class CatalogView(
         }
     }
 
-    /// <summary>Asks all silos that start or run at once, and takes the newest catalog. May run beside the follower.</summary>
-    public Task CatchUpAsync(Genesis genesis) =>
-        Task.WhenAll(
+    /// <summary>
+    /// Takes the newest catalog among all silos that start or run. It asks them all for their versions, and one for the
+    /// catalog itself, which may be large. May run beside the follower.
+    /// </summary>
+    public async Task CatchUpAsync(Genesis genesis)
+    {
+        var offers = await Task.WhenAll(
             members
                 .ActiveOthers.Union(members.Others ?? [])
-                .Select(async name =>
-                {
-                    var answer = await peers.AskAsync(name, new PeerRequest { Catalog = TrustedVersion });
-                    return answer?.Catalog is { } found && TryTake(genesis, name, found);
-                })
+                .Select(name => CatchUpWithAsync(genesis, name, wantsVersion: true))
         );
 
+        // The second step covers a few silos that have just failed. The third ends the wait whatever has happened.
+        var left = new Queue<(string Silo, long? Version)>(
+            offers.OrderByDescending(static one => one.Version).ThenBy(static _ => Platform.Current.Random.Next())
+        );
+        foreach (var count in (int[])[1, 3, offers.Length])
+        {
+            var calls = new List<Task>();
+            while (calls.Count < count && left.TryDequeue(out var offer) && offer.Version > TrustedVersion)
+            {
+                calls.Add(CatchUpWithAsync(genesis, offer.Silo, wantsVersion: false));
+            }
+
+            await Task.WhenAll(calls);
+        }
+    }
+
     /// <summary>The answer to a silo that has <paramref name="knownVersion"/> of the catalog.</summary>
-    public CatalogAnswer Answer(long knownVersion, bool takesDelta = false)
+    public CatalogAnswer Answer(long knownVersion, bool takesDelta = false, bool wantsVersion = false)
     {
         // Read before the catalog, which must be at least as new as this says.
         var answer = new CatalogAnswer { IsComplete = progress.HasCatalog, KnownLevel = FeatureLevels.Known };
@@ -121,6 +137,12 @@ internal sealed class CatalogView(
         }
         else if (Current is { } catalog && catalog.Version > knownVersion)
         {
+            if (wantsVersion)
+            {
+                answer.NewerVersion = catalog.Version;
+                return answer;
+            }
+
             if (takesDelta)
             {
                 (catalog, answer.DeltaChecksum) = _deltas.Make(catalog, knownVersion);
@@ -162,6 +184,17 @@ internal sealed class CatalogView(
                 return;
             }
         }
+    }
+
+    // Takes the silo's catalog if it sends one, and returns the version that it offers in its place.
+    private async Task<(string Silo, long? Version)> CatchUpWithAsync(Genesis genesis, string name, bool wantsVersion)
+    {
+        var request = new PeerRequest { Catalog = TrustedVersion, WantsVersion = wantsVersion };
+        var answer = (await peers.AskAsync(name, request))?.Catalog;
+        return (
+            name,
+            answer is not null && TryTake(genesis, name, answer) && answer.HasNewerVersion ? answer.NewerVersion : null
+        );
     }
 
     // False where another silo may know more.
