@@ -1,5 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Storage;
+using Xunit;
 
 namespace Orleans.Raft.ClusterSimulation;
 
@@ -11,6 +12,7 @@ internal static class ScaleScenarios
 {
     private const int GroupsPerSilo = 100;
     private const int Providers = 4;
+    private const int MessagesPerChannel = 16;
 
     [Scenario(Seeds = 0)]
     public static Task Scale6(World world) => MeasureAsync(world, silos: 6, zones: 3);
@@ -22,49 +24,132 @@ internal static class ScaleScenarios
     public static Task Scale100(World world) => MeasureAsync(world, silos: 100, zones: 5);
 
     [Scenario(Seeds = 1)]
-    public static async Task HealthChecksOfALargeClusterAskOnlyWhenInDoubt(World world)
+    public static async Task MostSilosOfALargeClusterTakeTheFindingsOfOthers(World world)
     {
-        var cluster = new SimCluster(world, new Mix { Silos = 4, Groups = 1700 }, new SimSink(world))
+        var cluster = new SimCluster(world, new Mix { Silos = 6, Groups = 1700 }, new SimSink(world))
         {
             AwaitsAllSilos = true,
         };
         await Health.AwaitAsync(cluster);
-        var (resting, asked) = (cluster.Active.First(static silo => !silo.Local.Opened.Catalog.IsFollowed), 0);
+        var surveyors = cluster.Active.Where(static silo => silo.Local.Opened.Catalog.IsFollowed).ToArray();
+        var (others, asked) = (cluster.Active.Except(surveyors).ToArray(), 0);
+        var (resting, failing) = (others[^1], Array.ConvertAll(others[..^1], static silo => silo.Machine));
         cluster.Asked += request => asked += request.IsBrief && request.Silo == resting.Name ? 1 : 0;
-        await world.WaitAsync(Seconds(2));
-        await resting.Process.CallAsync(() => resting.Local.Opened.Survey.JudgeAfterRoundAsync(default));
-        await CheckAsync(isWell: true, asks: false);
 
-        cluster.Machines[0].Kill();
-        cluster.Membership.Set(cluster.Machines[0].Silo!, SiloStatus.Dead);
-        await CheckAsync(isWell: false, asks: true);
-        await CheckAsync(isWell: false, asks: true);
+        Assert.Empty((await CheckAsync(static (_, _) => false)).Describe());
+        Assert.Equal(0, asked);
 
-        // A lack that lasts is reported without asking.
-        await world.WaitAsync(Seconds(10));
-        await resting.Process.CallAsync(() => resting.Local.Opened.Survey.JudgeAfterRoundAsync(default));
-        await CheckAsync(isWell: false, asks: false);
+        // Membership declares no silo dead.
+        var outage = await CheckAsync((from, _) => failing.Contains(from));
+        Assert.Equal(failing.Select(static one => one.Name), Unavailable(outage));
+        Assert.NotEmpty(outage.WithoutMajority);
+        Assert.Equal(0, asked);
 
-        async Task CheckAsync(bool isWell, bool asks)
+        // Only this silo reaches all others, so the surveyors' findings would be wrong.
+        Assert.Empty(Unavailable(await CheckAsync((from, to) => from != resting.Machine && to != resting.Machine)));
+        Assert.Equal(cluster.Machines.Count - 1, asked);
+
+        // Without a surveyor, a death ends the rest.
+        cluster.Membership.Set(failing[0].Silo!, SiloStatus.Dead);
+        await world.WaitAsync(Millis(200));
+        Assert.Equal([failing[0].Name], Unavailable(await HealthAsync()));
+
+        // Begins a rest in a sound cluster, and returns what a health check finds during a partition.
+        async Task<CopyFindings> CheckAsync(Func<SimMachine, SimMachine, bool> cut)
         {
+            cluster.Network.Cuts.Clear();
+            await world.WaitAsync(Seconds(2));
+            await SurveyAsync(resting);
             asked = 0;
+            cluster.Network.Cuts.Add(cut);
+            await world.WaitAsync(Millis(200));
+            await Task.WhenAll(surveyors.Select(SurveyAsync));
             await world.WaitAsync(Seconds(1));
-            var health = await resting.Process.CallAsync(() => resting.Local.GetHealthWithClusterAsync(default));
-            if (health.Cluster.IsWell != isWell || (asked > 0) != asks)
-            {
-                world.Fail(
-                    $"the check should find {(isWell ? "all well" : "a lack")} {(asks ? "by" : "without")} asking. "
-                        + $"After {asked} requests: {health.Describe()}"
-                );
-            }
+            return await HealthAsync();
         }
+
+        async Task<CopyFindings> HealthAsync() =>
+            (await resting.Process.CallAsync(() => resting.Local.GetHealthWithClusterAsync(default))).Cluster;
+
+        static IEnumerable<string> Unavailable(CopyFindings findings) =>
+            findings.Silos.Keys.Where(silo =>
+                findings.Silos[silo].StartsWith("is unavailable", StringComparison.Ordinal)
+            );
+
+        static Task SurveyAsync(SimSilo silo) =>
+            silo.Process.CallAsync(() => silo.Local.Opened.Survey.JudgeAfterRoundAsync(default));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task ASiloCatchesUpWithTheCatalogOfOneOtherUnlessThatFails(World world)
+    {
+        using var silos = new Scene(world, 8, static orleans => orleans.AddNotes(1));
+        await silos.StartAsync([.. Enumerable.Range(0, 8)]);
+        await Health.AwaitAsync(silos.Cluster);
+        var (late, fetches, losses, isLost) = (silos[7], 0, 0, false);
+
+        // The silo follows the catalog in no other way.
+        silos.Cluster.Asked += request =>
+            isLost =
+                request is { HasCatalog: true, WantsVersion: false }
+                && request.Silo == late.Name
+                && (request.TakesDelta || ++fetches <= losses);
+        silos.Cluster.Network.Cuts.Add((_, _) => Interlocked.Exchange(ref isLost, false));
+        foreach (var (lost, expected) in ((int, int)[])[(0, 1), (1, 4), (4, 7)])
+        {
+            await silos.StopAsync(6);
+            await silos.StartAsync(6);
+            await world.WaitAsync(Seconds(3));
+            var (own, version) = (late.Local.Opened, silos.Cluster.Catalog!.Version);
+            Assert.True(own.Catalog.Current!.Version < version);
+
+            (fetches, losses) = (0, lost);
+            await late.Process.CallAsync(() => own.Catalog.CatchUpAsync(own.Record.Value.Genesis));
+            Assert.Equal((true, expected), (own.Catalog.Current.Version >= version, fetches));
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task ASiloWithManyNeighborsSendsEachFewerHeartbeatsAndStillNoticesALostLeader(World world)
+    {
+        var cluster = new SimCluster(
+            world,
+            new Mix
+            {
+                Silos = 20,
+                Groups = 20,
+                Factor = 9,
+            },
+            new SimSink(world)
+        );
+        await AwaitRestAsync(cluster);
+        var traffic = cluster.Network.Traffic = new Traffic(world);
+        await world.WaitAsync(Seconds(5));
+        var neighbors = cluster
+            .Active.Select(static silo => silo.Local.Opened.Groups.Neighbors.Distinct().Count() - 1)
+            .Order()
+            .ToArray();
+        Assert.InRange(neighbors[neighbors.Length / 2], 17, 19);
+        Assert.InRange(traffic.MedianMessages("Channels"), 1, 16 * MessagesPerChannel);
+
+        // Nobody calls the group, and membership is late.
+        var group = new RaftGroupId(SiloServices.Storage, 0);
+        var leader = cluster.LeaderOf(group)!;
+        Assert.True(leader.Local.Opened.Groups.ReplicaOf(group)!.IsAsleep);
+        cluster.Network.Cuts.Add((from, to) => from == leader.Machine || to == leader.Machine);
+        await world.UntilAsync("the group has no new leader", Seconds(5), () =>
+            cluster.Active.Any(silo =>
+                silo != leader && silo.Local.Opened.Groups.ReplicaOf(group) is { IsLeader: true }
+            )
+                ? null
+                : "it sleeps"
+        );
     }
 
     [Scenario(Seeds = 1)]
     public static async Task SilosThatShareNoGroupSendFewerHeartbeats(World world)
     {
         const int Silos = 20;
-        const int MessagesPerChannel = 16;
         var cluster = new SimCluster(world, new Mix { Silos = Silos, Groups = Silos }, new SimSink(world))
         {
             AwaitsAllSilos = true,

@@ -1,3 +1,6 @@
+using System.Collections;
+using System.Reflection;
+using Google.Protobuf;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Wire;
 using Xunit;
@@ -6,35 +9,53 @@ namespace Orleans.Raft.Tests.Hosting;
 
 public sealed class SurveyPaceTests
 {
+    private static readonly CopyFindings Lack = new(
+        [new("orders", 1), new("orders", 300), new("carts", 0)],
+        [],
+        CopyFindings.None.Silos.Add("s1", "is unavailable").Add("s2", "does not run its replica"),
+        ["s3"]
+    )
+    {
+        Disputed = [new("carts", 2)],
+        Directories = [("s2", "a file is missing")],
+        Answering = ["s2", "s3", "s4"],
+        Survivors = [("s3", "/data/s3"), ("s4", "/data/s4")],
+        CatalogCopies = [("s1", false), ("s3", true)],
+        HasVanishedGroups = true,
+        Thrown = [new(new("orders", 1), 70, 2)],
+        Faulted = [(new("carts", 3), "s2", true)],
+        Draining = ["s3"],
+        HasNoHolder = true,
+    };
+
     [Theory]
     [InlineData(5_000, 0)]
     [InlineData(30_000, 30)]
-    [InlineData(1_000_000, 60)]
-    public void The_rest_grows_with_the_replicas_up_to_a_minute(int replicas, int seconds) =>
+    [InlineData(1_000_000, 1000)]
+    public void The_rest_grows_with_the_replicas(int replicas, int seconds) =>
         Assert.Equal(TimeSpan.FromSeconds(seconds), SurveyPace.RestAfter(replicas));
 
     [Fact]
-    public void A_silo_rests_on_a_lack_only_if_it_has_lasted_in_an_unchanged_cluster_with_all_majorities()
+    public void The_next_silos_survey_in_place_of_those_of_the_control_group_that_are_gone()
     {
-        var silo = new SiloBinding(new(1), "s1", Guid.NewGuid(), 1, default);
-        var (pace, asked) = (new SurveyPace(), CatalogGroups.Begin(new Genesis(Guid.NewGuid(), [silo])));
-        var restarted = asked with { Silos = [silo with { OpenCounter = 2 }] };
-        var lack = CopyFindings.None with { UnderReplicated = [CatalogGroups.MetaId] };
+        SiloBinding[] silos =
+        [
+            .. Enumerable
+                .Range(1, 6)
+                .Select(static one => new SiloBinding(new(one), $"s{one}", Guid.NewGuid(), 1, default)),
+        ];
+        var catalog = CatalogGroups.Begin(new Genesis(Guid.NewGuid(), [.. silos[..3]])) with { Silos = [.. silos] };
 
-        Assert.True(pace.MayRest(CopyFindings.None, asked, TimeSpan.Zero));
-        Assert.False(pace.MayRest(lack, asked, TimeSpan.FromSeconds(30)));
-        Assert.True(pace.MayRest(lack, asked, TimeSpan.FromSeconds(40)));
-        Assert.False(
-            pace.MayRest(lack with { WithoutMajority = [CatalogGroups.MetaId] }, asked, TimeSpan.FromSeconds(50))
-        );
-        Assert.False(pace.MayRest(lack, restarted, TimeSpan.FromSeconds(60)));
+        Assert.Equal(["s1", "s2", "s3"], SurveyPace.Surveyors(catalog, static _ => false));
+        Assert.Equal(["s2", "s5", "s6"], SurveyPace.Surveyors(catalog, static silo => silo is "s1" or "s3" or "s4"));
     }
 
     [Fact]
-    public void A_rest_counts_only_against_a_silo_that_was_dead_before_and_after_it()
+    public void A_rest_counts_only_against_a_silo_that_was_dead_throughout()
     {
         var silo = new SiloBinding(new(1), "s1", Guid.NewGuid(), 1, default);
-        var (timers, catalog) = (new SiloTimers(), CatalogGroups.Begin(new Genesis(Guid.NewGuid(), [silo])));
+        var dead = new SiloBinding(new(2), "dead", Guid.NewGuid(), 1, default);
+        var (timers, catalog) = (new SiloTimers(), CatalogGroups.Begin(new Genesis(Guid.NewGuid(), [silo, dead])));
         var (rest, occupied) = (TimeSpan.FromSeconds(30), new HashSet<string> { "s1" });
         Observations Round(bool isLateOneGone) =>
             new(
@@ -50,40 +71,38 @@ public sealed class SurveyPaceTests
         var seen = timers.Add(catalog, occupied, Round(isLateOneGone: true), rest, rest).Silos;
 
         Assert.Equal((rest, TimeSpan.Zero), (seen["dead"].DownFor, seen["late"].DownFor));
+
+        var restarted = catalog with { Silos = [silo, dead with { OpenCounter = 2 }] };
+        seen = timers.Add(restarted, occupied, Round(isLateOneGone: true), 2 * rest, rest).Silos;
+
+        Assert.Equal((TimeSpan.Zero, rest), (seen["dead"].DownFor, seen["late"].DownFor));
     }
 
     [Fact]
-    public void A_restart_a_new_family_and_damage_end_a_rest_and_a_move_or_a_clean_audit_does_not()
+    public void Findings_arrive_whole_while_the_catalog_has_no_majority()
     {
-        var (silo, group) = (new SiloBinding(new(1), "s1", Guid.NewGuid(), 1, default), CatalogGroups.MetaId);
-        var asked = CatalogGroups.Begin(new Genesis(Guid.NewGuid(), [silo]));
-        var clean = new GroupAudit(group, AuditOutcome.Identical, default);
-        Catalog[] changed =
-        [
-            asked with
-            {
-                Silos = [silo with { OpenCounter = 2 }],
-            },
-            asked with
-            {
-                Families = [new("orders", 1, 1, 1, ["s1"])],
-            },
-            asked with
-            {
-                Audits = asked.Audits.Add(group, clean with { Damaged = [new(1)] }),
-            },
-        ];
+        var findings = Lack with { WithoutMajority = [CatalogGroups.MetaId, new("orders", 1)] };
 
-        Assert.All(changed, now => Assert.False(SurveyPace.IsUnchanged(asked, now)));
-        Assert.True(
-            SurveyPace.IsUnchanged(
-                asked,
-                asked with
-                {
-                    Placements = asked.Placements.Add(group, new(group, 3, [], [])),
-                }
-            )
-        );
-        Assert.True(SurveyPace.IsUnchanged(asked, asked with { Audits = asked.Audits.Add(group, clean) }));
+        var read = FindingsCodec.Read(FindingsAnswer.Parser.ParseFrom(FindingsCodec.Encode(findings).ToByteArray()));
+
+        // A property that is added later must get a value here, and a place in the message.
+        Assert.All(typeof(CopyFindings).GetProperties(BindingFlags.Public | BindingFlags.Instance), property =>
+        {
+            Assert.NotEqual(Show(property.GetValue(CopyFindings.None)), Show(property.GetValue(findings)));
+            Assert.Equal(Show(property.GetValue(findings)), Show(property.GetValue(read)));
+        });
+
+        static string Show(object? value) =>
+            value is IEnumerable parts ? string.Join(", ", parts.Cast<object>()) : $"{value}";
+    }
+
+    [Fact]
+    public void Other_findings_leave_out_the_silos_that_are_well_and_lead_to_the_same_remedies()
+    {
+        var read = FindingsCodec.Read(FindingsCodec.Encode(Lack));
+
+        Assert.Equal<string>(["s2", "s3"], read.Answering);
+        Assert.Equal(Lack.Describe(), read.Describe());
+        Assert.Equal(string.Join(' ', Outages.Of(Lack, null)), string.Join(' ', Outages.Of(read, null)));
     }
 }

@@ -46,6 +46,9 @@ internal sealed class CatalogView(
     /// <summary>True while the silo's own replica of the control group follows the catalog.</summary>
     public bool IsFollowed => _own is not null;
 
+    /// <summary>Whether the catalog is sound, and has come from the control group since this silo's start.</summary>
+    public bool IsComplete => progress.HasCatalog && !_isSuspect;
+
     // Only a catalog of a later version is news.
     private long TrustedVersion => (Current?.Version - (_isSuspect ? 1 : 0)) ?? -1;
 

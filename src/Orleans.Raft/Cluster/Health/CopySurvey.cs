@@ -11,7 +11,7 @@ namespace Orleans.Raft.Cluster;
 /// worker has no replica at all. So each silo asks every holder and every silo with replicas for a brief report, every
 /// few seconds and when its health is checked, and compares the answers with the catalog. No leader or majority is
 /// involved, so the survey also works during the outages that it is to show. In a large cluster, most silos ask less
-/// often (<see cref="SurveyPace"/>).
+/// often, and take another silo's findings in between (<see cref="SurveyPace"/>).
 /// </para>
 /// </summary>
 /// <param name="settings">This silo.</param>
@@ -40,17 +40,23 @@ internal sealed class CopySurvey(
     // How long a new group may lack replicas on silos that answer. They read the catalog once per second.
     private static readonly TimeSpan CreationTime = TimeSpan.FromSeconds(4);
 
+    // The findings of a round that began longer ago are not passed on.
+    private static readonly TimeSpan OldestShared = 3 * Interval;
+
     private readonly ConcurrentDictionary<string, PeerAnswer> _answers = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
     private readonly SiloTimers _timers = new();
-    private readonly SurveyPace _pace = new();
     private volatile Observations _seen = Observations.None;
     private Task _round = Task.CompletedTask;
     private TimeSpan? _roundBegan;
-    private volatile Rest? _rest;
+    private Task _borrowing = Task.CompletedTask;
+    private TimeSpan? _borrowingBegan;
 
-    // The catalog at the beginning of the last round that has ended.
-    private volatile Catalog? _asked;
+    // No surveyor gave its findings when this silo last asked for them.
+    private volatile bool _isUnaided;
+
+    // The last round that has ended.
+    private volatile Round? _last;
 
     // When each group was first asked about, and the groups that were no longer new in the last round that has ended.
     private Dictionary<RaftGroupId, TimeSpan> _firstAsked = [];
@@ -72,16 +78,14 @@ internal sealed class CopySurvey(
 
     /// <summary>The findings by the last answers; none before the first round has ended.</summary>
     public CopyFindings Judge() =>
-        _rest switch
+        _last switch
         {
-            null => _asked is not null ? Compare() : CopyFindings.None,
-
-            // Old answers show that a death leaves a lack, but not which groups have a majority after their moves.
-            var rest when HasLostSilo(rest) => Compare() with { WithoutMajority = [] },
-            var rest => rest.Findings,
+            null => CopyFindings.None,
+            { Rest: { } rest } => rest.Borrowed ?? rest.Own,
+            var last => Compare(catalog.Current!, _answers, last.Asked),
         };
 
-    /// <summary>The findings after a new round, or after a short wait for it. A silo that rests uses its last round.</summary>
+    /// <summary>The findings after a new round, or after a short wait for it. A silo that rests asks a surveyor.</summary>
     public async Task<CopyFindings> JudgeAnewAsync(CancellationToken cancellationToken)
     {
         await JoinRoundUnlessRestingAsync()
@@ -94,8 +98,14 @@ internal sealed class CopySurvey(
     public async Task<CopyFindings> JudgeAfterRoundAsync(CancellationToken cancellationToken)
     {
         await JoinRoundAsync().WaitAsync(cancellationToken);
-        return Judge();
+        return _last?.Rest?.Own ?? Judge();
     }
+
+    /// <summary>Answers a silo that rests.</summary>
+    public async Task<PeerAnswer> ShareAsync() =>
+        _last is { Shared: { } shared } last && settings.Clock.Now - last.Began <= OldestShared
+            ? new PeerAnswer { Findings = await Task.Run(() => shared.Value) }
+            : new PeerAnswer { Failure = "it has no recent findings from a majority of the silos" };
 
     /// <summary>
     /// A round's observations, and the newest catalog with the claims and zones that the round has found; null while this
@@ -107,10 +117,14 @@ internal sealed class CopySurvey(
         return catalog.Current is { } known ? (roster.WithClaims(known, _answers), _seen) : null;
     }
 
-    private CopyFindings Compare() =>
-        catalog.Current is { } known
-            ? CopyFindings.Of(roster.WithClaims(known, _answers), AnswerOf, _asked, FindUnlisted(known), IsEarly)
-            : CopyFindings.None;
+    private CopyFindings Compare(Catalog known, IReadOnlyDictionary<string, PeerAnswer> answers, Catalog asked) =>
+        CopyFindings.Of(
+            roster.WithClaims(known, answers),
+            silo => AnswerOf(silo, answers),
+            asked,
+            FindUnlisted(known),
+            placement => IsEarly(placement, answers)
+        );
 
     // A replica of the control group that has no leader after a restart may not have applied the entries that created
     // the silo's other replicas.
@@ -140,28 +154,70 @@ internal sealed class CopySurvey(
 
     // A silo that has not been asked yet may well run its replica. And silos that answer need a moment to create the
     // replicas of a new group.
-    private bool IsEarly(GroupPlacement placement) =>
-        placement.Replicas.Any(one => !_answers.ContainsKey(one.Silo) && !members.IsGone(one.Silo))
+    private bool IsEarly(GroupPlacement placement, IReadOnlyDictionary<string, PeerAnswer> answers) =>
+        placement.Replicas.Any(one => !answers.ContainsKey(one.Silo) && !members.IsGone(one.Silo))
         || (
             !_established.Contains(placement.Group)
-            && placement.Replicas.All(one => AnswerOf(one.Silo).Report is not null)
+            && placement.Replicas.All(one => AnswerOf(one.Silo, answers).Report is not null)
         );
 
-    private PeerAnswer AnswerOf(string silo) =>
+    private PeerAnswer AnswerOf(string silo, IReadOnlyDictionary<string, PeerAnswer> answers) =>
         silo != settings.Silo && members.IsGone(silo)
             ? new PeerAnswer { Failure = "it is dead or has left the cluster" }
-            : _answers.GetValueOrDefault(silo) ?? new PeerAnswer { Failure = "it has not answered yet" };
+            : answers.GetValueOrDefault(silo) ?? new PeerAnswer { Failure = "it has not answered yet" };
 
-    private Task JoinRoundUnlessRestingAsync() =>
-        _rest is { } rest
-        && settings.Clock.Now < rest.Began + rest.Length
-        && !catalog.IsFollowed
-        && !HasLostSilo(rest)
-        && SurveyPace.IsUnchanged(rest.Asked, catalog.Current!)
-            ? Task.CompletedTask
-            : JoinRoundAsync();
+    private bool IsSurveyor(Catalog known) => catalog.IsFollowed || FindSurveyors(known).Contains(settings.Silo);
 
-    private bool HasLostSilo(Rest rest) => rest.Silos.Any(members.IsGone);
+    private string[] FindSurveyors(Catalog known) =>
+        SurveyPace.Surveyors(known, silo => silo != settings.Silo && members.IsGone(silo));
+
+    private Task JoinRoundUnlessRestingAsync()
+    {
+        var now = settings.Clock.Now;
+        if (_last is not { Rest: { } rest } last || now >= last.Began + rest.Length || EndsEarly(last.Asked, rest))
+        {
+            return JoinRoundAsync();
+        }
+
+        lock (_gate)
+        {
+            if (_borrowing.IsCompleted && !(now - _borrowingBegan < LeastPause))
+            {
+                (_borrowingBegan, _borrowing) = (now, Task.Run(() => BorrowAsync(rest)));
+            }
+
+            return _borrowing;
+        }
+    }
+
+    // Without a surveyor, only another round shows what a start or a death has changed.
+    private bool EndsEarly(Catalog asked, Rest rest)
+    {
+        var known = catalog.Current!;
+        return IsSurveyor(known)
+            || (_isUnaided && !(asked.Silos.SequenceEqual(known.Silos) && rest.Gone.SequenceEqual(FindGone(asked))));
+    }
+
+    private string[] FindGone(Catalog known) => [.. known.Silos.Select(static one => one.Silo).Where(members.IsGone)];
+
+    private async Task BorrowAsync(Rest rest)
+    {
+        foreach (var silo in FindSurveyors(catalog.Current!).OrderBy(static _ => Platform.Current.Random.Next()))
+        {
+            if (await peers.AskAsync(silo, new PeerRequest { Findings = true }) is { Findings: { } findings })
+            {
+                (rest.Borrowed, _isUnaided) = (FindingsCodec.Read(findings), false);
+                return;
+            }
+        }
+
+        // This silo may be cut off, or most silos are down. One early round shows which; the next ones keep their pace.
+        if (!_isUnaided)
+        {
+            _isUnaided = true;
+            await JoinRoundAsync();
+        }
+    }
 
     private Task JoinRoundAsync()
     {
@@ -180,6 +236,7 @@ internal sealed class CopySurvey(
     private async Task AskAllAsync(Catalog known)
     {
         var (began, occupied) = (settings.Clock.Now, roster.Occupied(known));
+        var (isCurrent, gone) = (catalog.IsComplete, FindGone(known));
         var watched = occupied.Union(Holders.Of(known)).ToArray();
         var unlisted = FindUnlisted(known).ToArray();
         var asked = watched
@@ -202,7 +259,7 @@ internal sealed class CopySurvey(
             silo => new SiloObservation(_answers.GetValueOrDefault(silo)?.Report, IsGone: !asked.Contains(silo)),
             StringComparer.Ordinal
         );
-        _seen = _timers.Add(known, occupied, new Observations(found), began, _rest?.Length ?? default);
+        _seen = _timers.Add(known, occupied, new Observations(found), began, _last?.Rest?.Length ?? default);
         _firstAsked = CatalogGroups
             .All(known)
             .ToDictionary(static group => group, group => _firstAsked.GetValueOrDefault(group, began));
@@ -213,18 +270,31 @@ internal sealed class CopySurvey(
             .. _firstAsked.Where(one => began - one.Value >= CreationTime).Select(static one => one.Key),
             .. unlisted.Select(static placement => placement.Group),
         ];
-        _asked = known;
-        var rest = SurveyPace.RestAfter(CatalogGroups.Placements(known).Sum(static one => one.Replicas.Length));
-
-        // The time for which a silo is down but not dead can only be counted in close rounds.
-        var isTiming = occupied.Any(silo => found[silo] is { IsDown: true, IsGone: false });
-        var findings = rest > TimeSpan.Zero && !catalog.IsFollowed && !isTiming ? Compare() : null;
-        _rest =
-            findings is not null && _pace.MayRest(findings, known, began)
-                ? new(began, rest, known, asked, findings)
-                : null;
+        _last = Conclude(new Round(began, known), gone, mayShare: isCurrent && _seen.HasMajority(known, occupied));
     }
 
-    // The findings are kept, because old answers would not match a catalog in which replicas have moved since.
-    private sealed record Rest(TimeSpan Began, TimeSpan Length, Catalog Asked, string[] Silos, CopyFindings Findings);
+    private Round Conclude(Round round, string[] gone, bool mayShare)
+    {
+        // Later, the answers would not match a catalog in which replicas have moved since.
+        var (known, answers) = (catalog.Current!, new Dictionary<string, PeerAnswer>(_answers, StringComparer.Ordinal));
+        CopyFindings Find() => Compare(known, answers, round.Asked);
+
+        var rest = SurveyPace.RestAfter(CatalogGroups.Placements(round.Asked).Sum(static one => one.Replicas.Length));
+        return rest > TimeSpan.Zero && !IsSurveyor(round.Asked) ? round with { Rest = new(rest, gone, Find()) }
+            : mayShare ? round with { Shared = new(() => FindingsCodec.Encode(Find())) }
+            : round;
+    }
+
+    private sealed record Round(TimeSpan Began, Catalog Asked)
+    {
+        public Rest? Rest { get; init; }
+
+        // Null also if the findings may be wrong: this silo's catalog may be old, or it may be the one that is cut off.
+        public Lazy<FindingsAnswer>? Shared { get; init; }
+    }
+
+    private sealed record Rest(TimeSpan Length, string[] Gone, CopyFindings Own)
+    {
+        public CopyFindings? Borrowed { get; set; }
+    }
 }

@@ -16,6 +16,7 @@ internal sealed class SiloTimers
     private Dictionary<string, TimeSpan> _lastDown = new(StringComparer.Ordinal);
     private Observations _last = Observations.None;
     private TimeSpan? _lastMajority;
+    private Catalog? _lastCatalog;
 
     /// <summary>Takes a round, and returns it with the times.</summary>
     /// <param name="catalog">The catalog.</param>
@@ -34,13 +35,13 @@ internal sealed class SiloTimers
         var hasMajority = round.HasMajority(catalog, occupied);
         var counted = hasMajority && now - _lastMajority is { } gap && gap <= LongestGap ? gap : TimeSpan.Zero;
 
-        // A silo that was declared dead has not run during a rest either: its start would have ended the rest.
+        // A silo that was declared dead has not run during a rest either, unless the catalog shows its start.
         var rested = hasMajority && now - _lastMajority is { } span && span <= LongestGap + rest ? span : TimeSpan.Zero;
         var timed = new Dictionary<string, SiloObservation>(StringComparer.Ordinal);
         var lastDown = new Dictionary<string, TimeSpan>(StringComparer.Ordinal);
         foreach (var (silo, found) in round.Silos)
         {
-            var before = _last.Silos.GetValueOrDefault(silo);
+            var before = rest > TimeSpan.Zero && HasStarted(silo, catalog) ? null : _last.Silos.GetValueOrDefault(silo);
             var isStillDown = found.IsDown && before is { IsDown: true };
             var passed = found.IsGone && before is { IsGone: true } ? rested : counted;
 
@@ -69,6 +70,11 @@ internal sealed class SiloTimers
         }
 
         (_last, _lastDown, _lastMajority) = (new(timed), lastDown, hasMajority ? now : null);
+        _lastCatalog = catalog;
         return _last;
     }
+
+    private bool HasStarted(string silo, Catalog catalog) =>
+        (_lastCatalog?.BindingOf(silo), catalog.BindingOf(silo)) is ({ } before, { } now)
+        && (before.Store, before.OpenCounter) != (now.Store, now.OpenCounter);
 }
