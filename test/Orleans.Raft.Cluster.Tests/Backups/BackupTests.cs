@@ -186,65 +186,6 @@ public sealed class BackupTests : IDisposable
     }
 
     [Fact]
-    public async Task A_restore_that_ended_before_it_wrote_anything_is_given_up()
-    {
-        await using var scene = new BackupScene(1, groups: 1);
-        await scene.StartAsync();
-        var silo = scene.Service(0).Silo;
-        await silo.RequireLevelAsync(default);
-        var note = new RestoreNote(Guid.NewGuid(), "b", silo.Name, Guid.NewGuid(), RestoreStage.Closing, "", null);
-        silo.Runs[note.Run] = note.Backup;
-        await silo.Ledger.ChangeAsync(notes => notes with { Restore = note }, default);
-        await RefusedAsync<RaftUnavailableException>(scene.ReadAsync(0, 0), "'b' is not complete");
-
-        silo.Runs.Clear();
-
-        await Until.AsyncTrue(() => Task.FromResult(silo.Ledger.WhyClosed), reason => reason is null);
-        await scene.WriteAsync(0, 1, "open");
-    }
-
-    [Fact]
-    public async Task A_backup_that_is_deleted_or_damaged_does_not_count_as_good()
-    {
-        await using var scene = new BackupScene(1, groups: 1, WithDirectory);
-        await scene.StartAsync();
-        var service = scene.Service(0);
-        var meddled = new WatchedSink(_directory.Path)
-        {
-            BeforeWrite = async (name, file, token) =>
-            {
-                if (file == "2-raft.bak")
-                {
-                    await RefusedAsync<RaftException>(service.DeleteAsync(name, null, token), "s1 is writing");
-                    await Sink.DeleteBackupAsync(name, token);
-                }
-            },
-        };
-        await RefusedAsync<RaftException>(scene.Backups(0).CreateAsync("gone", meddled), "was deleted while");
-        Assert.Empty(await Sink.ListAsync(default));
-
-        await Sink.WriteAsync("copy", "2-raft.bak", Stream.Null, default);
-        await RefusedAsync<RaftException>(scene.Backups(0).CreateAsync("copy"), "already");
-        Assert.True(File.Exists(PartOf("copy")));
-
-        await scene.Backups(0).CreateAsync("older");
-        await scene.Backups(0).CreateAsync("newer");
-        var whole = await File.ReadAllBytesAsync(PartOf("older"));
-        foreach (var (name, next) in new[] { ("newer", "older"), ("older", null) })
-        {
-            await File.AppendAllTextAsync(PartOf(name), "?");
-            await RefusedAsync<InvalidDataException>(service.VerifyAsync(name, null, null, default), "damaged");
-            Assert.Equal(next, service.Silo.Ledger.Known.LastGood?.Name);
-        }
-
-        await File.WriteAllBytesAsync(PartOf("older"), whole);
-        await service.VerifyAsync("older", null, null, default);
-        Assert.Equal("older", service.Silo.Ledger.Known.LastGood?.Name);
-
-        string PartOf(string name) => Path.Combine(_directory.Path, name, "2-raft.bak");
-    }
-
-    [Fact]
     public async Task One_silo_takes_each_scheduled_backup_and_all_know_its_age_after_a_restart()
     {
         var (begun, isBroken) = (new ConcurrentQueue<(string Name, int Silo, DateTimeOffset Period)>(), false);

@@ -10,45 +10,6 @@ namespace Orleans.Raft.Cluster.Tests.Failure;
 public sealed class HealthTests
 {
     [Fact]
-    public async Task A_cluster_that_keeps_one_copy_though_it_has_three_silos_says_so_until_they_are_taken_in()
-    {
-        await using var silos = new SiloSet(3, (orleans, _) =>
-            orleans
-                .AddRaft(options => options.InMemory = true)
-                .AddRaft(options => options.InitialSilos = SiloSet.Names(1))
-                .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = 2)
-                .ConfigureServices(services => services.AddHealthChecks().AddRaft())
-        );
-        await silos.StartAsync(0);
-        await SiloSet.SetAsync(silos.Group(0), "k", "v");
-
-        // Alone it has as many copies as it can have.
-        await CheckAsync(HealthStatus.Healthy, null);
-        await silos.StartAsync(1, 2);
-        await CheckAsync(HealthStatus.Degraded, "not holders: s2, s3");
-        await silos.Management(0).AddSiloAsync("s2");
-        await CheckAsync(HealthStatus.Degraded, "not holders: s3");
-        await silos.Management(0).AddSiloAsync("s3");
-        await CheckAsync(HealthStatus.Healthy, null);
-
-        async Task CheckAsync(HealthStatus status, string? advice)
-        {
-            var checks = silos[0].GetRequiredService<HealthCheckService>();
-            await Until.AsyncTrue(
-                async () =>
-                {
-                    var report = (await checks.CheckHealthAsync()).Entries;
-                    return (report["raft"].Status, report["raft"].Description, Ready: report["raft-ready"].Status);
-                },
-                found =>
-                    found.Status == status
-                    && found.Ready == HealthStatus.Healthy
-                    && (advice is null || found.Description!.Contains($"{advice}.", StringComparison.Ordinal))
-            );
-        }
-    }
-
-    [Fact]
     public async Task A_faulted_replica_is_visible_and_takes_no_other_down()
     {
         await using var silos = new SiloSet(1, (orleans, _) => orleans

@@ -51,16 +51,4 @@ public sealed class ManagementTests
         var silent = (await management.GetSilosAsync()).Single(silo => silo.Silo == "s3");
         Assert.Equal((false, 0, 3), (silent.IsAnswering, silent.Leads, silent.Replicas));
     }
-
-    [Fact]
-    public async Task A_silo_that_does_not_know_the_groups_yet_says_so_and_not_that_there_are_none()
-    {
-        await using var silos = new SiloSet(2, (orleans, _) =>
-            orleans.AddRaft(SiloSet.InMemory(2)).AddRaftGroup<KeyValueMachine>(SiloSet.Family)
-        );
-        await silos.StartAsync(0);
-        var refusal = await Assert.ThrowsAsync<RaftUnavailableException>(() => silos.Management(0).GetGroupsAsync());
-        Assert.Contains("it waits", refusal.Message, StringComparison.Ordinal);
-        Assert.Null((await silos.Management(0).GetSilosAsync()).Single().Replicas);
-    }
 }

@@ -1,7 +1,6 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Hosting;
@@ -14,7 +13,6 @@ namespace Orleans.Raft.Cluster.Tests.Management;
 public sealed class WorkerTests : IDisposable
 {
     private readonly TemporaryDirectory _data = new();
-    private readonly WarningLines _warnings = new();
     private bool _hasOrders;
 
     public void Dispose() => _data.Dispose();
@@ -69,33 +67,6 @@ public sealed class WorkerTests : IDisposable
         }
 
         await UntilAsync(silos[3], "raft-ready", HealthStatus.Healthy);
-    }
-
-    [Fact]
-    public async Task A_replacement_that_is_no_holder_takes_over_with_a_warning_and_is_named_until_it_is_added()
-    {
-        await using var silos = NewSilos("s1 s2 s3 spare");
-        await silos.StartAsync(0, 1, 2, 3);
-        await silos.BecomeWholeAsync();
-        await UntilAsync(silos[3], "raft-ready", HealthStatus.Healthy);
-        await SiloSet.SetAsync(silos.Group(0), "k", "v");
-
-        Assert.Equal(5, await silos.Management(0).RemoveSiloAsync("s3"));
-        Assert.Contains(_warnings.Lines, static line =>
-            line.StartsWith("spare is given 5 replicas", StringComparison.Ordinal)
-        );
-        await Until.AsyncTrue(silos.Management(0).GetSilosAsync, static found => found[2].Replicas == 0);
-        await silos.StopAsync(2);
-        await UntilAsync(
-            silos[0],
-            "raft",
-            HealthStatus.Degraded,
-            "Raft on s1: replicas are on spare, which are not holders"
-        );
-
-        await silos.Management(0).AddSiloAsync("spare");
-        await UntilAsync(silos[0], "raft", HealthStatus.Healthy);
-        Assert.Equal("v", await SiloSet.GetAsync(silos.Group(3), "k"));
     }
 
     private static IRaftGroup Orders(IServiceProvider silo, int index) =>
@@ -155,7 +126,6 @@ public sealed class WorkerTests : IDisposable
                     })
                     .AddRaftEngine()
                     .AddRaftGroup<KeyValueMachine>(SiloSet.Family, options => options.Groups = 4)
-                    .ConfigureLogging(logging => logging.AddProvider(_warnings))
                     .ConfigureServices(services => services.AddHealthChecks().AddRaft());
                 if (_hasOrders)
                 {

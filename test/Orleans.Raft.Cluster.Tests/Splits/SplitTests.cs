@@ -3,7 +3,6 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Backups;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Tool;
 using Orleans.Raft.Wire;
 using Orleans.Runtime;
@@ -17,32 +16,6 @@ public sealed class SplitTests
 {
     private const string Provider = BackupScene.Provider;
     private const int States = 200;
-
-    [Fact]
-    public async Task A_backup_does_not_count_a_moment_at_which_slots_are_between_two_groups()
-    {
-        await using var scene = new BackupScene(1, groups: 1);
-        await scene.StartAsync();
-        await scene.WriteAsync(0, States, "x");
-        var silo = scene.Silos[0].GetRequiredService<BackupSilo>();
-        var (groups, barrier) = (
-            new BackupGroups(silo),
-            new BackupBarrier(silo.Opened.Peers, () => silo.Running, silo.Time)
-        );
-        var before = await groups.ListAsync(default);
-        await SplitAsync(scene, 0);
-        foreach (
-            var (marked, isComplete) in ((RaftGroupId[], bool)[])
-                [(before, false), (await groups.ListAsync(default), true)]
-        )
-        {
-            var (moment, _) = await Until.AsyncTrue(
-                () => barrier.TryAsync(marked, TimeSpan.FromSeconds(1)),
-                static attempt => attempt.Moment is not null
-            );
-            Assert.Equal(isComplete, await groups.WhyIncompleteAsync(marked, moment!.Mark, default) is null);
-        }
-    }
 
     // s3 stops before a row is copied, and the states then change in the new group. s4 has no replica of either group.
     [Theory]

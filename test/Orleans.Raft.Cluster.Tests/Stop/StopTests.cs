@@ -123,27 +123,6 @@ public sealed class StopTests : IDisposable
         );
     }
 
-    [Fact]
-    public async Task Of_silos_that_are_stopped_one_after_the_other_the_one_that_takes_the_majority_away_warns()
-    {
-        await using var silos = Silos(3);
-        await silos.StartAsync(0, 1, 2);
-        await ReadyAsync(silos, 0, 1, 2);
-        await silos.BecomeWholeAsync();
-        var membership = silos[2].GetRequiredService<IClusterMembershipService>();
-        await Until.TrueAsync(() =>
-            membership.CurrentSnapshot.Members.Values.Count(static one => one.Status is SiloStatus.Active) == 3
-        );
-        await silos.StopAsync(2, 1, 0);
-        var warning = Assert.Single(Said(NoMajority));
-        Assert.StartsWith(
-            $"Raft on s2: this silo is stopping, and without it {Groups} groups",
-            warning,
-            StringComparison.Ordinal
-        );
-        Assert.Contains("keep running (s1)", warning, StringComparison.Ordinal);
-    }
-
     private string[] Said(string what) =>
         [.. _lines.Lines.Where(line => line.Contains(what, StringComparison.Ordinal))];
 

@@ -74,7 +74,12 @@ internal static class SiloServices
 
             // A split in pages of a single row takes minutes with increments, whose files then fill gigabytes of memory.
             MaxSplitPageBytes = Math.Max(machine.Mix.SplitPageBytes, machine.Mix.HasIncrements ? 512 : 0),
-            Placement = () => settings.Placement() with { HoldsReplicas = machine.HoldsReplicas },
+            Placement = () =>
+                settings.Placement() with
+                {
+                    HoldsReplicas = machine.HasClaim ? machine.HoldsReplicas : null,
+                },
+            HasConfiguredDirectory = settings.HasConfiguredDirectory && machine.HasClaim,
         };
     }
 

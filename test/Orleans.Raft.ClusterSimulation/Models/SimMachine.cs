@@ -41,6 +41,9 @@ internal sealed class SimMachine
     /// <summary>The option, which the silo reloads.</summary>
     public bool HoldsReplicas { get; set; } = true;
 
+    /// <summary>False if nothing in its configuration says whether it holds replicas.</summary>
+    public bool HasClaim { get; set; } = true;
+
     public bool HasPower { get; set; } = true;
 
     /// <summary>Whether it has left the cluster, and never starts again.</summary>

@@ -8,6 +8,69 @@ namespace Orleans.Raft.ClusterSimulation;
 internal static class HealthScenarios
 {
     [Scenario(Seeds = 1)]
+    public static async Task A_silo_that_does_not_know_the_groups_yet_says_so_and_not_that_there_are_none(World world)
+    {
+        using var silos = new Scene(world, 3, static orleans => orleans.AddPairs(1));
+        await silos.StartAsync(0);
+        var refusal = await Assert.ThrowsAsync<RaftUnavailableException>(() => silos.Management(0).GetGroupsAsync());
+        Assert.Contains("it waits", refusal.Message, StringComparison.Ordinal);
+        Assert.Null((await silos.Management(0).GetSilosAsync()).Single().Replicas);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_cluster_that_keeps_one_copy_though_it_has_three_silos_says_so_until_they_are_taken_in(
+        World world
+    )
+    {
+        using var silos = new Scene(world, 3, static orleans =>
+            orleans.AddRaft(static raft => raft.InitialSilos = Scene.Names(1)).AddPairs(2)
+        );
+        silos.Cluster.Machines.ForEach(static machine => machine.HasClaim = false);
+        await silos.StartAsync(0);
+        await SetAsync(silos.Group(0), "k", "v");
+
+        // Alone it has as many copies as it can have.
+        await CheckAsync(HealthStatus.Healthy, "");
+        await silos.StartAsync(1, 2);
+        await CheckAsync(HealthStatus.Degraded, "not holders: s2, s3.");
+        await silos.Management(0).AddSiloAsync("s2");
+        await CheckAsync(HealthStatus.Degraded, "not holders: s3.");
+        await silos.Management(0).AddSiloAsync("s3");
+        await CheckAsync(HealthStatus.Healthy, "");
+
+        async Task CheckAsync(HealthStatus status, string advice)
+        {
+            await silos.UntilCheckAsync(0, "raft", status, advice);
+            await silos.UntilCheckAsync(0, "raft-ready", HealthStatus.Healthy);
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_replacement_that_is_no_holder_takes_over_with_a_warning_and_is_named_until_it_is_added(
+        World world
+    )
+    {
+        using var silos = new Scene(world, 4, static orleans => orleans.AddPairs(4));
+        silos.Cluster["s4"].HasClaim = false;
+        await silos.StartAsync(0, 1, 2, 3);
+        await silos.BecomeWholeAsync();
+        await silos.UntilCheckAsync(3, "raft-ready", HealthStatus.Healthy);
+        await SetAsync(silos.Group(0), "k", "v");
+
+        Assert.Equal(5, await silos.Management(0).RemoveSiloAsync("s3"));
+        Assert.Contains(silos.Warnings, static line =>
+            line.StartsWith("s4 is given 5 replicas", StringComparison.Ordinal)
+        );
+        await silos.UntilAsync(silos.Management(0).GetSilosAsync, static found => found[2].Replicas == 0);
+        await silos.StopAsync(2);
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "replicas are on s4, which are not holders");
+
+        await silos.Management(0).AddSiloAsync("s4");
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Healthy);
+        Assert.Equal("v", await GetAsync(silos.Group(3), "k"));
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task A_silo_that_has_lost_its_replicas_is_not_ready_before_it_has_others(World world)
     {
         using var silos = new Scene(world, 3, orleans =>

@@ -144,21 +144,11 @@ internal static class RestoreScenarios
     {
         using var silos = await StartAsync(world, count: 3);
         var (leader, follower) = LeaderAndFollowerOfCatalog(silos);
-        var note = new RestoreNote(
-            world.Running.NewGuid(),
-            Backup,
-            leader.Name,
-            world.Running.NewGuid(),
-            RestoreStage.Closing,
-            "",
-            Before: null
-        );
-        RunsOf(leader)[note.Run] = note.Backup;
-        await StoreAsync(note);
+        var note = await BeginRestoreAsync(world, leader);
         await silos.UntilAsync(() => LedgerOf(follower).Known.Restore == note);
 
         silos.Cluster.Network.Lagging.Add((follower.Machine, CatalogGroups.MetaId));
-        await StoreAsync(note with { Stage = RestoreStage.Writing });
+        await StoreAsync(leader, note with { Stage = RestoreStage.Writing });
         RunsOf(leader).Clear();
 
         // Each silo looks for abandoned restores every five seconds.
@@ -166,12 +156,32 @@ internal static class RestoreScenarios
         silos.Cluster.Network.Lagging.Clear();
         await world.WaitAsync(Seconds(6));
         Assert.Equal(RestoreStage.Writing, NoteOf(silos)?.Stage);
-
-        Task StoreAsync(RestoreNote next) =>
-            leader.Process.CallAsync(() =>
-                LedgerOf(leader).ChangeAsync(notes => notes with { Restore = next }, default)
-            );
     }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_restore_that_ended_before_it_wrote_anything_is_given_up(World world)
+    {
+        using var silos = await StartAsync(world, count: 1);
+        await BeginRestoreAsync(world, silos[0]);
+        await RequireRefusedAsync(() => silos.ReadAsync(0, 0), "'b' is not complete");
+
+        RunsOf(silos[0]).Clear();
+        await silos.UntilAsync(() => LedgerOf(silos[0]).WhyClosed is null);
+        await silos.WriteAsync(0, 0, "open");
+    }
+
+    /// <summary>Stores only the note of a restore, which lasts until the silo forgets its run.</summary>
+    public static async Task<RestoreNote> BeginRestoreAsync(World world, SimSilo silo)
+    {
+        var (id, run) = (world.Running.NewGuid(), world.Running.NewGuid());
+        var note = new RestoreNote(id, Backup, silo.Name, run, RestoreStage.Closing, "", Before: null);
+        RunsOf(silo)[note.Run] = note.Backup;
+        await StoreAsync(silo, note);
+        return note;
+    }
+
+    private static Task StoreAsync(SimSilo silo, RestoreNote note) =>
+        silo.Process.CallAsync(() => LedgerOf(silo).ChangeAsync(notes => notes with { Restore = note }, default));
 
     private static RestoreNote? NoteOf(Scene silos) => BackupNotes.Parse(silos.Cluster.Catalog!.BackupNotes).Restore;
 

@@ -1,8 +1,34 @@
+using Xunit;
+
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>A silo is shut down at an awkward time.</summary>
 internal static class ShutdownScenarios
 {
+    [Scenario(Seeds = 1)]
+    public static async Task Of_silos_that_are_stopped_one_after_the_other_the_one_that_takes_the_majority_away_warns(
+        World world
+    )
+    {
+        using var silos = new Scene(world, 3, static orleans => orleans.AddPairs(4));
+        await silos.StartAsync(0, 1, 2);
+        await Health.AwaitAsync(silos.Cluster);
+        foreach (var silo in (int[])[2, 1, 0])
+        {
+            await silos.StopAsync(silo);
+        }
+
+        var warning = Assert.Single(silos.Warnings, static line =>
+            line.Contains("stop all silos at the same time", StringComparison.Ordinal)
+        );
+        Assert.StartsWith(
+            "Raft on s2: this silo is stopping, and without it 5 groups",
+            warning,
+            StringComparison.Ordinal
+        );
+        Assert.Contains("keep running (s1)", warning, StringComparison.Ordinal);
+    }
+
     /// <summary>A silo is killed while a call waits for a periodic timer, and the garbage is collected.</summary>
     [Scenario(Seeds = 1)]
     public static async Task KilledDuringPeriodicWait(World world)

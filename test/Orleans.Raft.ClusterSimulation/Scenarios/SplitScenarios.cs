@@ -2,6 +2,7 @@ using System.Globalization;
 using Microsoft.Extensions.Configuration;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster.Tests.Splits;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 using Xunit;
 
@@ -191,6 +192,32 @@ internal static class SplitScenarios
         Assert.True(hasReplayed, "no replica has stored the slots from before the split");
         await rows.CheckOwnersAsync();
         await silos.AssertHasAsync(3, States, text);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_backup_does_not_count_a_moment_at_which_slots_are_between_two_groups(World world)
+    {
+        using var silos = new Scene(world, 3, static orleans => orleans.AddNotes(1));
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(Provider);
+        await silos.WriteAllAsync(0, States, "x");
+        var (process, silo) = (silos[0].Process, silos[0].Services.GetRequiredService<BackupSilo>());
+        var groups = new BackupGroups(silo);
+        var barrier = new BackupBarrier(silo.Opened.Peers, () => silo.Running, silo.Time);
+
+        var before = await process.CallAsync(() => groups.ListAsync(default));
+        await SplitAsync(silos, 0);
+        Assert.NotNull(await WhyIncompleteAsync(before));
+        Assert.Null(await WhyIncompleteAsync(await process.CallAsync(() => groups.ListAsync(default))));
+
+        async Task<object?> WhyIncompleteAsync(RaftGroupId[] marked)
+        {
+            var (moment, _) = await silos.UntilAsync(
+                () => process.CallAsync(() => barrier.TryAsync(marked, Seconds(1))),
+                static attempt => attempt.Moment is not null
+            );
+            return await process.CallAsync(() => groups.WhyIncompleteAsync(marked, moment!.Mark, default));
+        }
     }
 
     private static CatalogFamily FamilyOf(Scene silos, int silo) => silos[silo].Local.Groups.Find(Provider)!;
