@@ -7,13 +7,15 @@ namespace Orleans.Raft.ClusterSimulation;
 /// </summary>
 internal sealed class PlanWatch(SimCluster cluster)
 {
-    private static readonly TimeSpan Interval = Millis(100);
     private static readonly TimeSpan LongestRound = Seconds(3);
     private static readonly TimeSpan Memory = Seconds(30);
 
     private readonly Queue<Sample> _samples = new();
     private readonly Dictionary<SimSilo, DateTimeOffset> _started = [];
     private readonly HashSet<(DateTimeOffset, string, RaftGroupId?)> _judged = [];
+
+    /// <summary>The time between two samples of the silos.</summary>
+    public TimeSpan Interval { get; init; } = Millis(100);
 
     /// <summary>Watches until the cluster is destroyed.</summary>
     public async Task RunAsync()
