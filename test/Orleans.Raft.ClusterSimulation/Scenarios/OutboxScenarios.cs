@@ -1,4 +1,6 @@
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Storage;
 using Orleans.Streams;
@@ -93,6 +95,27 @@ internal static class OutboxScenarios
         await RestoreAndDrainAsync(source, mix, paid);
     }
 
+    // The queue rejects events then too, but a page with gaps could wait until the restore has ended.
+    [Scenario(Seeds = 1)]
+    public static async Task The_relay_reads_no_lane_during_a_restore(World world)
+    {
+        var routed = 0;
+        var mix = Alone with { ConfigureMore = silo => WatchedQueues.AddTo(silo.Services, () => routed++) };
+        var cluster = new SimCluster(world, mix, new SimSink(world));
+        await FillAsync(cluster, payments: 200, bytes: 0);
+        var silo = cluster.Active.Single();
+        await RestoreScenarios.BeginRestoreAsync(world, silo);
+        await world.WaitAsync(Seconds(1));
+
+        routed = 0;
+        await world.WaitAsync(Seconds(20));
+        Assert.Equal(0, routed);
+
+        silo.Services.GetRequiredService<BackupSilo>().Runs.Clear();
+        await world.UntilAsync("the relay does not go on", Seconds(30), () => routed > 0 ? null : "it reads no event");
+        cluster.Destroy();
+    }
+
     private static async Task RestoreAndDrainAsync(SimCluster source, Mix mix, List<int> paid)
     {
         var backup = await source.CallAsync(static silo =>
@@ -180,4 +203,31 @@ internal static class OutboxScenarios
                 return account.Persistent.WriteStateAsync();
             })
         );
+
+    // Tells of each event for which the queue is looked up.
+    private sealed class WatchedQueues(IRelayQueues queues, Action onRouted) : IRelayQueues
+    {
+        public IRelayQueues WithReserve => new WatchedQueues(queues.WithReserve, onRouted);
+
+        public static void AddTo(IServiceCollection services, Action onRouted)
+        {
+            var create = services
+                .Last(static one => one.ServiceType == typeof(IRelayQueues))
+                .KeyedImplementationFactory!;
+            services.AddKeyedSingleton<IRelayQueues>(SiloServices.Streams, (provider, key) =>
+                new WatchedQueues((IRelayQueues)create(provider, key), onRouted)
+            );
+        }
+
+        public void RequireFit(StreamId stream, int bytes) => queues.RequireFit(stream, bytes);
+
+        public ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken)
+        {
+            onRouted();
+            return queues.QueueOfAsync(stream, cancellationToken);
+        }
+
+        public ValueTask<bool> TryRelayAsync(int queue, byte[] content, CancellationToken cancellationToken) =>
+            queues.TryRelayAsync(queue, content, cancellationToken);
+    }
 }

@@ -228,6 +228,32 @@ public sealed class SplitScheduleTests
     }
 
     [Fact]
+    public void A_query_during_which_the_source_gives_its_row_away_is_refused_instead_of_finding_no_state()
+    {
+        var (run, store) = (RecordSplit(), new InterruptedStore(new MemoryStateStore()));
+        var origin = LocalGroup.Single with { SlotRule = SlotRule.Grain };
+        var replica = new LocalGroup(
+            new SplitMachine(origin, new GrainStateMachine(origin, SplitModel.Service)),
+            store
+        );
+        Apply(0, Keys);
+        var key = replica.Rows.First(static row => Layout.SlotOf(row.Key) >= 2048).Key;
+        var query = GrainQuery.Get((ushort)Layout.SlotOf(key), 0, key.AsMemory(1)).Encode();
+        Assert.NotNull(GrainAnswer.Decode(origin.Id, replica.Query(query)).Record);
+
+        store.BeforeNextRead = () => Apply(Keys, run[0].Log.Count);
+        Assert.Equal(GrainVerdict.NotOwned, GrainAnswer.Decode(origin.Id, replica.Query(query)).Verdict);
+
+        void Apply(int from, int to)
+        {
+            for (var index = from; index < to; index++)
+            {
+                replica.ApplyAlone(new CommandPosition(1, index + 1, 0), run[0].Log[index]);
+            }
+        }
+    }
+
+    [Fact]
     public void A_backup_that_was_cut_off_anywhere_is_resumed_after_further_splits_with_each_state_once()
     {
         var model = RecordSplit();

@@ -12,12 +12,12 @@ internal sealed class LocalGroup
 {
     private static readonly ConfState Alone = ConfState.Of([new ReplicaId(1)]);
     private readonly ReplicaState _state;
-    private readonly MemoryStateStore _store;
+    private readonly IStateStore _store;
 
     public LocalGroup(GroupOrigin birth, MemoryStateStore? store = null)
         : this(new GrainStateMachine(birth), store) { }
 
-    public LocalGroup(IStoredStateMachine machine, MemoryStateStore? store = null)
+    public LocalGroup(IStoredStateMachine machine, IStateStore? store = null)
     {
         _state = ReplicaState.Of(machine, _store = store ?? new MemoryStateStore(), 1);
         _state.Load(1);
