@@ -22,8 +22,8 @@ internal static class SurveyPace
         replicas <= MostReplicasWithoutRest ? TimeSpan.Zero : TimeSpan.FromSeconds(replicas / ReplicasPerSecond);
 
     /// <summary>
-    /// The silos of the control group, which survey for the planner anyway. The next silos of the catalog take the place of
-    /// those that are gone, also while the catalog can't change.
+    /// The silos of the control group, which survey for the planner anyway. The next silos of the catalog take the
+    /// place of those that are gone, also while the catalog can't change.
     /// </summary>
     public static string[] Surveyors(Catalog catalog, Func<string, bool> isGone) =>
         [

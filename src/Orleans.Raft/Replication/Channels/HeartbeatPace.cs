@@ -3,14 +3,14 @@ namespace Orleans.Raft.Replication;
 /// <summary>
 /// Keeps a silo's heartbeats from growing with the size of its cluster.
 /// <para>
-/// Each silo calls the leaders of all groups, so it soon has a channel to every other silo. Its <em>neighbors</em>, with
-/// which it shares a group, matter most: a sleeping replica learns from their channels that its leader is lost. After many
-/// moves, most silos may be neighbors. So the neighbors share a fixed number of heartbeats, and the other channels share a
-/// smaller one. Each channel thus gets fewer in a larger cluster.
+/// Each silo calls the leaders of all groups, so it soon has a channel to every other silo. Its <em>neighbors</em>,
+/// with which it shares a group, matter most: a sleeping replica learns from their channels that its leader is lost.
+/// After many moves, most silos may be neighbors. So the neighbors share a fixed number of heartbeats, and the other
+/// channels share a smaller one. Each channel thus gets fewer in a larger cluster.
 /// </para>
 /// <para>
-/// Heartbeats only reveal the end of a silo that nobody calls. A call or a replica that wakes sends a batch at once, whose
-/// deadline does not depend on this pace. Used on the channels' scheduler.
+/// Heartbeats only reveal the end of a silo that is not called. A call or a replica that wakes sends a batch at once,
+/// whose deadline does not depend on this pace. Used on the channels' scheduler.
 /// </para>
 /// </summary>
 /// <param name="findNeighbors">Lists the silos of the groups of which this silo has a replica.</param>
