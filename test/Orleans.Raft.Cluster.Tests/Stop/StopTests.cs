@@ -20,7 +20,6 @@ public sealed class StopTests : IDisposable
     // The meta group, and two of the provider and of the family each.
     private const int Groups = 5;
 
-    private const string NoMajority = "stop all silos at the same time";
     private const string GivenBack = "given back by its grain";
 
     private readonly TemporaryDirectory _directory = new();
@@ -81,7 +80,6 @@ public sealed class StopTests : IDisposable
         await silos.StartAsync(2);
         await TextsAsync(silos, 2);
         await silos.StopTogetherAsync(0, 1, 2);
-        Assert.Empty(Said(NoMajority));
         await silos.StartAsync(0, 1, 2);
         Assert.All(await TextsAsync(silos, 1), text => Assert.EndsWith("said goodbye", text, StringComparison.Ordinal));
     }

@@ -13,6 +13,11 @@ internal static class ShutdownScenarios
         using var silos = new Scene(world, 3, static orleans => orleans.AddPairs(4));
         await silos.StartAsync(0, 1, 2);
         await Health.AwaitAsync(silos.Cluster);
+
+        // Silos that stop together do not warn.
+        await silos.StopAsync(0, 1, 2);
+        await silos.StartAsync(0, 1, 2);
+        await Health.AwaitAsync(silos.Cluster);
         foreach (var silo in (int[])[2, 1, 0])
         {
             await silos.StopAsync(silo);
