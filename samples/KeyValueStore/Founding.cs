@@ -9,10 +9,11 @@ namespace KeyValueStore;
 internal interface IFoundingGrain : IGrainWithIntegerKey
 {
     /// <summary>
-    /// The names as they were noted; a founder notes its own list if there is none. Null if there is none yet.
+    /// The names as they were noted, or null if there are none yet. With <paramref name="mayNote"/>, the caller's own
+    /// are noted if there are none.
     /// </summary>
     [Alias("names")]
-    Task<string?> Names(string own, bool isFounder);
+    Task<string?> Names(string own, bool mayNote);
 }
 
 /// <inheritdoc cref="IFoundingGrain"/>
@@ -21,9 +22,9 @@ internal sealed class FoundingGrain([PersistentState("names", SiloHost.Provider)
     : Grain,
         IFoundingGrain
 {
-    public async Task<string?> Names(string own, bool isFounder)
+    public async Task<string?> Names(string own, bool mayNote)
     {
-        if (!names.RecordExists && isFounder)
+        if (!names.RecordExists && mayNote)
         {
             try
             {
@@ -96,57 +97,34 @@ internal sealed class RollCallGrain : Grain, IRollCallGrain
 /// <summary>A cluster list that is not the cluster's would look for voters and replicas where there are none.</summary>
 internal static class Founding
 {
-    private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan RollCallAfter = TimeSpan.FromSeconds(10);
-
     /// <summary>Waits until the cluster can say who founded it.</summary>
     /// <exception cref="UsageException">It was founded, or is being founded, by others than the command line
     /// says.</exception>
     public static async Task CheckAsync(SiloCluster cluster, CommandLine options, CancellationToken cancellationToken)
     {
-        // Before the founding each node's question waits behind the others' for long; the roll call goes on.
-        var rollCallDue = Task.Delay(RollCallAfter, cancellationToken);
-        Task<string?>? question = null;
-        while (true)
+        var own = options.FounderNames;
+        var check = new ListCheck(own, AskClusterAsync, CallRollAsync, TimeProvider.System);
+        if (await check.FindObjectionAsync(cancellationToken) is { } objection)
         {
-            question ??= TryAskAsync(cluster, grains =>
-                grains.GetGrain<IFoundingGrain>(0).Names(options.FounderNames, options.IsFounder)
-            );
-            await Task.WhenAny(question, rollCallDue);
-            cancellationToken.ThrowIfCancellationRequested();
-            string? noted = null;
-            if (question.IsCompleted)
-            {
-                (noted, question) = (await question, null);
-            }
+            throw new UsageException($"--cluster names {own}; {objection}. Give each node the same list, for ever.");
+        }
 
-            if (noted is not null && noted != options.FounderNames)
+        Task<string?> AskClusterAsync(bool mayNote) =>
+            TryAskAsync(cluster, async grains =>
+                await grains.GetGrain<IFoundingGrain>(0).Names(own, mayNote && options.IsFounder) ?? ListCheck.NoneNoted
+            );
+
+        async Task<string?> CallRollAsync()
+        {
+            string? most = null;
+            foreach (var node in options.Local)
             {
-                throw new UsageException(
-                    $"--cluster names {options.FounderNames}; this cluster was founded by {noted}. Give each node the "
-                        + $"same list, for ever."
+                most = await TryAskAsync(cluster, grains =>
+                    grains.GetGrain<IRollCallGrain>(0).Answer(node.Name, own, options.IsFounder)
                 );
             }
 
-            if (noted is not null)
-            {
-                return;
-            }
-
-            var told = await TryAskAsync(cluster, grains =>
-                grains
-                    .GetGrain<IRollCallGrain>(0)
-                    .Answer(options.Local[0].Name, options.FounderNames, options.IsFounder)
-            );
-            if (told is not null && told != options.FounderNames)
-            {
-                throw new UsageException(
-                    $"--cluster names {options.FounderNames}; most of the others were started with {told}. Give each "
-                        + $"node the same list, for ever."
-                );
-            }
-
-            await Task.Delay(RetryAfter, cancellationToken);
+            return most;
         }
     }
 

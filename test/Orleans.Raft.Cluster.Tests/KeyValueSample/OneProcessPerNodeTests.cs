@@ -234,8 +234,10 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output) : IDisposab
         await nodes.Start(2).WaitUntilRunningAsync();
 
         Assert.Equal(2, await nodes.StartWith(3, $"--join --node {nodes.Fourth} --cluster {two}").WaitForExitAsync());
-        Assert.Equal(
-            "--cluster names n1,n2; this cluster was founded by n1,n2,n3. Give each node the same list, for ever.",
+
+        // The roll call answers if the first question for the stored list fails.
+        Assert.Matches(
+            "^--cluster names n1,n2; (this cluster was founded by|most of the others were started with) n1,n2,n3. Give ",
             LinesOf(nodes[3]).Last()
         );
     }
