@@ -10,7 +10,7 @@ for project in Orleans.Raft Orleans.Raft.Client Orleans.Raft.Storage Orleans.Raf
   log=$(mktemp)
   # The analyzer itself says what is missing, in the form in which the baseline wants it. --no-incremental, because an unchanged
   # project would say nothing.
-  dotnet build "src/$project" --nologo -v q --no-incremental -p:TreatWarningsAsErrors=false > "$log" 2>&1 ||
+  dotnet build "src/$project" --nologo -v q --no-incremental -p:Lint=true -p:TreatWarningsAsErrors=false > "$log" 2>&1 ||
     { grep -E 'error' "$log" | sort -u | head -n 20; echo "src/$project doesn't build" >&2; exit 1; }
   # What PublicAPI.Shipped.txt has and the package has no longer, or in another form (a type that was moved to another package is
   # "forwarded"), is marked as removed.

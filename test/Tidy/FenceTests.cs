@@ -66,6 +66,7 @@ public sealed class FenceTests
             "-v",
             "q",
             "-nodeReuse:false",
+            "-p:Lint=true",
             $"-p:WrongArrows={arrows}",
             $"-p:IntermediateOutputPath={scratch}obj/",
             $"-p:OutDir={scratch}bin/",
