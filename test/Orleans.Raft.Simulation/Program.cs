@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace Orleans.Raft.Simulation;
 
-/// <summary>The simulator's command line; see docs/testing.md.</summary>
+/// <summary>The simulator's command line; see docs/internals/testing.md.</summary>
 internal static class Program
 {
     private const string Usage =

@@ -6,8 +6,8 @@ namespace Orleans.Raft.Simulation;
 internal sealed record SimSwitches
 {
     /// <summary>
-    /// Messages to an earlier life are delivered to the later one (docs/safety.md#incarnations without its rule), and
-    /// pre-vote is off.
+    /// Messages to an earlier life are delivered to the later one (docs/internals/safety.md#incarnations without its
+    /// rule), and pre-vote is off.
     /// </summary>
     public bool IgnoreLives { get; init; }
 

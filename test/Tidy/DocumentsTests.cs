@@ -127,9 +127,10 @@ public sealed partial class DocumentsTests
     {
         var folder = Path.Combine(Repository.Current.Root, "docs");
         var index = File.ReadAllText(Path.Combine(folder, "README.md"));
-        Assert.All(Directory.GetFiles(folder, "*.md").Select(Path.GetFileName).Except(["README.md"]), page =>
-            Assert.Contains($"]({page})", index, StringComparison.Ordinal)
-        );
+        var pages = Directory
+            .GetFiles(folder, "*.md", SearchOption.AllDirectories)
+            .Select(page => Path.GetRelativePath(folder, page).Replace('\\', '/'));
+        Assert.All(pages.Except(["README.md"]), page => Assert.Contains($"]({page})", index, StringComparison.Ordinal));
     }
 
     [Fact]
@@ -190,7 +191,7 @@ public sealed partial class DocumentsTests
     private static partial Regex Link();
 
     // A page, or a page and sections: docs/PAGE.md#FIRST, #SECOND.
-    [GeneratedRegex(@"(docs/[a-z-]+\.md)((?:#[a-z-]+(?:, #[a-z-]+)*)?)")]
+    [GeneratedRegex(@"(docs/(?:internals/)?[a-z-]+\.md)((?:#[a-z-]+(?:, #[a-z-]+)*)?)")]
     private static partial Regex Citation();
 
     [GeneratedRegex("\"(orleans-raft-[a-z-]+)\",")]

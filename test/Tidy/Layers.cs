@@ -4,8 +4,8 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 namespace Orleans.Raft.Tidy;
 
 /// <summary>
-/// The arrows of docs/architecture.md read off the source text: the third net under the fence projects and the banned
-/// symbols, and the only one for the arrows inside one assembly (Hosting, Provider, Reminders, Clustering).
+/// The arrows of docs/internals/architecture.md read off the source text: the third net under the fence projects and
+/// the banned symbols, and the only one for the arrows inside one assembly (Hosting, Provider, Reminders, Clustering).
 /// </summary>
 internal sealed record Layer(string Name, string Folder, string Namespace, string[] MayUse)
 {

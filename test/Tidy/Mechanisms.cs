@@ -4,7 +4,7 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Orleans.Raft.Tidy;
 
-/// <summary>Finds the usual spellings of what docs/architecture.md#shared-mechanisms has a type for.</summary>
+/// <summary>Finds the usual spellings of what docs/internals/architecture.md#shared-mechanisms has a type for.</summary>
 internal static class Mechanisms
 {
     public static IEnumerable<Finding> WrittenAgain(IEnumerable<SourceFile> files) =>

@@ -105,7 +105,7 @@ public sealed class TidyTests(ITestOutputHelper output)
     public void A_shared_mechanism_is_not_written_again() =>
         Allowed.Check(
             "mechanism",
-            "Copies of a mechanism come to differ in their edge cases: see docs/architecture.md#shared-mechanisms.",
+            "Copies of a mechanism come to differ in their edge cases: see docs/internals/architecture.md#shared-mechanisms.",
             Mechanisms.WrittenAgain(Repository.Source.Except(Repository.Under("src/Orleans.Raft/Core/")))
         );
 
@@ -174,7 +174,7 @@ public sealed class TidyTests(ITestOutputHelper output)
     public void Every_arrow_between_layers_points_inward() =>
         Allowed.Check(
             "arrow",
-            "docs/architecture.md has the picture of what may know what.",
+            "docs/internals/architecture.md has the picture of what may know what.",
             Layer.All.SelectMany(layer => layer.WrongArrows())
         );
 

@@ -7,8 +7,9 @@ using System.Text.Json.Serialization.Metadata;
 namespace Orleans.Raft.Admin;
 
 /// <summary>
-/// Tells whether JSON can hold all of a state (docs/safety.md#states-by-hand). Some losses follow from the type, such as
-/// a member whose class JSON does not name. Others show only in a value, such as an object that two members share.
+/// Tells whether JSON can hold all of a state (docs/internals/safety.md#states-by-hand). Some losses follow from the
+/// type, such as a member whose class JSON does not name. Others show only in a value, such as an object that two
+/// members share.
 /// </summary>
 internal static class JsonFitness
 {

@@ -1,8 +1,9 @@
 namespace Orleans.Raft;
 
 /// <summary>
-/// Tells whether the current code runs for the delivery of a Raft stream's event (docs/safety.md#cycles). The mark is
-/// in the request context, so it also reaches the grains that a subscriber calls. It is never stored with an event.
+/// Tells whether the current code runs for the delivery of a Raft stream's event (docs/internals/safety.md#cycles). The
+/// mark is in the request context, so it also reaches the grains that a subscriber calls. It is never stored with an
+/// event.
 /// </summary>
 internal static class DeliveryMark
 {

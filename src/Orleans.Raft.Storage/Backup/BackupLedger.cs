@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// Reads and changes the <see cref="BackupNotes"/> in the catalog, and tells providers whether grains may use them
-/// (docs/safety.md#restoring).
+/// (docs/internals/safety.md#restoring).
 /// </summary>
 internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> options) : IServiceGate
 {

@@ -41,7 +41,7 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
 
     public string Encode() => JsonSerializer.Serialize(this, JsonSerializerOptions.Web);
 
-    /// <summary>Why no state may expire; null if states may (docs/safety.md#expiry-pause).</summary>
+    /// <summary>Why no state may expire; null if states may (docs/internals/safety.md#expiry-pause).</summary>
     public string? WhyExpiryPaused() =>
         ExpiryPause
         ?? (

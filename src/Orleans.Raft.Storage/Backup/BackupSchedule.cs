@@ -30,8 +30,8 @@ internal static class BackupSchedule
     }
 
     /// <summary>
-    /// What the schedule deletes (docs/safety.md#backup-retention): full backups together with their increments, and
-    /// only the increments of others.
+    /// What the schedule deletes (docs/internals/safety.md#backup-retention): full backups together with their
+    /// increments, and only the increments of others.
     /// </summary>
     public static (List<RaftBackup> Expired, List<RaftBackup> Trimmed) Retain(
         IReadOnlyList<RaftBackup> all,
@@ -62,8 +62,8 @@ internal static class BackupSchedule
     }
 
     /// <summary>
-    /// The backups to delete (docs/safety.md#backup-retention): scheduled ones of the cluster that are incomplete, or
-    /// older than the newest <paramref name="keep"/> that are not known to be damaged.
+    /// The backups to delete (docs/internals/safety.md#backup-retention): scheduled ones of the cluster that are
+    /// incomplete, or older than the newest <paramref name="keep"/> that are not known to be damaged.
     /// </summary>
     /// <param name="all">The backups in one sink.</param>
     /// <param name="cluster">This cluster.</param>

@@ -4,10 +4,10 @@ using Orleans.Raft.Cluster;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Restores one backup or increment into an empty cluster (docs/safety.md#restoring). It verifies the backup, notes the
-/// restore in the catalog, waits until every silo rejects grains, checks that the cluster is still empty, writes all
-/// records, and notes that it is complete. The note outlasts this silo, so grains stay away until some run has
-/// finished. A later run of the same backup writes what is missing.
+/// Restores one backup or increment into an empty cluster (docs/internals/safety.md#restoring). It verifies the backup,
+/// notes the restore in the catalog, waits until every silo rejects grains, checks that the cluster is still empty,
+/// writes all records, and notes that it is complete. The note outlasts this silo, so grains stay away until some run
+/// has finished. A later run of the same backup writes what is missing.
 /// </summary>
 internal sealed class RestoreRun(
     BackupSilo silo,

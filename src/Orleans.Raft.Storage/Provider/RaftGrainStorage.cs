@@ -417,7 +417,7 @@ internal sealed partial class RaftGrainStorage(
         {
             // Only a definite refusal proves that the command was not applied; a cancelled wait or an unreadable answer
             // does not. The state's next write must accept both the old record and this command's, or the grain would
-            // conflict with its own write (docs/safety.md#unknown-outcome).
+            // conflict with its own write (docs/internals/safety.md#unknown-outcome).
             events?.OnUnknown(command.Operation);
             _doubtful.AddOrUpdate(grainState, grainState);
             grainState.ETag = command

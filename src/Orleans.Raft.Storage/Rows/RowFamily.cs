@@ -33,7 +33,7 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, BackupLe
     public async ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
         (await RingAsync(cancellationToken)).Owners;
 
-    /// <summary>Call this before serving a grain (docs/safety.md#restoring).</summary>
+    /// <summary>Call this before serving a grain (docs/internals/safety.md#restoring).</summary>
     /// <exception cref="RaftUnavailableException">A restore is incomplete.</exception>
     public async ValueTask RequireOpenAsync(CancellationToken cancellationToken)
     {

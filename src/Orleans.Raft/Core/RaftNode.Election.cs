@@ -40,8 +40,8 @@ public sealed partial class RaftNode
 
         if (kind is not CampaignKind.Transfer && HasPromised)
         {
-            // A leader's lease relies on this replica's promise (docs/safety.md#leases). A transfer is exempt: the
-            // leader gave up its lease before it sent TimeoutNow.
+            // A leader's lease relies on this replica's promise (docs/internals/safety.md#leases). A transfer is
+            // exempt: the leader gave up its lease before it sent TimeoutNow.
             return Ignore(RefusalReason.LeaderAlive);
         }
 

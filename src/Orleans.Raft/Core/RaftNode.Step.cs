@@ -160,7 +160,7 @@ public sealed partial class RaftNode
     /// <summary>
     /// Handles a message of an earlier term, which must not change state that belongs to the current term. Some types
     /// are still answered, because the sender or this replica would otherwise be stuck (etcd answers two of these
-    /// types; docs/raft.md describes the others).
+    /// types; docs/internals/raft.md describes the others).
     /// </summary>
     private StepResult OnOldTerm(Message message)
     {

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Core;
 /// <summary>
 /// One replica of one Raft group, as a deterministic state machine: inputs are verbs (method calls) and messages,
 /// output is <see cref="Ready"/>. It has no I/O, clock or thread; calls must not overlap. It decides as etcd's raft
-/// library does, except as listed in docs/raft.md.
+/// library does, except as listed in docs/internals/raft.md.
 /// </summary>
 /// <remarks>
 /// The node never throws for a protocol outcome: it refuses with a reason what cannot be done, and a broken invariant
@@ -63,8 +63,8 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     private TimeSpan _now;
     private bool _hasStarted;
 
-    // This replica neither votes nor campaigns before this time (docs/safety.md#leases). It has promised that to a
-    // leader, or may have before it restarted.
+    // This replica neither votes nor campaigns before this time (docs/internals/safety.md#leases). It has promised that
+    // to a leader, or may have before it restarted.
     private TimeSpan _promisedUntil;
 
     // This replica's vote in the current term. Durable before it is sent, and never changed within a term (Raft §5.2).

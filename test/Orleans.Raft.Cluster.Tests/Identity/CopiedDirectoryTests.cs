@@ -10,8 +10,8 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Identity;
 
 /// <summary>
-/// Directories that were copied, and put back (docs/safety.md#openings, #replacement); silos that are configured
-/// differently (docs/safety.md#bootstrap).
+/// Directories that were copied, and put back (docs/internals/safety.md#openings, #replacement); silos that are configured
+/// differently (docs/internals/safety.md#bootstrap).
 /// </summary>
 [Trait("Pace", "Light")]
 public sealed class CopiedDirectoryTests : IDisposable

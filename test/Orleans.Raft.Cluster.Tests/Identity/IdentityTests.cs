@@ -7,9 +7,9 @@ namespace Orleans.Raft.Cluster.Tests.Identity;
 
 /// <summary>
 /// One cluster's life, by silos as processes that are killed (SIGKILL) and whose directories are lost, copied and put
-/// back (docs/safety.md#bootstrap, #one-cluster, #openings, #replica-numbers, #replacement). Each scene begins with a
-/// whole cluster and ends with one, and with every acknowledged write in its place under its ETag; or with words that a
-/// person can act on.
+/// back (docs/internals/safety.md#bootstrap, #one-cluster, #openings, #replica-numbers, #replacement). Each scene
+/// begins with a whole cluster and ends with one, and with every acknowledged write in its place under its ETag; or
+/// with words that a person can act on.
 /// </summary>
 [Trait("Pace", "Alone")]
 public sealed class IdentityTests(ITestOutputHelper output) : IDisposable

@@ -4,8 +4,8 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
-/// Checks the promises of docs/safety.md#increments: the chain of each increment has exactly the records of a full
-/// backup at its mark, increments continue after the faults, and no notes are left behind.
+/// Checks the promises of docs/internals/safety.md#increments: the chain of each increment has exactly the records of a
+/// full backup at its mark, increments continue after the faults, and no notes are left behind.
 /// </summary>
 internal sealed class IncrementWatch
 {

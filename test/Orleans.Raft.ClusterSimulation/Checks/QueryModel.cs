@@ -35,8 +35,9 @@ internal sealed record ModelQuery(
 }
 
 /// <summary>
-/// Judges queries by the promise of docs/safety.md#index-queries. Each key has one writer at a time, so the versions that
-/// it may have had during a query are known. An entry that all of them have must be returned, and no entry that none has.
+/// Judges queries by the promise of docs/internals/safety.md#index-queries. Each key has one writer at a time, so the
+/// versions that it may have had during a query are known. An entry that all of them have must be returned, and no
+/// entry that none has.
 /// </summary>
 internal sealed class QueryModel(World world)
 {

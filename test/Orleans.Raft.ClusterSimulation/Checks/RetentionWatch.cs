@@ -3,8 +3,8 @@ using Orleans.Raft.Storage.Backup;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>
-/// Checks each deletion in the object store (docs/safety.md#backup-retention). No operator deletes a backup, so it is
-/// the work of the schedule, or of the run that writes the backup.
+/// Checks each deletion in the object store (docs/internals/safety.md#backup-retention). No operator deletes a backup,
+/// so it is the work of the schedule, or of the run that writes the backup.
 /// </summary>
 internal sealed class RetentionWatch
 {

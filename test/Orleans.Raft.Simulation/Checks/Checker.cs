@@ -4,7 +4,7 @@ using Orleans.Raft.Core;
 namespace Orleans.Raft.Simulation;
 
 /// <summary>
-/// Looks at every step from outside and holds what Raft promises against it (figure 3 of the paper and docs/safety.md).
+/// Looks at every step from outside and holds what Raft promises against it (figure 3 of the paper and docs/internals/safety.md).
 /// It knows more than any replica: what is on each disk, what was committed first, what clients were told.
 /// </summary>
 /// <remarks>

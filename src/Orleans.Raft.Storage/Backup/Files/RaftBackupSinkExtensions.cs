@@ -165,7 +165,7 @@ public static class RaftBackupSinkExtensions
         CancellationToken cancellationToken
     )
     {
-        // The manifest twice, because the writer may store it meanwhile (docs/safety.md#backup-turn).
+        // The manifest twice, because the writer may store it meanwhile (docs/internals/safety.md#backup-turn).
         string[] files =
         [
             BackupManifest.Complete,

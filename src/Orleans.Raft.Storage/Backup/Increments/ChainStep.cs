@@ -5,9 +5,10 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// What a <see cref="BackupRun"/> does around its mark to become a link of a chain (docs/safety.md#increments). Before the
-/// mark it raises the round of all groups. Afterwards it reads from the views whether the groups are noting changes,
-/// and for an increment, whether they have noted all since its predecessor.
+/// What a <see cref="BackupRun"/> does around its mark to become a link of a chain
+/// (docs/internals/safety.md#increments). Before the mark it raises the round of all groups. Afterwards it reads from
+/// the views whether the groups are noting changes, and for an increment, whether they have noted all since its
+/// predecessor.
 /// </summary>
 /// <param name="silo">This silo.</param>
 /// <param name="previous">The increment's predecessor; null for a full backup.</param>

@@ -65,7 +65,7 @@ internal static class IncrementSchedule
 
     /// <summary>
     /// Whether the schedule must keep a full backup with its increments: it is extending that chain, or has promised
-    /// one of its marks (docs/safety.md#backup-retention).
+    /// one of its marks (docs/internals/safety.md#backup-retention).
     /// </summary>
     public static bool IsPromised(RaftBackup full, BackupNotes notes, DateTimeOffset now, TimeSpan? keep) =>
         full.Name == notes.Chain?.Last?.Base

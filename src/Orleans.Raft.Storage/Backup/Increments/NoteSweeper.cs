@@ -5,8 +5,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
-/// Bounds the space that noted changes take (docs/safety.md#increments). It runs on every silo, whatever its options are,
-/// so it also works after increments have been turned off.
+/// Bounds the space that noted changes take (docs/internals/safety.md#increments). It runs on every silo, whatever its
+/// options are, so it also works after increments have been turned off.
 /// <para>
 /// It ends a chain that has made no progress for <see cref="ChainNotes.StallLimit"/>. And in the groups that the silo leads,
 /// it deletes the notes that the catalog no longer keeps. It looks at the local rows, so a group with nothing to delete

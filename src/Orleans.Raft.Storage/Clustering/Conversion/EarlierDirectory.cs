@@ -1,10 +1,11 @@
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Where a starting voter meets a directory of release 0397ad7 (docs/safety.md#earlier-directories). This folder has all
-/// that knows that release. The directory is converted once, by <see cref="EarlierTable"/>. The converted log still has
-/// that release's entries, and a voter that replays them must get what that release got: <see cref="EarlierVoters"/>,
-/// <see cref="EarlierStarts"/> and <see cref="EarlierSessions"/> apply those entries, and no others.
+/// Where a starting voter meets a directory of release 0397ad7 (docs/internals/safety.md#earlier-directories). This
+/// folder has all that knows that release. The directory is converted once, by <see cref="EarlierTable"/>. The
+/// converted log still has that release's entries, and a voter that replays them must get what that release got:
+/// <see cref="EarlierVoters"/>, <see cref="EarlierStarts"/> and <see cref="EarlierSessions"/> apply those entries, and
+/// no others.
 /// </summary>
 internal static class EarlierDirectory
 {

@@ -5,8 +5,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>
-/// Decides which silos vote (docs/safety.md#moving-votes). A pure function of the catalog of the voters' group and of
-/// what the silos have reported.
+/// Decides which silos vote (docs/internals/safety.md#moving-votes). A pure function of the catalog of the voters'
+/// group and of what the silos have reported.
 /// <para>
 /// Every silo that its own <c>Voters</c> name is a candidate: it listens, and introduces itself to the group. A
 /// candidate with a replica of the group is a voter, and any other one is a spare. A vote moves as any replica does: the

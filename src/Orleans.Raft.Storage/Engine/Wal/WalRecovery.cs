@@ -1,9 +1,9 @@
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Reads the log and finds its end (docs/safety.md#sync-batches). An incomplete batch ends the log if no complete batch
-/// with a later sequence exists, because then it was never acknowledged. Otherwise the log is corrupt, and nothing is
-/// cut.
+/// Reads the log and finds its end (docs/internals/safety.md#sync-batches). An incomplete batch ends the log if no
+/// complete batch with a later sequence exists, because then it was never acknowledged. Otherwise the log is corrupt,
+/// and nothing is cut.
 /// </summary>
 internal sealed class WalRecovery(
     IFileSystem files,

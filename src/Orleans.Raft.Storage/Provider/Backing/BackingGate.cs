@@ -2,7 +2,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// Opens when the silo's storage providers have started. Replicas run before that, and must not call a storage that has
-/// not started (docs/safety.md#backing-rows).
+/// not started (docs/internals/safety.md#backing-rows).
 /// </summary>
 internal sealed class BackingGate : ILifecycleParticipant<ISiloLifecycle>
 {

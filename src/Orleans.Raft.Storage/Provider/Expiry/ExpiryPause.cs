@@ -5,8 +5,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// The switch that stops all expiry in the cluster (docs/safety.md#expiry-pause). It is stored in the catalog, beside the
-/// note of the last restore, which pauses expiry by its mere presence.
+/// The switch that stops all expiry in the cluster (docs/internals/safety.md#expiry-pause). It is stored in the
+/// catalog, beside the note of the last restore, which pauses expiry by its mere presence.
 /// </summary>
 internal sealed class ExpiryPause(LocalRaft raft, BackupLedger ledger, ExpiryPeers peers)
 {

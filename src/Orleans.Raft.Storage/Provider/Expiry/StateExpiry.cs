@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.Rows;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Decides when the states of one provider are overdue, and deletes them (docs/safety.md#expiry).
+/// Decides when the states of one provider are overdue, and deletes them (docs/internals/safety.md#expiry).
 /// </summary>
 /// <remarks>
 /// An expiry is an index on one time: that of the last write, or one that a selector takes from the state. A state's

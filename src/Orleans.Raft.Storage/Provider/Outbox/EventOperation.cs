@@ -24,7 +24,7 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
     private int MaxBytes => LimitOf(outbox.Options, _origin);
 
     /// <summary>
-    /// The size at which a lane is full for a write (docs/safety.md#cycles). A lane that is not full takes a whole
+    /// The size at which a lane is full for a write (docs/internals/safety.md#cycles). A lane that is not full takes a whole
     /// write, so each limit is far enough below the next one that its writes can't reach that.
     /// </summary>
     public static int LimitOf(RaftGrainStorageOptions options, WriteOrigin origin) =>

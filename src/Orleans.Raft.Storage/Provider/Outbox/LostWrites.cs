@@ -2,8 +2,8 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// The writes with events whose outcome is unknown, since the stored state was last known
-/// (docs/safety.md#outbox-retries). Each has had some of the first <see cref="StagedEvents"/>. The next write names
-/// them, and the group leaves those events out if it finds the record of such a write.
+/// (docs/internals/safety.md#outbox-retries). Each has had some of the first <see cref="StagedEvents"/>. The next write
+/// names them, and the group leaves those events out if it finds the record of such a write.
 /// </summary>
 internal sealed class LostWrites
 {

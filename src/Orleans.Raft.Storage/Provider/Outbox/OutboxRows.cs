@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
 /// The outbox of one group: the events that writes have committed and that are not known to be in their streams yet
-/// (docs/safety.md#outbox).
+/// (docs/internals/safety.md#outbox).
 /// </summary>
 /// <remarks>
 /// <para>
@@ -49,7 +49,7 @@ internal sealed class OutboxRows(StoredFacts facts, Action<OutboxLane> onAdded)
         bool storesCounts
     )
     {
-        // A lost write that has made the stored record has added its events already (docs/safety.md#outbox-retries).
+        // A lost write that has made the stored record has added its events already (docs/internals/safety.md#outbox-retries).
         var added = write.Lost.FirstOrDefault(lost => lost.Operation == stored?.Operation).Events;
         var events = write.Events.Skip(added).ToArray();
         var own = facts.Of(rows);

@@ -13,7 +13,7 @@ internal readonly record struct StagedEvent(string Provider, StreamId Stream, Re
 }
 
 /// <summary>
-/// The events that one activation has for one state, and that are not known to be stored (docs/safety.md#outbox-fate).
+/// The events that one activation has for one state, and that are not known to be stored (docs/internals/safety.md#outbox-fate).
 /// </summary>
 /// <remarks>
 /// <para>

@@ -7,8 +7,9 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// This silo's part in skipping commands on which a state machine throws (docs/safety.md#skipped-commands). The silo
-/// stores a promise beside the log before it sends the promise, and a decision before the replica goes past the entry.
+/// This silo's part in skipping commands on which a state machine throws (docs/internals/safety.md#skipped-commands).
+/// The silo stores a promise beside the log before it sends the promise, and a decision before the replica goes past
+/// the entry.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its log.</param>

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Creates and erases this silo's replicas as the catalog says, never because a message arrived
-/// (docs/safety.md#replica-numbers). At the start it opens the replicas that the store has.
+/// (docs/internals/safety.md#replica-numbers). At the start it opens the replicas that the store has.
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its log.</param>
@@ -240,7 +240,7 @@ internal sealed partial class ReplicaKeeper(
         ]);
 
     // Deletes rows of snapshots that never became current, and of states that a snapshot replaced
-    // (docs/safety.md#snapshots).
+    // (docs/internals/safety.md#snapshots).
     private async Task DeleteOrphansAsync(HashSet<long> generations)
     {
         try
@@ -280,7 +280,7 @@ internal sealed partial class ReplicaKeeper(
             if (wasMade)
             {
                 // The replica existed here and its log is gone. If it were created again, it would have forgotten its
-                // votes (docs/safety.md#openings).
+                // votes (docs/internals/safety.md#openings).
                 LogReplicaLost(placement.Group, settings.Silo);
                 continue;
             }

@@ -8,7 +8,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Decides whether a silo without a history may take part in the bootstrap of a cluster (docs/safety.md#bootstrap,
+/// Decides whether a silo without a history may take part in the bootstrap of a cluster (docs/internals/safety.md#bootstrap,
 /// #one-cluster). Only the genesis is created from configuration, and only once. The first initial silo creates it
 /// after all initial silos, and all other silos in membership, have answered in one round that they are fresh and have
 /// the same plan. A majority is enough to run a cluster, but never to create one.
@@ -52,7 +52,7 @@ internal sealed class Bootstrapper
 
     /// <summary>
     /// The store replaces a damaged one, so its cluster exists. It only joins, and no other silo counts it as fresh
-    /// (docs/safety.md#renewed-stores).
+    /// (docs/internals/safety.md#renewed-stores).
     /// </summary>
     public bool IsRenewing { get; set; }
 

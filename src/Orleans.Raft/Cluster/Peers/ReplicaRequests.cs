@@ -115,8 +115,8 @@ internal sealed class ReplicaRequests(
             return Refused(HasNone(transfer.Group));
         }
 
-        // A stopping silo takes no leadership (docs/safety.md#stopping). If this silo does not know the target yet,
-        // Raft decides.
+        // A stopping silo takes no leadership (docs/internals/safety.md#stopping). If this silo does not know the
+        // target yet, Raft decides.
         var to = new ReplicaId(transfer.Replica);
         groups.TryFind(replica.Group, out var group);
         if (

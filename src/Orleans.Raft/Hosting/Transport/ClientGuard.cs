@@ -9,10 +9,11 @@ using Orleans.Serialization.Invocation;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Keeps external clients away from the calls that silos make to each other (docs/safety.md#external-clients). Orleans'
-/// gateway passes a client's call on to any grain or grain service, so a client could send Raft messages, and change
-/// states without a grain or a call filter seeing it. Each grain of this library is its own call filter and asks this
-/// class. A filter for the whole silo would slow down the calls of all other grains.
+/// Keeps external clients away from the calls that silos make to each other
+/// (docs/internals/safety.md#external-clients). Orleans' gateway passes a client's call on to any grain or grain
+/// service, so a client could send Raft messages, and change states without a grain or a call filter seeing it. Each
+/// grain of this library is its own call filter and asks this class. A filter for the whole silo would slow down the
+/// calls of all other grains.
 /// </summary>
 internal sealed partial class ClientGuard(IServiceProvider services, IOptions<RaftOptions> options)
 {

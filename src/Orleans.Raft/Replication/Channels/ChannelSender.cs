@@ -5,7 +5,7 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// The sending half of a channel, which carries the messages of all groups from this silo to one other silo, the peer
-/// (docs/safety.md#channels).
+/// (docs/internals/safety.md#channels).
 /// </summary>
 /// <remarks>
 /// <para>
@@ -608,7 +608,7 @@ internal sealed class ChannelSender
         if (frame.IsForAnotherIncarnationThan(_peerIncarnation))
         {
             // An answer to a request of the peer's former incarnation: its present incarnation must not take it for its
-            // own (docs/safety.md#incarnations).
+            // own (docs/internals/safety.md#incarnations).
             Drop_NeedsGate(DropReason.OtherLife);
             return 0;
         }

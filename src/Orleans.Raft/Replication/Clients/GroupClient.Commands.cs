@@ -159,7 +159,7 @@ internal sealed partial class GroupClient
         }
     }
 
-    // An attempt that a replica reports as never proposed leaves nothing open (docs/safety.md#refusals).
+    // An attempt that a replica reports as never proposed leaves nothing open (docs/internals/safety.md#refusals).
     private void CountRefusals_NeedsGate(RefusedCommands refused)
     {
         if (refused.Session != _session)

@@ -50,9 +50,9 @@ internal sealed partial class ChannelRouter(
     public event Action? TicksNeeded;
 
     /// <summary>
-    /// Tells replicas of silos that have become silent. Liveness is per silo pair (docs/safety.md#sleeping-groups): a
-    /// sleeping group has no heartbeats of its own, and the others need not wait for a timeout of their own. Called by
-    /// the ticker only.
+    /// Tells replicas of silos that have become silent. Liveness is per silo pair
+    /// (docs/internals/safety.md#sleeping-groups): a sleeping group has no heartbeats of its own, and the others need
+    /// not wait for a timeout of their own. Called by the ticker only.
     /// </summary>
     public void WatchSilos(ChannelHub channels)
     {

@@ -4,8 +4,8 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <content>
-/// A replica's part in a backup (docs/safety.md#backup-barrier). A leader joins a <see cref="WriteHold"/>, and appends a
-/// mark when the hold is released. Each replica that applies the mark opens a view of its rows there.
+/// A replica's part in a backup (docs/internals/safety.md#backup-barrier). A leader joins a <see cref="WriteHold"/>,
+/// and appends a mark when the hold is released. Each replica that applies the mark opens a view of its rows there.
 /// </content>
 internal sealed partial class Replica
 {

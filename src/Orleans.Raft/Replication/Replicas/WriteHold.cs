@@ -2,9 +2,9 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// Stops the leaders of one silo from proposing commands for a moment, so that a backup can put a mark into all groups'
-/// logs at one point in time (docs/safety.md#backup-barrier). The leaders share this object, so a hold begins and ends
-/// in one step however many groups there are, and without waking any. Commands gather meanwhile, as they do under load.
-/// Reads and commits continue.
+/// logs at one point in time (docs/internals/safety.md#backup-barrier). The leaders share this object, so a hold begins
+/// and ends in one step however many groups there are, and without waking any. Commands gather meanwhile, as they do
+/// under load. Reads and commits continue.
 /// </summary>
 /// <param name="mark">Names the attempt, and the views that result from it.</param>
 /// <param name="clock">Limits the hold. Correctness does not depend on it.</param>

@@ -205,7 +205,7 @@ internal sealed class SnapshotTransfer : IDisposable
 
 /// <summary>
 /// A snapshot that comes in: its rows go under a generation of their own, which is not read before it is whole
-/// (docs/safety.md#snapshots).
+/// (docs/internals/safety.md#snapshots).
 /// </summary>
 internal sealed class SnapshotInstall(Guid id, long generation, long term) : IDisposable
 {

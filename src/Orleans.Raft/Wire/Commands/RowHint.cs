@@ -1,7 +1,8 @@
 namespace Orleans.Raft.Wire;
 
 /// <summary>
-/// A leader's note on a command: the command's condition holds for its row (docs/safety.md#hints). The default is no hint.
+/// A leader's note on a command: the command's condition holds for its row (docs/internals/safety.md#hints). The
+/// default is no hint.
 /// </summary>
 /// <param name="Code">0 for no hint, 1 if there is no row, and otherwise 2 plus the row's length.</param>
 /// <param name="Excerpt">What the command needs of the row, in its state machine's encoding.</param>

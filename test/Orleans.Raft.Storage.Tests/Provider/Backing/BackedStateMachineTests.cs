@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Tests.Provider;
 
 /// <summary>
 /// Payloads in another storage: what it forgets, garbles or delays changes no verdict and no answer
-/// (docs/safety.md#verdicts, #backing-rows).
+/// (docs/internals/safety.md#verdicts, #backing-rows).
 /// </summary>
 public sealed class BackedStateMachineTests
 {

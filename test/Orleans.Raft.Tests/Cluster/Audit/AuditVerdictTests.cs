@@ -6,8 +6,8 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// What digests prove (docs/safety.md#audits). A scene has one letter for each replica, in the catalog's order: its state,
-/// or a dash if it does not answer.
+/// What digests prove (docs/internals/safety.md#audits). A scene has one letter for each replica, in the catalog's
+/// order: its state, or a dash if it does not answer.
 /// </summary>
 public sealed class AuditVerdictTests
 {

@@ -6,9 +6,9 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Lease reads where a process stands still in the middle of a burst of work (docs/safety.md#leases): SIGSTOP, or a
-/// long garbage collection, right after the replica has read the time. What comes after that must not be judged by the
-/// time from before it.
+/// Lease reads where a process stands still in the middle of a burst of work (docs/internals/safety.md#leases):
+/// SIGSTOP, or a long garbage collection, right after the replica has read the time. What comes after that must not be
+/// judged by the time from before it.
 /// </summary>
 public sealed class LeaseTests
 {

@@ -6,7 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Abandoned replicas, waiting callers and stalled ticks (docs/safety.md#owner-numbers, #waiters, #ticks).
+/// Abandoned replicas, waiting callers and stalled ticks (docs/internals/safety.md#owner-numbers, #waiters, #ticks).
 /// </summary>
 public sealed class OwnershipTests
 {

@@ -6,7 +6,8 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Entries that only newer binaries know (docs/safety.md#feature-levels): here all three replicas are too old for one.
+/// Entries that only newer binaries know (docs/internals/safety.md#feature-levels): here all three replicas are too old
+/// for one.
 /// </summary>
 public sealed class UpgradeTests
 {

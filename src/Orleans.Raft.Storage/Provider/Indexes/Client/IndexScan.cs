@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>One attempt to read a range of an index from all groups (docs/safety.md#index-queries).</summary>
+/// <summary>One attempt to read a range of an index from all groups (docs/internals/safety.md#index-queries).</summary>
 /// <remarks>
 /// A group's page covers the positions from where it was asked to begin up to where the next page begins, as of one
 /// moment. It also has the group's pending states at that moment. Their selectors run here, and the terms that fall

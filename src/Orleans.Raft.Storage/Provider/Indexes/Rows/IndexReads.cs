@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>Answers one query for an index, from rows of one moment (docs/safety.md#index-queries).</summary>
+/// <summary>Answers one query for an index, from rows of one moment (docs/internals/safety.md#index-queries).</summary>
 internal sealed class IndexReads
 {
     // A longer query leaves the replica's loop. So does one for pending states, among which many rows may be deleted.

@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>The indexes of one group, as writes change them (docs/safety.md#indexes).</summary>
+/// <summary>The indexes of one group, as writes change them (docs/internals/safety.md#indexes).</summary>
 /// <remarks>
 /// <para>
 /// An index finds states by values that a selector takes from them. Replicas can't run selectors, because they don't
