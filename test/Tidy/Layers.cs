@@ -52,22 +52,24 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
             "Orleans.Raft.Storage.Rows",
             ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Hosting", "Backup", "Google.Protobuf", Hosts]
         ),
-        new(
-            "Provider",
-            "src/Orleans.Raft.Storage/Provider/",
-            "Orleans.Raft.Storage.Provider",
-            [
-                "Core",
-                "Abstractions",
-                "Wire",
-                "Replication",
-                "Cluster",
-                "Hosting",
-                "Backup",
-                "Rows",
-                "Google.Protobuf",
-                Hosts,
-            ]
+        .. new[] { "Provider", "States", "Indexes", "Expiry", "Outbox/Commit", "Outbox/Rows" }.Select(
+            folder => new Layer(
+                "Provider",
+                $"src/Orleans.Raft.Storage/{folder}/",
+                "Orleans.Raft.Storage.Provider",
+                [
+                    "Core",
+                    "Abstractions",
+                    "Wire",
+                    "Replication",
+                    "Cluster",
+                    "Hosting",
+                    "Backup",
+                    "Rows",
+                    "Google.Protobuf",
+                    Hosts,
+                ]
+            )
         ),
         new(
             "Reminders",
@@ -143,7 +145,13 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
     /// <summary>Namespaces that a layer may declare besides its own, as Orleans' own packages do.</summary>
     private static readonly string[] Shared = ["Orleans.Hosting", "Orleans.Configuration", "Orleans.Raft"];
 
-    public IEnumerable<SourceFile> Files => Repository.Current.Under(Folder);
+    public IEnumerable<SourceFile> Files =>
+        Repository
+            .Current.Under(Folder)
+            .Where(file =>
+                All.Where(layer => file.Path.StartsWith(layer.Folder, StringComparison.Ordinal))
+                    .MaxBy(layer => layer.Folder.Length) == this
+            );
 
     /// <summary>
     /// Names of other layers or libraries that this layer's files mention although no arrow leads there. The engine's

@@ -134,7 +134,7 @@ public sealed class RulesTests
     [InlineData("using Orleans.Raft.Storage.Engine; class C;", "Provider", 1)]
     [InlineData("using Orleans.Raft.Wire; class C;", "Core", 1)]
     public void Wrong_arrows_are_found(string code, string layer, int count) =>
-        Assert.Equal(count, Layer.All.Single(other => other.Name == layer).WrongArrows([File(code)]).Count());
+        Assert.Equal(count, Layer.All.First(other => other.Name == layer).WrongArrows([File(code)]).Count());
 
     [Fact]
     public void A_method_is_measured_without_its_documentation_and_attributes()
