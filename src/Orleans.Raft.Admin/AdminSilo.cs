@@ -1,9 +1,11 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
 
@@ -16,10 +18,11 @@ namespace Orleans.Raft.Admin;
 /// that does not have this package is left out. So is one that does not answer in time, which the verdict reports.
 /// </para>
 /// </summary>
-internal sealed partial class AdminSilo : ISiloExtension
+internal sealed partial class AdminSilo
 {
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(2);
     private static readonly Lock Creating = new();
+    private static readonly ConditionalWeakTable<LocalRaft, AdminSilo> Instances = [];
 
     private readonly ExtensionClient _others;
     private readonly SiloFigureReader _figures;
@@ -49,6 +52,9 @@ internal sealed partial class AdminSilo : ISiloExtension
             stopping.Register(exporter.Dispose);
             return exporter;
         });
+        raft.Answers.Set(PeerRequest.QuestionOneofCase.Admin, async request =>
+            await AnswerAsync(request.Admin) is { } answer ? new PeerAnswer { Admin = answer } : new PeerAnswer()
+        );
     }
 
     public IServiceProvider Services { get; }
@@ -88,7 +94,7 @@ internal sealed partial class AdminSilo : ISiloExtension
         var raft = services.GetRequiredService<LocalRaft>();
         lock (Creating)
         {
-            return (AdminSilo)(raft.Extension ??= new AdminSilo(services, raft));
+            return Instances.GetValue(raft, _ => new AdminSilo(services, raft));
         }
     }
 
@@ -126,7 +132,7 @@ internal sealed partial class AdminSilo : ISiloExtension
         return text is null ? null : JsonSerializer.Deserialize<T>(text, AdminJson.Options);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Answers this silo or another one; null if the question is not known.</summary>
     public async Task<string?> AnswerAsync(string question)
     {
         if (question.Split(' ', 2) is not [nameof(SiloTopic.Transfer), var argument])

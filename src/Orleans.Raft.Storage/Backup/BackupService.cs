@@ -3,6 +3,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Backup;
 
@@ -45,7 +46,10 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
-        silo.Local.AnswerBackupsWith(Peers.AnswerAsync);
+        silo.Local.Answers.Set(PeerRequest.QuestionOneofCase.Backup, async request => new PeerAnswer
+        {
+            Backup = await Peers.AnswerAsync(request.Backup),
+        });
         observer.Subscribe(nameof(BackupService), Stage, AnnounceAsync);
         _work.RunFrom(observer, nameof(BackupScheduler), Stage, RunRoundsAsync);
     }

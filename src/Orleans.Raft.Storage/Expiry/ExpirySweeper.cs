@@ -5,6 +5,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -30,7 +31,11 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, LocalRaft
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
-        raft.AnswerExpiryWith(services.GetRequiredService<ExpiryPeers>().AnswerAsync);
+        var peers = services.GetRequiredService<ExpiryPeers>();
+        raft.Answers.Set(PeerRequest.QuestionOneofCase.Expiry, async request => new PeerAnswer
+        {
+            Expiry = await peers.AnswerAsync(request.Expiry),
+        });
         observer.Subscribe(nameof(ExpirySweeper), ServiceLifecycleStage.ApplicationServices, CheckAsync);
         _work.RunFrom(observer, nameof(GroupSweep), ServiceLifecycleStage.Active, RunAsync);
     }

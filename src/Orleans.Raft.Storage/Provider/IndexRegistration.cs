@@ -78,7 +78,11 @@ internal static class IndexRegistration
             if (HasBuilder(services, name))
             {
                 services.GetRequiredKeyedService<IndexBuilder>(name).Participate(observer);
-                services.GetRequiredService<LocalRaft>().AnswerIndexesWith(Declares);
+                services
+                    .GetRequiredService<LocalRaft>()
+                    .Answers.Set(PeerRequest.QuestionOneofCase.Index, request =>
+                        Task.FromResult(new PeerAnswer { DeclaresIndex = Declares(request.Index) })
+                    );
             }
         }
 

@@ -372,9 +372,7 @@ internal sealed partial class RaftSilo
                 Catalog = Catalog.Answer(request.Catalog, request.TakesDelta, request.WantsVersion),
             },
             PeerRequest.QuestionOneofCase.Findings => await Survey.ShareAsync(),
-            PeerRequest.QuestionOneofCase.Barrier or PeerRequest.QuestionOneofCase.Backup => await Backups.AnswerAsync(
-                request
-            ),
+            PeerRequest.QuestionOneofCase.Barrier => await Backups.AnswerAsync(request),
             _ => await _requests.AnswerAsync(request),
         };
         answer.Claim = (uint)Roster.OwnClaim;

@@ -29,14 +29,8 @@ internal sealed record RaftSiloSettings
     /// <summary>The files in that directory; null where the stores have none.</summary>
     public IDataDirectory? Files { get; init; }
 
-    /// <summary>Answers for the silo's backup service; null on a silo that stores nothing that is backed up.</summary>
-    public Func<BackupRequest, Task<BackupAnswer>>? BackupService { get; init; }
-
-    /// <summary>Answers for the expiry of grain states; null on a silo that has no Raft grain storage.</summary>
-    public Func<ExpiryRequest, Task<ExpiryAnswer>>? ExpiryService { get; init; }
-
-    /// <summary>Tells whether the silo declares an index of grain states; null on a silo that declares none.</summary>
-    public Func<IndexQuestion, bool>? DeclaresIndex { get; init; }
+    /// <summary>How the silo's features answer other silos.</summary>
+    public FeatureAnswers Answers { get; } = new();
 
     /// <summary>Silos that hold the control group's first replicas; empty for this silo only.</summary>
     public IReadOnlyList<string> InitialSilos { get; init; } = [];

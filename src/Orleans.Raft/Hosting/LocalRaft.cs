@@ -60,8 +60,8 @@ internal sealed partial class LocalRaft : IAsyncDisposable
     /// <summary>False until the stores are open.</summary>
     public bool IsOpen => _parts is not null;
 
-    /// <summary>The part of another package that answers questions from other silos; null if there is none.</summary>
-    public ISiloExtension? Extension { get; set; }
+    /// <summary>Where features enter how they answer other silos.</summary>
+    public FeatureAnswers Answers => _settings.Answers;
 
     /// <summary>The silo's replicas, channels, and part in the cluster.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
@@ -123,18 +123,6 @@ internal sealed partial class LocalRaft : IAsyncDisposable
             : CopyFindings.None;
         return GetHealth() with { Cluster = cluster };
     }
-
-    /// <summary>Names the silo's backup service, also for the stores after a renewal. Call it before the start.</summary>
-    public void AnswerBackupsWith(Func<BackupRequest, Task<BackupAnswer>> service) =>
-        _settings = _settings with { BackupService = service };
-
-    /// <summary>Names what answers for the expiry of states. Call it before the start.</summary>
-    public void AnswerExpiryWith(Func<ExpiryRequest, Task<ExpiryAnswer>> service) =>
-        _settings = _settings with { ExpiryService = service };
-
-    /// <summary>Names what knows the silo's indexes. Call it before the start.</summary>
-    public void AnswerIndexesWith(Func<IndexQuestion, bool> declares) =>
-        _settings = _settings with { DeclaresIndex = declares };
 
     /// <summary>The endpoint answers from now on. The replicas run beside it, and have no channels yet.</summary>
     public void StartOn(IReplicaScheduler endpoint)

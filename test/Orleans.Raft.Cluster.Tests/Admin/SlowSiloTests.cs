@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Admin;
@@ -16,7 +17,11 @@ public sealed class SlowSiloTests
 
         var host = scene.Silos[1].GetRequiredService<LocalRaft>();
         var released = new TaskCompletionSource();
-        host.Extension = new Held(released.Task);
+        host.Answers.Set(PeerRequest.QuestionOneofCase.Admin, async _ =>
+        {
+            await released.Task;
+            return new PeerAnswer();
+        });
         try
         {
             await scene.ExpectAsync("status", 1, "The silo s2 did not report its condition in time");
@@ -26,16 +31,7 @@ public sealed class SlowSiloTests
             released.SetResult();
         }
 
-        host.Extension = null;
+        // From now on the silo answers at once and with nothing, as one without the package does.
         await scene.ExpectAsync("status --wait 60", 0, "HEALTHY");
-    }
-
-    private sealed class Held(Task released) : ISiloExtension
-    {
-        public async Task<string?> AnswerAsync(string question)
-        {
-            await released;
-            return null;
-        }
     }
 }

@@ -26,11 +26,7 @@ internal sealed class BackupRequests(RaftSiloSettings settings, GroupRegistry gr
     {
         try
         {
-            // The service runs on the thread pool, so that its I/O never delays this silo's batches.
-            return request.Barrier is { } step ? new PeerAnswer { Barrier = await TakeAsync(step) }
-                : settings.BackupService is { } service
-                    ? new PeerAnswer { Backup = await Task.Run(() => service(request.Backup)) }
-                : new PeerAnswer { Backup = new() };
+            return new PeerAnswer { Barrier = await TakeAsync(request.Barrier) };
         }
         catch (Exception exception)
         {

@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Answers requests about this silo's replicas: for reports and checksums, and for a leader to hand leadership over or
-/// to append a checksum mark.
+/// to append a checksum mark. Passes the other requests on to <see cref="FeatureAnswers"/>.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="groups">Its groups.</param>
@@ -41,17 +41,8 @@ internal sealed class ReplicaRequests(
                 {
                     ClockTicks = settings.Time.GetUtcNow().UtcTicks,
                 },
-                PeerRequest.QuestionOneofCase.Expiry => new PeerAnswer
-                {
-                    Expiry = settings.ExpiryService is { } service
-                        ? await Task.Run(() => service(request.Expiry))
-                        : new(),
-                },
-                PeerRequest.QuestionOneofCase.Index => new PeerAnswer
-                {
-                    DeclaresIndex = settings.DeclaresIndex?.Invoke(request.Index) is true,
-                },
-                _ => new PeerAnswer { Failure = $"{settings.Silo} does not support requests of this kind" },
+                _ => await settings.Answers.TryAnswerAsync(request)
+                    ?? new PeerAnswer { Failure = $"{settings.Silo} does not support requests of this kind" },
             };
         }
         catch (Exception exception)

@@ -4,7 +4,10 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Hosting;
 
-/// <summary>Asks the <see cref="ISiloExtension"/> of other silos.</summary>
+/// <summary>
+/// Sends other silos a <see cref="PeerRequest.Admin"/>. It uses Raft's endpoint, so it works without the grain directory,
+/// passes call filters as Raft's calls do, and is closed to external clients.
+/// </summary>
 internal sealed class ExtensionClient(
     LocalRaft raft,
     RaftEndpointClient endpoints,

@@ -53,7 +53,7 @@ internal sealed class EndpointQuestion(string silo, string address)
     [Id(2)]
     public byte[]? Request { get; init; }
 
-    /// <summary>A question for the silo's <see cref="ISiloExtension"/>; older releases ignore it.</summary>
+    /// <summary>A question of <see cref="ExtensionClient"/>; older releases ignore it.</summary>
     [Id(10)]
     public string? ForExtension { get; init; }
 }
@@ -78,7 +78,7 @@ internal sealed class EndpointAnswer(string silo, byte[] genesis)
     [Id(5)]
     public byte[]? Answer { get; init; }
 
-    /// <summary>The answer of the silo's <see cref="ISiloExtension"/>; null if it has none.</summary>
+    /// <summary>The answer to <see cref="EndpointQuestion.ForExtension"/>; null if the silo has none.</summary>
     [Id(10)]
     public string? FromExtension { get; init; }
 }

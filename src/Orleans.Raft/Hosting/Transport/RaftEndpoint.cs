@@ -44,9 +44,8 @@ internal sealed class RaftEndpoint(
     {
         if (question.ForExtension is { } text)
         {
-            // On the thread pool, so that the extension never delays this silo's batches.
-            var reply = _raft.Extension is { } extension ? await Task.Run(() => extension.AnswerAsync(text)) : null;
-            return new EndpointAnswer(_raft.Silo, []) { FromExtension = reply };
+            var reply = await _raft.Answers.TryAnswerAsync(new PeerRequest { Admin = text });
+            return new EndpointAnswer(_raft.Silo, []) { FromExtension = reply?.HasAdmin is true ? reply.Admin : null };
         }
 
         if (question.Request is { } request)
