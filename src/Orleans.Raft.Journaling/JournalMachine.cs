@@ -19,28 +19,28 @@ namespace Orleans.Raft.Journaling;
 internal sealed class JournalMachine : IRowMachine
 {
     /// <summary>Adds to the content (<see cref="JournalWrite"/>).</summary>
-    public const byte Append = 1;
+    public const byte Append = StoredTags.JournalCommands.Append;
 
     /// <summary>Replaces the content, and keeps the properties.</summary>
-    public const byte Replace = 2;
+    public const byte Replace = StoredTags.JournalCommands.Replace;
 
     /// <summary>Deletes the journal.</summary>
-    public const byte Delete = 3;
+    public const byte Delete = StoredTags.JournalCommands.Delete;
 
     /// <summary>Gives the content a new version, so that a write that was sent for the old one can no longer apply.</summary>
-    public const byte Settle = 4;
+    public const byte Settle = StoredTags.JournalCommands.Settle;
 
     /// <summary>Adds a part to a loose run (<see cref="JournalStage"/>).</summary>
-    public const byte Stage = 5;
+    public const byte Stage = StoredTags.JournalCommands.Stage;
 
     /// <summary>Creates an empty journal, unless it exists (<see cref="JournalUpdate"/>).</summary>
-    public const byte Create = 6;
+    public const byte Create = StoredTags.JournalCommands.Create;
 
     /// <summary>Changes properties, and answers the head.</summary>
-    public const byte Update = 7;
+    public const byte Update = StoredTags.JournalCommands.Update;
 
     /// <summary>Deletes parts of a loose run. The key is that of its mark, and the content is the mark as it was found.</summary>
-    public const byte Sweep = 8;
+    public const byte Sweep = StoredTags.JournalCommands.Sweep;
 
     /// <summary>The most bytes that a journal's properties take, encoded.</summary>
     public const int MaxPropertyBytes = 64 * 1024;

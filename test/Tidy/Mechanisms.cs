@@ -21,7 +21,18 @@ internal static class Mechanisms
         : IsVersionedProposal(node) ? "ControlGroup"
         : Calls(node, ".ReadOnAsync") && Rules.NameOfMember(node) != "ReadOnAsync" ? "ViewReader"
         : Calls(node, ".GetReloadToken") ? "SettingsReloader"
+        : IsOwnTag(node) ? "StoredTags"
         : null;
+
+    private static bool IsOwnTag(SyntaxNode node) =>
+        node
+            is VariableDeclaratorSyntax
+            {
+                Initializer.Value: LiteralExpressionSyntax,
+                Parent: VariableDeclarationSyntax { Type: PredefinedTypeSyntax { Keyword.Text: "byte" } },
+                Identifier.Text: var name,
+            }
+        && (name.EndsWith("Prefix", StringComparison.Ordinal) || name.EndsWith("Table", StringComparison.Ordinal));
 
     private static bool IsDoubling(SyntaxNode node) =>
         node switch

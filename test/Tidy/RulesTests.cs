@@ -24,6 +24,8 @@ public sealed class RulesTests
     [InlineData("await control.ProposeAsync(new CatalogChange(catalog.Version, steps));", 1)]
     [InlineData("await group.ReadOnAsync(query, replica);", 1)]
     [InlineData("configuration.GetReloadToken();", 1)]
+    [InlineData("const byte NotePrefix = 7;", 1)]
+    [InlineData("const byte NotePrefix = StoredTags.GroupRows.SplitNote;", 0)]
     [InlineData("while (!TrySend()) { await Task.Delay(Pauses.After(count++)); }", 0)]
     [InlineData("await Task.WhenAny(one, other).WaitAsync(limit, time);", 0)]
     [InlineData("await control.ProposeAsync(new CatalogChange(null, steps));", 0)]

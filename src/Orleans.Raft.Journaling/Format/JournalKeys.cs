@@ -15,13 +15,13 @@ internal static class JournalKeys
     public const int MaxIdLength = 32_000;
 
     /// <summary>One <see cref="JournalHead"/> for each journal. It sorts before the journal's parts.</summary>
-    private const byte Heads = 2;
+    private const byte Heads = StoredTags.JournalRows.Heads;
 
     /// <summary>By journal, run (8) and number (4): a checksum (8) and bytes of the journal.</summary>
-    private const byte Parts = 3;
+    private const byte Parts = StoredTags.JournalRows.Parts;
 
     /// <summary>By journal and run: a <see cref="LooseRun"/>.</summary>
-    private const byte Loose = 5;
+    private const byte Loose = StoredTags.JournalRows.Loose;
 
     private const int DigestSize = 12;
 

@@ -9,13 +9,13 @@ namespace Orleans.Raft.Storage.Reminders;
 internal sealed class ReminderMachine : IRowMachine
 {
     /// <summary>Stores a <see cref="ReminderRow"/>, replacing any with the same key.</summary>
-    public const byte Upsert = 1;
+    public const byte Upsert = StoredTags.ReminderCommands.Upsert;
 
     /// <summary>Removes a reminder that has the command's ETag (16).</summary>
-    public const byte Remove = 2;
+    public const byte Remove = StoredTags.ReminderCommands.Remove;
 
     /// <summary>Stores a row unless its key exists. A repeated Add finds its own ETag and succeeds.</summary>
-    public const byte Add = 3;
+    public const byte Add = StoredTags.ReminderCommands.Add;
 
     /// <inheritdoc/>
     public RowAnswer Apply(in SlotRows rows, in RowCommand command) => RowAnswer.Of(Decide(rows, command));

@@ -42,7 +42,7 @@ internal readonly record struct ComputedTerms(ReadOnlyMemory<byte> GrainKey, Rec
 internal sealed record IndexCommand(IndexCommandKind Kind, ulong Index, ReadOnlyMemory<byte> Body = default)
 {
     /// <summary>The first byte, at which the replicas of earlier releases stop.</summary>
-    public const byte Format = 91;
+    public const byte Format = StoredTags.StateMessages.IndexCommand;
 
     /// <summary>The grain keys of a walk; an empty end goes on to the last state.</summary>
     public KeyRange Range { get; init; }

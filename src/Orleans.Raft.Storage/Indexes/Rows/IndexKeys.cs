@@ -14,8 +14,8 @@ internal static class IndexKeys
     /// <summary>The bytes before an entry's position.</summary>
     public const int HeaderSize = 1 + sizeof(ulong);
 
-    private const byte EntryPrefix = 91;
-    private const byte DefinitionPrefix = 92;
+    private const byte EntryPrefix = StoredTags.StateRows.IndexEntry;
+    private const byte DefinitionPrefix = StoredTags.StateRows.IndexDefinition;
     private const int TrailerSize = sizeof(int) + sizeof(ushort);
 
     /// <summary>The definitions of all indexes.</summary>

@@ -51,7 +51,7 @@ internal sealed record IndexPage(IndexVerdict Verdict, SlotRange Slots = default
     /// <summary>The size from which no further pending state fits.</summary>
     public const int MaxPendingBytes = 1 << 20;
 
-    private const byte Format = 93;
+    private const byte Format = StoredTags.StateMessages.IndexPage;
     private const int HeaderSize = 2 + (2 * sizeof(ushort)) + (5 * sizeof(int));
     private const int RecordSize = RecordVersion.Size + OperationId.Size + sizeof(ulong) + (3 * sizeof(int)) + 1;
 

@@ -60,7 +60,7 @@ internal readonly record struct IndexRead(
     IndexReadFlags Flags = IndexReadFlags.None
 )
 {
-    private const byte Format = 92;
+    private const byte Format = StoredTags.StateMessages.IndexRead;
 
     /// <summary>Decodes a query; false if the bytes are none.</summary>
     public static bool TryDecode(ReadOnlyMemory<byte> bytes, out IndexRead read)

@@ -58,8 +58,8 @@ internal readonly record struct OutboxId(long Number, ulong Run, ushort Slot)
 /// <summary>The keys of an outbox's rows. They follow those of <see cref="RecordRow"/>, and must never change.</summary>
 internal static class OutboxKeys
 {
-    private const byte HeadPrefix = 80;
-    private const byte EventPrefix = 81;
+    private const byte HeadPrefix = StoredTags.StateRows.OutboxHead;
+    private const byte EventPrefix = StoredTags.StateRows.OutboxEvent;
 
     /// <summary>The heads of all lanes.</summary>
     public static KeyRange Heads { get; } = KeyRange.OfPrefix([HeadPrefix]);

@@ -45,7 +45,7 @@ internal readonly record struct OutboxMessage(
 )
 {
     /// <summary>The first byte, at which the replicas of earlier releases stop.</summary>
-    public const byte Format = 80;
+    public const byte Format = StoredTags.StateMessages.Outbox;
 
     /// <summary>The bytes before the key.</summary>
     public const int HeaderSize = 2 + sizeof(int);

@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// </content>
 internal sealed partial class BackedStateMachine
 {
-    private static readonly byte[] KeptPrefix = [2];
+    private static readonly byte[] KeptPrefix = [StoredTags.LocalRows.KeptPayload];
     private static readonly TimeSpan VisiblePause = TimeSpan.FromMilliseconds(5);
 
     private static byte[] KeptKeys(long period)

@@ -8,14 +8,14 @@ namespace Orleans.Raft.Storage.Rows;
 /// </summary>
 internal static class ChangeKeys
 {
-    private const byte NoteTable = 4;
+    private const byte NoteTable = StoredTags.OwnRows.ChangeNote;
     private const int NoteHeader = 2 + sizeof(uint);
 
     /// <summary>The row with the group's rounds. It sorts before the others.</summary>
-    public static byte[] Rounds { get; } = [0, 2];
+    public static byte[] Rounds { get; } = [StoredTags.GroupRows.Own, StoredTags.OwnRows.ChangeRounds];
 
     /// <summary>The row with the key before which no note is left to be deleted.</summary>
-    public static byte[] Swept { get; } = [0, 3];
+    public static byte[] Swept { get; } = [StoredTags.GroupRows.Own, StoredTags.OwnRows.ChangesSwept];
 
     public static byte[] NoteOf(uint round, ReadOnlySpan<byte> key)
     {

@@ -39,7 +39,7 @@ internal readonly record struct RowAnswer(
     /// <summary>The index of a live page that is not the last one.</summary>
     public const long More = -1;
 
-    private const byte Format = 1;
+    private const byte Format = StoredTags.RowMessages.Row;
 
     /// <summary>The value that a command has answered.</summary>
     public ReadOnlyMemory<byte> Value => Rows is [var only] ? only.Value : default;

@@ -17,10 +17,10 @@ internal readonly record struct RowCommand(
 )
 {
     /// <summary>The format that this code writes.</summary>
-    public const byte Format = 1;
+    public const byte Format = StoredTags.RowMessages.Row;
 
     /// <summary>The kind that writes a row of a backup (<see cref="RowBackupFamily"/>).</summary>
-    public const byte Restore = 255;
+    public const byte Restore = StoredTags.RowCommands.Restore;
 
     /// <summary>Encodes the command.</summary>
     public byte[] Encode()

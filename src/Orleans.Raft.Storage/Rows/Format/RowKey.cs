@@ -17,7 +17,7 @@ internal static class RowKey
     public const int HashEnd = 1 + sizeof(uint);
 
     /// <summary>The table whose rows a <see cref="HashRing"/> finds by ranges of hashes.</summary>
-    public const byte RingTable = 1;
+    public const byte RingTable = StoredTags.ReminderRows.Ring;
 
     /// <summary>Whether a table's rows sort by slot.</summary>
     public static bool IsHashFirst(byte table) => table % 2 == 1;

@@ -21,7 +21,7 @@ internal sealed record GroupFacts(ulong Incarnation, ushort Groups, ImmutableArr
     private const int HeaderSize = 1 + sizeof(ulong) + (2 * sizeof(ushort));
 
     /// <summary>The key of the row that holds the facts.</summary>
-    public static readonly byte[] Key = [0];
+    public static readonly byte[] Key = [StoredTags.GroupRows.Own];
 
     /// <summary>How slots follow from grains.</summary>
     public SlotRule Rule { get; init; }

@@ -19,7 +19,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         IKeyedStateMachine,
         ISharingStateMachine
 {
-    private static readonly byte[] ProgressKey = [0, 1];
+    private static readonly byte[] ProgressKey = [StoredTags.GroupRows.Own, StoredTags.OwnRows.SplitProgress];
 
     private readonly ChangeNotes _changes = new(machine);
     private readonly IRowLayout _layout = ChangeKeys.AddTo(machine.Layout);

@@ -16,7 +16,7 @@ namespace Orleans.Raft.Storage.Rows;
 /// <param name="pageBytes">The size of a page, which has one row at least.</param>
 internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pageBytes)
 {
-    private const byte NotePrefix = byte.MaxValue;
+    private const byte NotePrefix = StoredTags.GroupRows.SplitNote;
     private const int NoteHeader = 1 + sizeof(uint);
 
     // What a row takes in a page beside its key and value.

@@ -50,10 +50,10 @@ internal readonly record struct GrainCommand(
 )
 {
     /// <summary>The first format, which queries, answers and the group's facts have too.</summary>
-    public const byte Format = 1;
+    public const byte Format = StoredTags.StateMessages.State;
 
     /// <summary>The format with optional parts.</summary>
-    public const byte FormatWithParts = 2;
+    public const byte FormatWithParts = StoredTags.StateMessages.StateWithParts;
 
     private const byte AbsenceFlag = 1;
     private const byte VersionFlag = 2;

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// </summary>
 internal static class RecordRow
 {
-    private const byte RecordPrefix = 1;
+    private const byte RecordPrefix = StoredTags.StateRows.Record;
     private const byte FormatWithTerms = 2;
     private const byte ExistsFlag = 1;
     private const byte PayloadFlag = 2;

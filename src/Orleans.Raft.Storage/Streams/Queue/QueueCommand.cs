@@ -7,31 +7,31 @@ namespace Orleans.Raft.Storage.Streams;
 internal enum QueueCommandKind : byte
 {
     /// <summary>Adds the entry that is its content, if there is room.</summary>
-    Append = 1,
+    Append = StoredTags.QueueCommands.Append,
 
     /// <summary>Stores the <see cref="QueueCheckpoint"/> that is its content.</summary>
-    Checkpoint = 2,
+    Checkpoint = StoredTags.QueueCommands.Checkpoint,
 
     /// <summary>Deletes delivered entries that are older than its argument, or beyond the limit of bytes.</summary>
-    Expire = 3,
+    Expire = StoredTags.QueueCommands.Expire,
 
     /// <summary>Stores the <see cref="FailureList"/> that is its content.</summary>
-    Failures = 16,
+    Failures = StoredTags.QueueCommands.Failures,
 
     /// <summary>Skips an event for one subscription, and may keep it as a dead letter (<see cref="DeadLetters"/>).</summary>
-    Skip = 17,
+    Skip = StoredTags.QueueCommands.Skip,
 
     /// <summary>Moves the dead letter whose <see cref="DeliveryId"/> is its content to the queue's end, if there is room.</summary>
-    Republish = 18,
+    Republish = StoredTags.QueueCommands.Republish,
 
     /// <summary>Deletes the dead letter whose <see cref="DeliveryId"/> is its content.</summary>
-    DeleteLetter = 19,
+    DeleteLetter = StoredTags.QueueCommands.DeleteLetter,
 
     /// <summary>Applies the <see cref="CheckpointChange"/> that is its content, if the checkpoint has its revision.</summary>
-    ChangeCheckpoint = 20,
+    ChangeCheckpoint = StoredTags.QueueCommands.ChangeCheckpoint,
 
     /// <summary>Adds the <see cref="RelayedEvents"/> that are its content, except those that the queue has taken before.</summary>
-    Relay = 80,
+    Relay = StoredTags.QueueCommands.Relay,
 }
 
 /// <summary>A provider's options, as far as verdicts depend on them. Commands carry them, since silos may differ.</summary>

@@ -10,34 +10,34 @@ namespace Orleans.Raft.Storage.Streams;
 /// </summary>
 internal readonly struct QueueKeys(uint hash)
 {
-    private const byte OwnTable = 1;
-    private const byte EntryTable = 3;
-    private const byte IndexTable = 5;
-    private const byte DeletedTable = 7;
-    private const byte DeletedOrderTable = 9;
-    private const byte HeldTable = 11;
-    private const byte SkipTable = 13;
-    private const byte LetterTable = 15;
-    private const byte LetterEntryTable = 17;
-    private const byte OpenTable = 19;
-    private const byte OpenOrderTable = 21;
-    private const byte ReleasedTable = 23;
-    private const byte GapTable = 83;
+    private const byte OwnTable = StoredTags.QueueRows.Queue;
+    private const byte EntryTable = StoredTags.QueueRows.Entry;
+    private const byte IndexTable = StoredTags.QueueRows.Index;
+    private const byte DeletedTable = StoredTags.QueueRows.Deleted;
+    private const byte DeletedOrderTable = StoredTags.QueueRows.DeletedOrder;
+    private const byte HeldTable = StoredTags.QueueRows.Held;
+    private const byte SkipTable = StoredTags.QueueRows.Skip;
+    private const byte LetterTable = StoredTags.QueueRows.Letter;
+    private const byte LetterEntryTable = StoredTags.QueueRows.LetterEntry;
+    private const byte OpenTable = StoredTags.QueueRows.Open;
+    private const byte OpenOrderTable = StoredTags.QueueRows.OpenOrder;
+    private const byte ReleasedTable = StoredTags.QueueRows.Released;
+    private const byte GapTable = StoredTags.QueueRows.Gap;
 
     /// <summary>The <see cref="QueueHead"/>. Commands name this row.</summary>
-    public byte[] Head { get; } = RowKey.Create(OwnTable, hash, [1]);
+    public byte[] Head { get; } = RowKey.Create(OwnTable, hash, [StoredTags.QueueParts.Head]);
 
     /// <summary>The <see cref="QueueCheckpoint"/>.</summary>
-    public byte[] Checkpoint => RowKey.Create(OwnTable, hash, [2]);
+    public byte[] Checkpoint => RowKey.Create(OwnTable, hash, [StoredTags.QueueParts.Checkpoint]);
 
     /// <summary>The <see cref="FailureList"/>.</summary>
-    public byte[] Failures => RowKey.Create(OwnTable, hash, [16]);
+    public byte[] Failures => RowKey.Create(OwnTable, hash, [StoredTags.QueueParts.Failures]);
 
     /// <summary>The <see cref="LetterTotals"/>.</summary>
-    public byte[] LetterTotals => RowKey.Create(OwnTable, hash, [17]);
+    public byte[] LetterTotals => RowKey.Create(OwnTable, hash, [StoredTags.QueueParts.LetterTotals]);
 
     /// <summary>The <see cref="Streams.CheckpointHead"/>.</summary>
-    public byte[] CheckpointHead => RowKey.Create(OwnTable, hash, [18]);
+    public byte[] CheckpointHead => RowKey.Create(OwnTable, hash, [StoredTags.QueueParts.CheckpointHead]);
 
     /// <summary>All rows <see cref="Held"/>.</summary>
     public KeyRange AllHeld => KeyRange.OfPrefix(RowKey.Create(HeldTable, hash, [1]));
@@ -54,7 +54,7 @@ internal readonly struct QueueKeys(uint hash)
         (int)(XxHash64.HashToUInt64(stream.FullKey.Span, seed: stream.Namespace.Length) % (ulong)queues);
 
     /// <summary>Whether a key is a queue's <see cref="Head"/>.</summary>
-    public static bool IsHead(ReadOnlySpan<byte> key) => key is [OwnTable, _, _, _, _, 1];
+    public static bool IsHead(ReadOnlySpan<byte> key) => key is [OwnTable, _, _, _, _, StoredTags.QueueParts.Head];
 
     /// <summary>The number at the end of a key.</summary>
     public static long NumberOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key[^sizeof(long)..]);

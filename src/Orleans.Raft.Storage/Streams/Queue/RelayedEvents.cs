@@ -27,7 +27,7 @@ internal readonly record struct RelayedEvent(ulong Run, long Number, ushort Slot
 /// <param name="capacity">How many runs the queue remembers at most.</param>
 internal readonly struct RelayedEvents(SlotRows rows, uint hash, int capacity)
 {
-    private const byte Table = 81;
+    private const byte Table = StoredTags.QueueRows.Relayed;
 
     private byte[] CounterKey => RowKey.Create(Table, hash, [1]);
 

@@ -8,19 +8,19 @@ namespace Orleans.Raft.Replication;
 internal static class StateKeys
 {
     /// <summary>A session.</summary>
-    public const byte Session = 1;
+    public const byte Session = StoredTags.ReplicaRows.Session;
 
     /// <summary>An answer that a session still needs.</summary>
-    public const byte Answer = 2;
+    public const byte Answer = StoredTags.ReplicaRows.Answer;
 
     /// <summary>A part of a state that is kept in memory and saved as a whole.</summary>
-    public const byte Saved = 3;
+    public const byte Saved = StoredTags.ReplicaRows.Saved;
 
     /// <summary>A row of the user's.</summary>
-    public const byte User = 16;
+    public const byte User = StoredTags.ReplicaRows.User;
 
     /// <summary>A note of one replica only: no part of the replicated state, nor of its hash.</summary>
-    public const byte Local = 64;
+    public const byte Local = StoredTags.ReplicaRows.Local;
 
     /// <summary>Length of an answer's key.</summary>
     public const int AnswerBytes = 17;

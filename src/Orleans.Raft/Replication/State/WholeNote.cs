@@ -9,7 +9,7 @@ namespace Orleans.Raft.Replication;
 internal static class WholeNote
 {
     /// <summary>Its key among the replica's own notes.</summary>
-    public static readonly byte[] Key = [1];
+    public static readonly byte[] Key = [StoredTags.LocalRows.Whole];
 
     /// <summary>A part may be missing. Stored, since a missing note would not show it to recovery tools.</summary>
     public static readonly byte[] Partial = [0];

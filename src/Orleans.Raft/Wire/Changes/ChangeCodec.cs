@@ -5,7 +5,7 @@ namespace Orleans.Raft.Wire;
 /// <summary>Frames the messages of <c>changes.proto</c>.</summary>
 internal static class ChangeCodec
 {
-    private const byte Prefix = 0xFD;
+    private const byte Prefix = StoredTags.GroupMessages.Changes;
 
     /// <summary>Whether bytes are a message about noted changes.</summary>
     public static bool IsMessage(ReadOnlyMemory<byte> bytes) => bytes.Span is [Prefix, ..];

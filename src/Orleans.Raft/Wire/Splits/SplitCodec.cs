@@ -6,8 +6,8 @@ namespace Orleans.Raft.Wire;
 /// <summary>Frames the messages of <c>splits.proto</c>.</summary>
 internal static class SplitCodec
 {
-    private const byte Prefix = 0xFF;
-    private const byte LabelPrefix = 0xFE;
+    private const byte Prefix = StoredTags.GroupMessages.Split;
+    private const byte LabelPrefix = StoredTags.GroupMessages.LabeledPage;
     private const int LabelSize = 1 + (2 * sizeof(ushort));
 
     /// <summary>The query for a group's slots and progress.</summary>
