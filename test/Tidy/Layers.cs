@@ -5,190 +5,145 @@ namespace Orleans.Raft.Tidy;
 
 /// <summary>
 /// The arrows of docs/internals/architecture.md read off the source text: the third net under the fence projects and
-/// the banned symbols, and the only one for the arrows inside one assembly (Hosting, Provider, Reminders, Clustering).
+/// the banned symbols, and the only one for the arrows inside one assembly. A type belongs to the layer whose folder
+/// declares it, whatever its namespace.
 /// </summary>
-internal sealed record Layer(string Name, string Folder, string Namespace, string[] MayUse)
+/// <param name="Name">As on that page.</param>
+/// <param name="Folder">Its path below <c>src</c>.</param>
+/// <param name="Namespaces">Those that it declares, separated by blanks.</param>
+/// <param name="Arrows">The layers and libraries that it may use, separated by blanks. <c>Hosting.Api</c> stands for what
+/// Hosting declares in the <see cref="Shared"/> namespaces, such as its exceptions and options.</param>
+internal sealed record Layer(string Name, string Folder, string Namespaces, string Arrows)
 {
-    private const string Hosts = "Microsoft.Extensions, Microsoft.AspNetCore, Orleans";
+    private const string Hosts = "Microsoft.Extensions Microsoft.AspNetCore Orleans";
+    private const string OnHosting = $"Core Abstractions Wire Replication Cluster Hosting Google.Protobuf {Hosts}";
+    private const string OnRows = $"{OnHosting} Client Backup Rows";
+    private const string Storage = "Orleans.Raft.Storage";
 
+    // The namespace names the log categories, so the layers of the grain storage share it.
+    private const string OfProvider = $"{Storage}.Provider";
+
+    /// <summary>Each layer comes after those that it may use.</summary>
     public static IReadOnlyList<Layer> All { get; } =
     [
-        new("Core", "src/Orleans.Raft/Core/", "Orleans.Raft.Core", []),
-        new("Abstractions", "src/Orleans.Raft/Abstractions/", "Orleans.Raft", ["Core"]),
-        new("Wire", "src/Orleans.Raft/Wire/", "Orleans.Raft.Wire", ["Core", "Abstractions", "Google.Protobuf"]),
+        new("Core", "Orleans.Raft/Core", "Orleans.Raft.Core", ""),
+        new("Abstractions", "Orleans.Raft/Abstractions", "Orleans.Raft", "Core"),
+        new("Wire", "Orleans.Raft/Wire", "Orleans.Raft.Wire", "Core Abstractions Google.Protobuf"),
         new(
             "Replication",
-            "src/Orleans.Raft/Replication/",
+            "Orleans.Raft/Replication",
             "Orleans.Raft.Replication",
-            ["Core", "Abstractions", "Wire", "Microsoft.Extensions"]
+            "Core Abstractions Wire Microsoft.Extensions"
         ),
         new(
             "Cluster",
-            "src/Orleans.Raft/Cluster/",
+            "Orleans.Raft/Cluster",
             "Orleans.Raft.Cluster",
-            ["Core", "Abstractions", "Wire", "Replication", "Google.Protobuf", "Microsoft.Extensions"]
+            "Core Abstractions Wire Replication Google.Protobuf Microsoft.Extensions"
         ),
         new(
             "Hosting",
-            "src/Orleans.Raft/Hosting/",
+            "Orleans.Raft/Hosting",
             "Orleans.Raft.Hosting",
-            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Google.Protobuf", Hosts]
+            $"Core Abstractions Wire Replication Cluster Google.Protobuf {Hosts}"
+        ),
+        new(
+            "Client",
+            "Orleans.Raft.Client",
+            $"{Storage}.Clustering",
+            $"Core Abstractions Wire Hosting.Api Google.Protobuf {Hosts}"
         ),
         new(
             "Engine",
-            "src/Orleans.Raft.Storage/Engine/",
-            "Orleans.Raft.Storage.Engine",
-            ["Core", "Abstractions", "Wire", "Google.Protobuf", "RocksDbSharp", "Microsoft.Win32.SafeHandles"]
+            $"{Storage}/Engine",
+            $"{Storage}.Engine",
+            "Core Abstractions Wire Google.Protobuf RocksDbSharp Microsoft.Win32.SafeHandles"
         ),
-        new(
-            "Backup",
-            "src/Orleans.Raft.Storage/Backup/",
-            "Orleans.Raft.Storage.Backup",
-            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Hosting", "Engine", "Google.Protobuf", Hosts]
-        ),
-        new(
-            "Rows",
-            "src/Orleans.Raft.Storage/Rows/",
-            "Orleans.Raft.Storage.Rows",
-            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Hosting", "Backup", "Google.Protobuf", Hosts]
-        ),
-        .. new[] { "Provider", "States", "Indexes", "Expiry", "Outbox/Commit", "Outbox/Rows" }.Select(
-            folder => new Layer(
-                "Provider",
-                $"src/Orleans.Raft.Storage/{folder}/",
-                "Orleans.Raft.Storage.Provider",
-                [
-                    "Core",
-                    "Abstractions",
-                    "Wire",
-                    "Replication",
-                    "Cluster",
-                    "Hosting",
-                    "Backup",
-                    "Rows",
-                    "Google.Protobuf",
-                    Hosts,
-                ]
-            )
-        ),
+        new("EngineHosting", $"{Storage}/EngineHosting", "Orleans.Hosting", $"Abstractions Hosting Engine {Hosts}"),
+        new("Backup", $"{Storage}/Backup", $"{Storage}.Backup", $"{OnHosting} Engine"),
+        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Backup EngineHosting"),
         new(
             "Reminders",
-            "src/Orleans.Raft.Storage/Reminders/",
-            "Orleans.Raft.Storage.Reminders",
-            ["Abstractions", "Cluster", "Backup", "Rows", Hosts]
+            $"{Storage}/Reminders",
+            $"{Storage}.Reminders",
+            $"Abstractions Cluster Hosting.Api Backup Rows {Hosts}"
         ),
         new(
             "Streams",
-            "src/Orleans.Raft.Storage/Streams/",
-            "Orleans.Raft.Storage.Streams",
-            ["Abstractions", "Wire", "Replication", "Cluster", "Hosting", "Backup", "Rows", Hosts]
+            $"{Storage}/Streams",
+            $"{Storage}.Streams",
+            $"Abstractions Wire Replication Cluster Hosting Client Backup Rows {Hosts}"
         ),
-        new(
-            "Outbox",
-            "src/Orleans.Raft.Storage/Outbox/",
-            "Orleans.Raft.Storage.Outbox",
-            ["Abstractions", "Replication", "Cluster", "Hosting", "Backup", "Rows", "Provider", "Streams", Hosts]
-        ),
+        new("States", $"{Storage}/States", OfProvider, OnRows),
+        new("Indexes", $"{Storage}/Indexes", OfProvider, $"{OnRows} States"),
+        new("Outbox", $"{Storage}/Outbox", $"{Storage}.Outbox {OfProvider}", $"{OnRows} States Streams"),
+        new("Expiry", $"{Storage}/Expiry", OfProvider, $"{OnRows} States Indexes Outbox"),
+        new("Provider", $"{Storage}/Provider", OfProvider, $"{OnRows} EngineHosting States Indexes Outbox Expiry"),
+        new("StreamHosting", $"{Storage}/StreamHosting", $"{Storage}.Streams", $"{OnRows} Streams Outbox Provider"),
         new(
             "Journaling",
-            "src/Orleans.Raft.Journaling/",
             "Orleans.Raft.Journaling",
-            ["Abstractions", "Cluster", "Rows", "Google.Protobuf", Hosts]
+            "Orleans.Raft.Journaling",
+            $"Abstractions Cluster Hosting.Api Rows Google.Protobuf {Hosts}"
         ),
         new(
             "Clustering",
-            "src/Orleans.Raft.Storage/Clustering/",
-            "Orleans.Raft.Storage.Clustering",
-            ["Core", "Abstractions", "Wire", "Replication", "Cluster", "Google.Protobuf", Hosts]
-        ),
-        // Shares its namespace with Clustering, which it cannot use: its project has no reference to it.
-        new(
-            "Client",
-            "src/Orleans.Raft.Client/",
-            "Orleans.Raft.Storage.Clustering",
-            ["Core", "Abstractions", "Wire", "Google.Protobuf", Hosts]
+            $"{Storage}/Clustering",
+            $"{Storage}.Clustering",
+            $"Core Abstractions Wire Replication Cluster Hosting.Api Client EngineHosting Google.Protobuf {Hosts}"
         ),
         new(
             "SingleActivation",
-            "src/Orleans.Raft.Storage/SingleActivation/",
-            "Orleans.Raft.Storage.SingleActivation",
-            ["Core", "Abstractions", "Replication", "Hosting", "Clustering", Hosts]
+            $"{Storage}/SingleActivation",
+            $"{Storage}.SingleActivation",
+            $"Core Abstractions Replication Hosting Client Clustering {Hosts}"
         ),
         new(
             "Admin",
-            "src/Orleans.Raft.Admin/",
             "Orleans.Raft.Admin",
-            [
-                "Abstractions",
-                "Replication",
-                "Cluster",
-                "Hosting",
-                "Backup",
-                "Rows",
-                "Provider",
-                "Reminders",
-                "Streams",
-                "Clustering",
-                Hosts,
-            ]
+            "Orleans.Raft.Admin",
+            $"Abstractions Wire Replication Cluster Hosting Client Backup Rows Reminders Streams States Indexes Expiry "
+                + $"Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
         ),
-        new("S3", "src/Orleans.Raft.Backup.S3/", "Orleans.Raft.Backup.S3", ["Abstractions", "Backup", Hosts]),
-        new("Azure", "src/Orleans.Raft.Backup.Azure/", "Orleans.Raft.Backup.Azure", ["Abstractions", "Backup", Hosts]),
+        new("S3", "Orleans.Raft.Backup.S3", "Orleans.Raft.Backup.S3", $"Abstractions Backup {Hosts}"),
+        new("Azure", "Orleans.Raft.Backup.Azure", "Orleans.Raft.Backup.Azure", $"Abstractions Backup {Hosts}"),
         new(
             "Tool",
-            "src/Orleans.Raft.Tool/",
             "Orleans.Raft.Tool",
-            ["Abstractions", "Engine", "Backup", "S3", "Azure", "Orleans"]
+            "Orleans.Raft.Tool",
+            "Abstractions Hosting.Api Engine Backup S3 Azure Orleans"
         ),
     ];
 
     /// <summary>Namespaces that a layer may declare besides its own, as Orleans' own packages do.</summary>
-    private static readonly string[] Shared = ["Orleans.Hosting", "Orleans.Configuration", "Orleans.Raft"];
+    public static readonly string[] Shared = ["Orleans.Hosting", "Orleans.Configuration", "Orleans.Raft"];
 
-    public IEnumerable<SourceFile> Files =>
-        Repository
-            .Current.Under(Folder)
-            .Where(file =>
-                All.Where(layer => file.Path.StartsWith(layer.Folder, StringComparison.Ordinal))
-                    .MaxBy(layer => layer.Folder.Length) == this
-            );
+    private static readonly string[] Libraries =
+    [
+        "Google.Protobuf",
+        "RocksDbSharp",
+        "Microsoft.Win32.SafeHandles",
+        "Microsoft.Extensions",
+        "Microsoft.AspNetCore",
+        "Orleans",
+    ];
 
-    /// <summary>
-    /// Names of other layers or libraries that this layer's files mention although no arrow leads there. The engine's
-    /// own options live in Orleans.Configuration, as all do; that nothing of Orleans itself comes with the name is what
-    /// Engine.Fence proves.
-    /// </summary>
+    public string[] MayUse { get; } = Arrows.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+
+    public IEnumerable<SourceFile> Files => Repository.Current.Under($"src/{Folder}/");
+
+    /// <summary>The layers and libraries that this layer's files use although no arrow leads there.</summary>
     public IEnumerable<Finding> WrongArrows() => WrongArrows(Files);
 
     public IEnumerable<Finding> WrongArrows(IEnumerable<SourceFile> files) =>
         from file in files
-        from name in file
-            .Root.DescendantNodes()
-            .Where(node =>
-                node is UsingDirectiveSyntax { Alias: null } or QualifiedNameSyntax or MemberAccessExpressionSyntax
-            )
-        let text = (name is UsingDirectiveSyntax @using ? @using.Name : name)?.ToString().Replace("global::", "") ?? ""
-        where
-            text.Contains('.', StringComparison.Ordinal)
-            && name.Parent
-                is not (
-                    QualifiedNameSyntax
-                    or MemberAccessExpressionSyntax
-                    or UsingDirectiveSyntax
-                    or BaseNamespaceDeclarationSyntax
-                )
-        let target = Target(text)
-        where
-            target is not null
-            && target != Name
-            && !(Name == "Client" && target == "Clustering")
-            && !Permits(target, file)
-            && !(Name == "Engine" && text == "Orleans.Configuration")
+        from use in NamespacesIn(file).Concat(Declarations.UsedBy(file))
+        where use.Owners.Length > 0 && !use.Owners.Any(owner => Permits(owner, file))
         select new Finding(
             file.Path,
-            file.LineOf(name),
+            file.LineOf(use.Node),
             Path.GetFileName(file.Path),
-            $"{Name} may not use {text} ({target})"
+            $"{Name} may not use {use.Name} ({string.Join(", ", use.Owners)})"
         );
 
     /// <summary>Files whose namespace is not their layer's.</summary>
@@ -197,53 +152,47 @@ internal sealed record Layer(string Name, string Folder, string Namespace, strin
         from declaration in file.All<BaseNamespaceDeclarationSyntax>()
         let name = declaration.Name.ToString()
         where
-            name != Namespace
+            !Namespaces.Split(' ').Contains(name)
             && !(
                 Name is not ("Core" or "Abstractions" or "Wire" or "Replication" or "Cluster" or "Tool")
                 && Shared.Contains(name)
             )
-        select new Finding(file.Path, file.LineOf(declaration), name, $"{Name} lives in {Namespace}");
+        select new Finding(file.Path, file.LineOf(declaration), name, $"{Name} lives in {Namespaces}");
 
-    private bool Permits(string target, SourceFile file) =>
-        MayUse.Contains(target)
-        || MayUse.Contains(Hosts) && Hosts.Split(", ").Contains(target)
-        ||
-        // Provider and Clustering meet the engine only where services are registered.
-        target == "Engine"
-            && Name is "Provider" or "Clustering"
-            && file.Path.EndsWith("Extensions.cs", StringComparison.Ordinal);
+    // Clustering meets the engine only where its services are registered.
+    private bool Permits(string owner, SourceFile file) =>
+        MayUse.Append(Name).Any(allowed => owner == allowed || owner == $"{allowed}.Api")
+        || ((Name, owner) is ("Clustering", "Engine") && file.Path.EndsWith("Extensions.cs", StringComparison.Ordinal));
 
-    /// <summary>
-    /// The layer or library that a dotted name leads to; nothing for the BCL and for members of local things.
-    /// </summary>
-    private static string? Target(string text)
-    {
-        var layer = All.Where(layer => layer.Name != "Abstractions" && IsUnder(text, layer.Namespace))
-            .MaxBy(layer => layer.Namespace.Length);
-        if (layer is not null)
-        {
-            return layer.Name;
-        }
-        if (IsUnder(text, "Orleans.Raft.Storage"))
-        {
-            return "Storage";
-        }
-        if (IsUnder(text, "Orleans.Raft"))
-        {
-            return "Abstractions";
-        }
-        string[] libraries =
-        [
-            "Google.Protobuf",
-            "RocksDbSharp",
-            "Microsoft.Win32.SafeHandles",
-            "Microsoft.Extensions",
-            "Microsoft.AspNetCore",
-            "Orleans",
-        ];
-        return libraries.FirstOrDefault(library => IsUnder(text, library));
-    }
+    // The engine's own options live in Orleans.Configuration, as all do. That nothing of Orleans itself comes with the
+    // name is what Engine.Fence proves.
+    private IEnumerable<Use> NamespacesIn(SourceFile file) =>
+        from node in file.Root.DescendantNodes()
+        where
+            node is UsingDirectiveSyntax { Alias: null } or QualifiedNameSyntax or MemberAccessExpressionSyntax
+            && node.Parent
+                is not (
+                    QualifiedNameSyntax
+                    or MemberAccessExpressionSyntax
+                    or UsingDirectiveSyntax { Alias: null }
+                    or BaseNamespaceDeclarationSyntax
+                )
+        let text = (node is UsingDirectiveSyntax @using ? @using.Name : node)?.ToString().Replace("global::", "") ?? ""
+        where
+            text.Contains('.', StringComparison.Ordinal)
+            && !(Name == "Engine" && IsUnder(text, "Orleans.Configuration"))
+        select new Use(node, text, OwnersOf(text));
 
-    private static bool IsUnder(string name, string space) =>
+    /// <summary>The layers or the library that a dotted name leads to; none for the BCL and for local things.</summary>
+    private static string[] OwnersOf(string text) =>
+        !Libraries.Any(library => IsUnder(text, library)) ? []
+        : All.Where(layer => layer.Namespaces.Split(' ').Except(Shared).Any(space => IsUnder(text, space))).ToList()
+            is [_, ..] layers
+            ? [.. layers.Select(layer => layer.Name)]
+        : IsUnder(text, Storage) ? ["Storage"]
+        : IsUnder(text, "Orleans.Raft") ? ["Abstractions"]
+        : [.. Libraries.Where(library => IsUnder(text, library))];
+
+    public static bool IsUnder(string name, string space) =>
         name == space || name.StartsWith(space + ".", StringComparison.Ordinal);
 }

@@ -135,8 +135,18 @@ public sealed class RulesTests
     [InlineData("using Orleans.Raft.Hosting; class C;", "Provider", 0)]
     [InlineData("using Orleans.Raft.Storage.Engine; class C;", "Provider", 1)]
     [InlineData("using Orleans.Raft.Wire; class C;", "Core", 1)]
+    [InlineData("namespace Orleans.Raft.Storage.Rows; class C { IRaftStorageCatalog c; }", "Rows", 1)]
+    [InlineData("using Orleans.Configuration; class C { string s = nameof(RaftGrainStorageOptions); }", "Streams", 1)]
+    [InlineData("class C { void M() => services.AddRaftGrainStorage(); }", "Streams", 1)]
+    [InlineData("namespace Orleans.Raft.Storage.Provider; class C { int i = IndexLimits.MaxIndexes; }", "States", 1)]
+    [InlineData("namespace Orleans.Raft.Storage.Provider; class C { int i = IndexLimits.MaxIndexes; }", "Expiry", 0)]
+    [InlineData(
+        "namespace Orleans.Raft.Storage.Provider; record C(long Term) { bool b = Term.Equals(1); }",
+        "States",
+        0
+    )]
     public void Wrong_arrows_are_found(string code, string layer, int count) =>
-        Assert.Equal(count, Layer.All.First(other => other.Name == layer).WrongArrows([File(code)]).Count());
+        Assert.Equal(count, Layer.All.Single(other => other.Name == layer).WrongArrows([File(code)]).Count());
 
     [Fact]
     public void A_method_is_measured_without_its_documentation_and_attributes()

@@ -179,6 +179,15 @@ public sealed class TidyTests(ITestOutputHelper output)
         );
 
     [Fact]
+    public void The_arrows_between_layers_form_no_cycle() =>
+        Assert.Empty(
+            from place in Layer.All.Index()
+            from later in Layer.All.Skip(place.Index)
+            where place.Item.MayUse.Intersect([later.Name, $"{later.Name}.Api"]).Any()
+            select $"{place.Item.Name} may use {later.Name}, which is not listed before it"
+        );
+
+    [Fact]
     public void Every_layer_has_one_namespace() =>
         Allowed.Check(
             "namespace",
@@ -192,7 +201,7 @@ public sealed class TidyTests(ITestOutputHelper output)
     {
         var homeless = Repository
             .Source.Where(file =>
-                !Layer.All.Any(layer => file.Path.StartsWith(layer.Folder, StringComparison.Ordinal))
+                !Layer.All.Any(layer => file.Path.StartsWith($"src/{layer.Folder}/", StringComparison.Ordinal))
                 && !file.Path.Contains("/Properties/", StringComparison.Ordinal)
             )
             .ToList();

@@ -66,7 +66,7 @@ internal static class IndexRegistration
         IsOfCluster(services) ? ActivatorUtilities.CreateInstance<IndexPeers>(services, name) : null;
 
     private static LocalIndexes CreateLocal(IServiceProvider services, string name) =>
-        new(DeclaredIndexes.Create(name, OptionsOf(services, name), services), token =>
+        new(DeclaredIndexes.Create(name, OptionsOf(services, name).Indexes, services), token =>
             ClusterClock.Of(services).StampAsync(token)
         );
 

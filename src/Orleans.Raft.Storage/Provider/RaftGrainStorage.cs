@@ -22,7 +22,7 @@ internal sealed partial class RaftGrainStorage(
     IActivatorProvider activators,
     ProviderOutbox outbox,
     ILogger logger
-) : IGrainStorage
+) : IGrainStorage, IOutboxStorage
 {
     private const int LargeStatePercent = 80;
 
@@ -41,7 +41,7 @@ internal sealed partial class RaftGrainStorage(
     /// <summary>Deletes overdue states; null if the provider declares no expiry.</summary>
     public StateExpiry? Expiry { get; init; }
 
-    /// <summary>Has the events that commit with its states.</summary>
+    /// <inheritdoc/>
     public ProviderOutbox Outbox => outbox;
 
     /// <inheritdoc/>

@@ -93,6 +93,8 @@ internal static class RaftGrainStorageFactory
         var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         var router = new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>());
         var logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
-        return (options, router, new StateSerializers(name, options, router, services, logger));
+        var own = options.GrainStorageSerializer;
+        var configured = new ConfiguredSerializers(own, own == options.DefaultSerializer, options.SiloSerializer);
+        return (options, router, new StateSerializers(name, configured, router, services, logger));
     }
 }

@@ -1,10 +1,11 @@
 using Orleans.Raft;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Storage;
 
 namespace Orleans.Configuration;
 
 /// <summary>Options of a Raft grain storage provider.</summary>
-public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions
+public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions, IOutboxOptions
 {
     /// <summary>Default of <see cref="Groups"/>.</summary>
     public const int DefaultGroups = 16;

@@ -61,7 +61,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
     {
         var problem = options.Indexes.Contains(null!)
             ? "an element is null. Static fields are initialized in the order of their declarations"
-            : DeclaredIndexes.Create(name, options, services).FindProblem();
+            : DeclaredIndexes.Create(name, options.Indexes, services).FindProblem();
         if (problem is not null)
         {
             Refuse($"{nameof(options.Indexes)}: {problem}");

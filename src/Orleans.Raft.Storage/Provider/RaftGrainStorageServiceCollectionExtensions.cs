@@ -9,6 +9,7 @@ using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime.Hosting;
 using Orleans.Runtime.Placement;
 
@@ -72,6 +73,12 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.ConfigureNamedOptionForLogging<RaftGrainStorageOptions>(name);
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
         services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSerializers(provider, name));
+        services.AddKeyedSingleton<IStateList>(name, (provider, _) =>
+            new StateList(provider.GetRequiredKeyedService<IRaftStorageCatalog>(name))
+        );
+        services.AddKeyedTransient<IOutboxOptions>(name, (provider, _) =>
+            provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)
+        );
         services.AddOutboxes();
         services.AddExpiry(name);
         services.AddRaftGroups(name);
@@ -134,4 +141,10 @@ public static class RaftGrainStorageServiceCollectionExtensions
     }
 
     private sealed record Added(string Name);
+
+    private sealed class StateList(IRaftStorageCatalog catalog) : IStateList
+    {
+        public IAsyncEnumerable<RaftStateRecord> ReadAllAsync(CancellationToken cancellationToken) =>
+            catalog.ReadAllAsync(RaftReadOptions.Linearizable, cancellationToken);
+    }
 }

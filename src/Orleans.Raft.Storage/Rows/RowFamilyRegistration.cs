@@ -111,7 +111,7 @@ internal static partial class RowFamilyRegistration
     private static void RefuseStorageOfSameName(IServiceProvider services, string name)
     {
         var keyed = services.GetRequiredService<IServiceProviderIsKeyedService>();
-        if (keyed.IsKeyedService(typeof(IRaftStorageCatalog), name))
+        if (keyed.IsKeyedService(typeof(IStateList), name))
         {
             throw new OrleansConfigurationException(
                 $"The Raft grain storage '{name}' has a name that is reserved for other groups. Give it another name."

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Serialization;
 using Orleans.Serialization.Buffers;
@@ -51,7 +50,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
 
     public StateSerializers(
         string provider,
-        RaftGrainStorageOptions options,
+        ConfiguredSerializers configured,
         GroupRouter router,
         IServiceProvider services,
         ILogger logger
@@ -59,14 +58,11 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     {
         (_provider, _services, _logger) = (provider, services, logger);
         _notes = new FamilyNotes(router);
-        _own = new StateSerializer(options.GrainStorageSerializer)
+        _own = new StateSerializer(configured.Own)
         {
-            Binary =
-                options.GrainStorageSerializer == options.DefaultSerializer
-                    ? services.GetRequiredService<Serializer>()
-                    : null,
+            Binary = configured.IsDefault ? services.GetRequiredService<Serializer>() : null,
         };
-        _silo = options.SiloSerializer is { } silo ? new StateSerializer(silo) : null;
+        _silo = configured.Silo is { } silo ? new StateSerializer(silo) : null;
         _writer = _silo is null ? _own : null;
         _registered = new Lazy<StateSerializer[]>(FindRegistered);
     }
@@ -261,3 +257,13 @@ internal sealed partial class StateSerializers : IRecordSerializers, IMarkedSeri
     )]
     private partial void LogNotNoted(Exception exception, RaftGroupId group);
 }
+
+/// <summary>The serializers that a provider's options name.</summary>
+/// <param name="Own">The provider's own.</param>
+/// <param name="IsDefault">Whether the provider has made that one for itself, since it was given none.</param>
+/// <param name="Silo">The one that was chosen for all grain storages of the silo, if the provider was given none.</param>
+internal sealed record ConfiguredSerializers(
+    IGrainStorageSerializer Own,
+    bool IsDefault,
+    IGrainStorageSerializer? Silo
+);

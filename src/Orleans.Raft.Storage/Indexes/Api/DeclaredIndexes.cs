@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Configuration;
 using Orleans.Metadata;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -22,11 +21,11 @@ internal sealed class DeclaredIndexes
     /// <summary>Sorted by name and version.</summary>
     public ImmutableArray<DeclaredIndex> All { get; }
 
-    public static DeclaredIndexes Create(string provider, RaftGrainStorageOptions options, IServiceProvider services) =>
+    public static DeclaredIndexes Create(string provider, IEnumerable<RaftIndex> indexes, IServiceProvider services) =>
         new(
             provider,
-            options
-                .Indexes.Distinct()
+            indexes
+                .Distinct()
                 .Select(index => new DeclaredIndex(
                     index,
                     index.Target.GrainClass is { } grainClass ? TypeOf(grainClass, services) : index.Target.GrainType
@@ -50,7 +49,7 @@ internal sealed class DeclaredIndexes
         {
             throw new ArgumentException(
                 $"Raft grain storage '{_provider}' has no {index} on this silo. Add it to "
-                    + $"{nameof(RaftGrainStorageOptions)}.{nameof(RaftGrainStorageOptions.Indexes)}.",
+                    + "RaftGrainStorageOptions.Indexes.",
                 nameof(index)
             );
         }

@@ -56,7 +56,7 @@ internal readonly record struct IndexRead(
     ulong Index = 0,
     KeyRange Range = default,
     int MaxRows = 1,
-    int MaxBytes = RaftStorageCatalog.PageBytes,
+    int MaxBytes = RangeReading.PageBytes,
     IndexReadFlags Flags = IndexReadFlags.None
 )
 {

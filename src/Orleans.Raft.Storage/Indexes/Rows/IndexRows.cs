@@ -45,7 +45,7 @@ internal sealed class IndexRows
     public static IEnumerable<StateRow> Scan(IScannedRows rows, KeyRange range, int partRows)
     {
         var from = range.From;
-        while (rows.Scan(from, range.To, partRows, RaftStorageCatalog.PageBytes) is [.., var last] part)
+        while (rows.Scan(from, range.To, partRows, RangeReading.PageBytes) is [.., var last] part)
         {
             foreach (var row in part)
             {

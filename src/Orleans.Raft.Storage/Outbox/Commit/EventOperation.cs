@@ -1,4 +1,3 @@
-using Orleans.Configuration;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -27,7 +26,7 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
     /// The size at which a lane is full for a write (docs/internals/safety.md#cycles). A lane that is not full takes a whole
     /// write, so each limit is far enough below the next one that its writes can't reach that.
     /// </summary>
-    public static int LimitOf(RaftGrainStorageOptions options, WriteOrigin origin) =>
+    public static int LimitOf(IOutboxOptions options, WriteOrigin origin) =>
         origin is WriteOrigin.Outside
             ? options.MaxOutboxBytes
             : int.CreateSaturating(
@@ -44,7 +43,7 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
             taken?.Staged.OnTooLarge();
             throw new RaftException(
                 $"State '{taken?.Staged.StateName}' and its {_added.Length} events are {size} bytes serialized; provider "
-                    + $"'{outbox.Name}' takes up to {nameof(RaftGrainStorageOptions.MaxStateSize)} = "
+                    + $"'{outbox.Name}' takes up to {nameof(IOutboxOptions.MaxStateSize)} = "
                     + $"{options.MaxStateSize} for both together. Nothing was written. ReadStateAsync discards the "
                     + "events and the changes that are not stored."
             );
@@ -100,7 +99,7 @@ internal sealed class EventOperation(ProviderOutbox outbox, TakenEvents? taken, 
     {
         taken?.IsLaneFull = true;
         var limit =
-            $"{nameof(RaftGrainStorageOptions)}.{nameof(RaftGrainStorageOptions.MaxOutboxBytes)} = "
+            $"RaftGrainStorageOptions.{nameof(IOutboxOptions.MaxOutboxBytes)} = "
             + $"{outbox.Options.MaxOutboxBytes}"
             + (_origin is WriteOrigin.Outside ? "" : $" and the reserve for subscribers, together {MaxBytes}");
         return new(

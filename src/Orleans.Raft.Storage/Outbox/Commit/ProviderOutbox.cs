@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Wire;
 
@@ -17,8 +16,15 @@ internal interface IEventQueues
     ValueTask<int> QueueOfAsync(StreamId stream, CancellationToken cancellationToken);
 }
 
+/// <summary>A grain storage whose states can have outboxes.</summary>
+internal interface IOutboxStorage
+{
+    /// <summary>Has the events that commit with its states.</summary>
+    ProviderOutbox Outbox { get; }
+}
+
 /// <summary>Finds the events that go with a provider's operations: those that the grain has added, and the change.</summary>
-internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions options, IServiceProvider services)
+internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServiceProvider services)
 {
     // A new cluster reaches its feature level just after its start.
     private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
@@ -34,7 +40,7 @@ internal sealed class ProviderOutbox(string name, RaftGrainStorageOptions option
 
     public string Name => name;
 
-    public RaftGrainStorageOptions Options => options;
+    public IOutboxOptions Options => options;
 
     public int FeatureLevel => _catalog.FeatureLevel;
 

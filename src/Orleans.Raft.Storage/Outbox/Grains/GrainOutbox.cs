@@ -1,4 +1,3 @@
-using Orleans.Configuration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Serialization;
 using Orleans.Streams;
@@ -50,7 +49,7 @@ internal sealed class GrainOutbox(
             throw new RaftException(
                 $"The event was not added: with the {Count} others for state '{staged.StateName}' it has "
                     + $"{staged.Size + added.Size} bytes, and one write of provider '{provider.Name}' takes up to "
-                    + $"{nameof(RaftGrainStorageOptions.MaxStateSize)} = {provider.Options.MaxStateSize}. Write the state first, "
+                    + $"{nameof(IOutboxOptions.MaxStateSize)} = {provider.Options.MaxStateSize}. Write the state first, "
                     + "or call ReadStateAsync to discard the events and the changes that are not stored."
             );
         }

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
@@ -80,7 +79,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
             _services.GetRequiredService<IServiceProviderIsKeyedService>(),
             new Dictionary<Replica, Survey>()
         );
-        var led = _raft.Leaders.Where(one => keyed.IsKeyedService(typeof(IRaftStorageCatalog), one.Group.Name));
+        var led = _raft.Leaders.Where(one => keyed.IsKeyedService(typeof(IOutboxOptions), one.Group.Name));
         foreach (var replica in led)
         {
             var survey = _surveys.GetValueOrDefault(replica);
@@ -222,7 +221,7 @@ internal sealed partial class OutboxRelay : ILifecycleParticipant<ISiloLifecycle
     // An oversized lane could use up the queue's reserve and still be full, so it gets more room of its own.
     private async Task<bool> NeedsReserveAsync(IRaftGroup source, OutboxLane lane, CancellationToken cancellationToken)
     {
-        var options = _services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(source.Id.Name);
+        var options = _services.GetRequiredKeyedService<IOutboxOptions>(source.Id.Name);
         var head = await ReadHeadAsync(source.Id, lane);
         var limit = EventOperation.LimitOf(options, WriteOrigin.Delivery);
         if (head.IsOversized(limit) && OutboxMessage.KnowsExcess(_raft.Opened.Catalog.FeatureLevel))

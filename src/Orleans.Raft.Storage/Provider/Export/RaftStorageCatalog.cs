@@ -21,7 +21,7 @@ internal sealed class RaftStorageCatalog(
     /// <summary>
     /// Page size in bytes. Small, because a listing holds a page of every group, and each page is one message.
     /// </summary>
-    internal const int PageBytes = 256 * 1024;
+    internal const int PageBytes = RangeReading.PageBytes;
 
     /// <summary>Is paused by a restore; null if the provider declares no expiry.</summary>
     public StateExpiry? Expiry { get; init; }

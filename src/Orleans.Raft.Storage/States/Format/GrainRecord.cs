@@ -1,4 +1,3 @@
-using Orleans.Configuration;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -27,8 +26,8 @@ internal readonly record struct GrainRecord(
     public string? Damage =>
         GrainCommand.ChecksumOf(Payload.Span) is var found && found == Checksum ? null
         : Payload.IsEmpty
-            ? $"its payload is in the storage that {nameof(RaftGrainStorageOptions.BackingStorageName)} named when it was "
-                + $"written. Set it again; nothing is lost"
+            ? "its payload is in the storage that BackingStorageName named when it was written."
+                + " Set it again; nothing is lost"
         : $"checksum {Checksum:x16} expected, {found:x16} found. The answering replica's copy, or what carried it here, "
             + $"is damaged";
 

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Providers;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Storage;
 using Orleans.Streams;
 
@@ -57,7 +58,7 @@ internal sealed partial class AbandonedRegistrations(IServiceProvider services, 
 
         var pubSub = OrleansStreaming.PubSubOf(services, provider.Name);
         var abandoned = storage
-            .ReadAllAsync(RaftReadOptions.Linearizable, cancellationToken)
+            .ReadAllAsync(cancellationToken)
             .SelectMany(OrleansStreaming.AgentsOf)
             .Where(one =>
                 one.Stream.ProviderName == provider.Name
@@ -81,8 +82,8 @@ internal sealed partial class AbandonedRegistrations(IServiceProvider services, 
             _ => false,
         };
 
-    private IRaftStorageCatalog? FindStorage() =>
-        services.GetKeyedService<IRaftStorageCatalog>(
+    private IStateList? FindStorage() =>
+        services.GetKeyedService<IStateList>(
             services.GetKeyedService<IGrainStorage>(provider.Name) is null
                 ? ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME
                 : provider.Name
