@@ -8,7 +8,7 @@ namespace Orleans.Raft.Simulation;
 /// </summary>
 internal sealed class Recoveries
 {
-    /// <summary>The promise of issue 3.6.</summary>
+    /// <summary>Within how many election timeouts a write should be acknowledged.</summary>
     public const int PromisedTimeouts = 4;
 
     /// <summary>Seeds below which a share says nothing.</summary>

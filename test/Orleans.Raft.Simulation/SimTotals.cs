@@ -74,7 +74,7 @@ internal sealed class SimTotals
         $"seeds={Seeds} steps={Steps} elections={Elections} committed={Committed} reads={Reads} crashes={Crashes} "
         + $"partitions={Partitions} confchanges={ConfChanges} snapshots={Snapshots} violations={Violations}";
 
-    /// <summary>What a seed does on average: issue 3 asks for one of each kind of trouble at least.</summary>
+    /// <summary>What a seed does on average. It should meet each kind of trouble at least once.</summary>
     public string DescribeAverages()
     {
         double Average(long total) => (double)total / Math.Max(1, Seeds);

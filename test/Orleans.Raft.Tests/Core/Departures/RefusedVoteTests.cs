@@ -4,9 +4,8 @@ using Xunit;
 namespace Orleans.Raft.Tests.Core.Departures;
 
 /// <summary>
-/// Found by the simulator (seeds 1289, 1699, 4619 of its first day): {1} becomes {2} through a joint configuration. 1
-/// commits and applies its removal with a longer log than 2, which does not hear of the commit, needs the vote of 1 in
-/// the joint configuration, and is refused for ever.
+/// {1} becomes {2} through a joint configuration. 1 commits and applies its removal with a longer log than 2, which does
+/// not hear of the commit, needs the vote of 1 in the joint configuration, and would be refused for ever.
 /// </summary>
 public sealed class RefusedVoteTests
 {

@@ -4,9 +4,8 @@ using Xunit;
 namespace Orleans.Raft.Tests.Core.Departures;
 
 /// <summary>
-/// Found by the simulator (seed 1030389 of its first day): a snapshot arrives while the host is still applying a
-/// configuration change from before it. Applied to the snapshot's configuration that change gives one that never was,
-/// and the replica would count votes in it.
+/// A snapshot arrives while the host is still applying a configuration change from before it. Applied to the snapshot's
+/// configuration that change gives one that never was, and the replica would count votes in it.
 /// </summary>
 public sealed class SnapshotConfigurationTests
 {
