@@ -134,6 +134,18 @@ public sealed partial class DocumentsTests
     }
 
     [Fact]
+    public void The_table_of_safety_rules_has_every_rule_in_its_order()
+    {
+        var page = File.ReadAllLines(Path.Combine(Repository.Current.Root, "docs/internals/safety.md"));
+        var table = page.TakeWhile(line => !line.StartsWith("## ", StringComparison.Ordinal))
+            .Where(line => line.StartsWith('|'));
+        Assert.Equal(
+            page.Where(line => line.StartsWith("### ", StringComparison.Ordinal)).Select(rule => $"#{Anchor(rule)}"),
+            table.SelectMany(line => Link().Matches(line)).Select(link => link.Groups[1].Value)
+        );
+    }
+
+    [Fact]
     public void Every_test_that_a_table_names_exists()
     {
         var tests = Repository
