@@ -2,3 +2,7 @@
 apiRules:
   - exclude:
       uidRegex: ^OrleansCodeGen
+  # The editor hides expert options, and the reference has them.
+  - include:
+      uidRegex: ^Orleans\.Configuration\.Raft\w*Options\.
+      type: Property

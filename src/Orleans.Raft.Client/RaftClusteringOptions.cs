@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net.Security;
 
 namespace Orleans.Configuration;
@@ -18,6 +19,7 @@ public sealed class RaftClusteringOptions
 
     /// <summary>The silo's stable name: the same after each restart, no other silo's.</summary>
     /// <value>Default: <see cref="SiloOptions.SiloName"/>, which a voter must then set. Clients need none.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public string? SiloName { get; set; }
 
     /// <summary>
@@ -65,6 +67,7 @@ public sealed class RaftClusteringOptions
     /// <see cref="ElectionTimeout"/>.
     /// </summary>
     /// <value>Default: 100 ms.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public TimeSpan HeartbeatInterval { get; set; } = DefaultHeartbeatInterval;
 
     /// <summary>
@@ -79,6 +82,7 @@ public sealed class RaftClusteringOptions
     /// at the start has no limit. At least <see cref="ElectionTimeout"/>, at most 1 h.
     /// </summary>
     /// <value>Default: 10 s.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public TimeSpan OperationTimeout { get; set; } = DefaultOperationTimeout;
 
     /// <summary>Certificate and checks of a voter as a TLS server.</summary>

@@ -2,6 +2,7 @@ using System.Collections;
 using System.ComponentModel;
 using System.Globalization;
 using System.Reflection;
+using Microsoft.Extensions.Configuration;
 using Orleans.Configuration;
 using Xunit;
 
@@ -31,21 +32,47 @@ public sealed class ConfigurationPageTests
     [MemberData(nameof(Options))]
     public void The_page_has_every_option_with_its_default_and_no_other(object options)
     {
-        var written = Page.SkipWhile(line => line != $"## {options.GetType().Name}")
+        var written = RowsOf(options).Select(cells => $"{cells[1].Trim('`')} = {cells[2].Trim('`')}");
+        var real = PropertiesOf(options)
+            .Select(property => $"{property.Name} = {Text(property.Name, property.GetValue(options))}");
+        Assert.Equal(real.Order(StringComparer.Ordinal), written.Order(StringComparer.Ordinal));
+    }
+
+    [Theory]
+    [MemberData(nameof(Options))]
+    public void The_editor_hides_the_expert_options_and_no_other(object options)
+    {
+        var expert = RowsOf(options)
+            .Where(cells => cells[^2] == "Expert")
+            .Concat(Rows(SectionOf(options).SkipWhile(line => line != "### Expert options")))
+            .Select(cells => cells[1].Trim('`'));
+        var hidden = PropertiesOf(options)
+            .Where(property =>
+                property.GetCustomAttribute<EditorBrowsableAttribute>()?.State is EditorBrowsableState.Never
+            )
+            .Select(property => property.Name);
+        Assert.Equal(expert.Order(StringComparer.Ordinal), hidden.Order(StringComparer.Ordinal));
+    }
+
+    private static IEnumerable<string> SectionOf(object options) =>
+        Page.SkipWhile(line => line != $"## {options.GetType().Name}")
             .Skip(1)
-            .TakeWhile(line => !line.StartsWith("## ", StringComparison.Ordinal))
+            .TakeWhile(line => !line.StartsWith("## ", StringComparison.Ordinal));
+
+    private static IEnumerable<string[]> RowsOf(object options) => Rows(SectionOf(options));
+
+    private static IEnumerable<string[]> Rows(IEnumerable<string> lines) =>
+        lines
             .Where(line => line.StartsWith("| `", StringComparison.Ordinal))
-            .Select(line => line.Split('|', StringSplitOptions.TrimEntries))
-            .Select(cells => $"{cells[1].Trim('`')} = {cells[2].Trim('`')}");
-        var real = options
+            .Select(line => line.Split('|', StringSplitOptions.TrimEntries));
+
+    private static IEnumerable<PropertyInfo> PropertiesOf(object options) =>
+        options
             .GetType()
             .GetProperties()
             .Where(property => property.GetCustomAttribute<ObsoleteAttribute>() is null)
             // Another spelling of an option, for configurations.
-            .Where(property => property.GetCustomAttribute<EditorBrowsableAttribute>() is null)
-            .Select(property => $"{property.Name} = {Text(property.Name, property.GetValue(options))}");
-        Assert.Equal(real.Order(StringComparer.Ordinal), written.Order(StringComparer.Ordinal));
-    }
+            .Where(property => property.GetCustomAttribute<ConfigurationKeyNameAttribute>() is null);
 
     private static string Text(string name, object? value) =>
         value switch

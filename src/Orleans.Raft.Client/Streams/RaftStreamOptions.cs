@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Orleans.Configuration;
 
 /// <summary>
@@ -43,6 +45,7 @@ public sealed class RaftStreamOptions
     /// that lose events get a <c>DataNotAvailableException</c>.
     /// </summary>
     /// <value>False by default.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool DropUndeliveredEvents { get; set; }
 
     /// <summary>
@@ -50,6 +53,7 @@ public sealed class RaftStreamOptions
     /// <c>MaxEventDeliveryTime</c>. Otherwise that event is retried until it succeeds.
     /// </summary>
     /// <value>False by default.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool SkipFailedEvents { get; set; }
 
     /// <summary>

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Orleans.Configuration;
 
 /// <summary>
@@ -91,5 +93,6 @@ public sealed class RaftBackupOptions
     /// Whether a silo with <see cref="EncryptWith"/> verifies and restores backups that are not encrypted. The default is
     /// false, because write access to the backups' place is enough to forge such a backup.
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool AcceptUnencrypted { get; set; }
 }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Orleans.Raft.Storage.Engine;
 
 namespace Orleans.Configuration;
@@ -65,6 +66,7 @@ public sealed class RaftEngineOptions
     /// takes little room.
     /// </summary>
     /// <value>Defaults to 64 MiB, or at most 1/64 of the volume. 64 KiB to 1 GiB.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public long SegmentBytes
     {
         get => Segment.Read();
@@ -73,12 +75,14 @@ public sealed class RaftEngineOptions
 
     /// <summary>How much is gathered into one write and one fsync.</summary>
     /// <value>Defaults to 4 MiB.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public int MaxBatchBytes { get; set; } = DefaultMaxBatchBytes;
 
     /// <summary>
     /// The number of queued bytes at which the log reports itself full, so that no more proposals are admitted.
     /// </summary>
     /// <value>Defaults to 64 MiB, or at most 1/32 of the memory that is available to .NET.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public long MaxQueuedBytes
     {
         get => Queued.Read();
@@ -90,6 +94,7 @@ public sealed class RaftEngineOptions
     /// keeps the message that delivered it in memory, and the whole message is counted.
     /// </summary>
     /// <value>Defaults to 64 MiB, or at most 1/32 of the memory that is available to .NET.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public long CacheBytes
     {
         get => Cache.Read();
@@ -101,6 +106,7 @@ public sealed class RaftEngineOptions
     /// batch can't be distinguished from one that a crash interrupted.
     /// </summary>
     /// <value>Defaults to 50 ms.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public TimeSpan IdleMark { get; set; } = DefaultIdleMark;
 
     /// <summary>
@@ -155,6 +161,7 @@ public sealed class RaftEngineOptions
     /// a second process from opening the same directory, which damages the log of both.
     /// </summary>
     /// <value>Defaults to false: such a directory is refused.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool AcceptMissingLocks { get; set; }
 
     /// <summary>Throws if a value is out of its range, naming option, value and range.</summary>

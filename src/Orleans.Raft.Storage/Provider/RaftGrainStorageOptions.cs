@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Orleans.Raft;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Storage;
@@ -74,6 +75,7 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
     /// first write then fails with a conflict.
     /// </summary>
     /// <value><see cref="RaftReadOptions.Linearizable"/> by default.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public RaftReadOptions ReadMode { get; set; } = RaftReadOptions.Linearizable;
 
     /// <summary>

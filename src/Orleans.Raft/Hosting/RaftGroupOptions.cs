@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Orleans.Raft.Cluster;
 
 namespace Orleans.Configuration;
@@ -27,6 +28,7 @@ public sealed class RaftGroupOptions
     /// counts where it is set.
     /// </summary>
     /// <value>Null, which means <see cref="RaftOptions.ReadMode"/>.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public RaftReadMode? ReadMode { get; set; }
 
     /// <summary>

@@ -170,6 +170,7 @@ public sealed class RaftOptions
 
     /// <summary>Length of a tick, in which election timeouts and heartbeats are counted.</summary>
     /// <value>50 ms; 10 ms to 10 s.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public TimeSpan TickInterval { get; set; } = DefaultTickInterval;
 
     /// <summary>
@@ -180,19 +181,23 @@ public sealed class RaftOptions
 
     /// <summary>Ticks between heartbeats of a leader.</summary>
     /// <value>2; at least 1.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public int HeartbeatTicks { get; set; } = DefaultHeartbeatTicks;
 
     /// <summary>A replica checks with a pre-vote that it can win before it campaigns in a new term.</summary>
     /// <value>True.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool PreVote { get; set; } = true;
 
     /// <summary>A leader without contact to a majority for an election timeout steps down.</summary>
     /// <value>True.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool CheckQuorum { get; set; } = true;
 
     /// <summary>How linearizable reads are confirmed; may be chosen for a family of groups as well.</summary>
     /// <value><see cref="RaftReadMode.Safe"/>. <see cref="RaftReadMode.Lease"/> needs
     /// <see cref="CheckQuorum"/>.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public RaftReadMode ReadMode { get; set; } = RaftReadMode.Safe;
 
     /// <summary>
@@ -200,6 +205,7 @@ public sealed class RaftOptions
     /// arrives or a silo stops answering.
     /// </summary>
     /// <value>True.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool Hibernation { get; set; } = true;
 
     /// <summary>
@@ -207,6 +213,7 @@ public sealed class RaftOptions
     /// If false, each replica compares it. The results are the same, and silos may differ in this option.
     /// </summary>
     /// <value>True.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool CheckWritesOnce { get; set; } = true;
 
     /// <summary>
@@ -215,6 +222,7 @@ public sealed class RaftOptions
     /// too: turn this off to place leaders by hand.
     /// </summary>
     /// <value>True.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool LeaderBalancing { get; set; } = true;
 
     /// <summary>
@@ -222,6 +230,7 @@ public sealed class RaftOptions
     /// long before it requests one.
     /// </summary>
     /// <value>5 s; 100 ms to 1 h.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public TimeSpan LeaderBalancingInterval { get; set; } = DefaultLeaderBalancingInterval;
 
     /// <summary>How long a write or a read may take, elections included, before its caller gets an error.</summary>
@@ -230,19 +239,23 @@ public sealed class RaftOptions
 
     /// <summary>Bytes of commands gathered into one entry; a single command may be larger.</summary>
     /// <value>1 MiB; 1 KiB to 16 MiB.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public int MaxEntryBytes { get; set; } = DefaultMaxEntryBytes;
 
     /// <summary>Bytes of entries on their way to one silo, over all groups.</summary>
     /// <value>16 MiB; at least twice <see cref="MaxEntryBytes"/>.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public int LaneWindowBytes { get; set; } = DefaultLaneWindowBytes;
 
     /// <summary>Messages with entries that a leader has on their way to one follower without an answer.</summary>
     /// <value>256; 1 to 65,536.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public int MaxInflightAppends { get; set; } = DefaultMaxInflightAppends;
 
     /// <summary>Bytes of entries that a leader has on their way to one follower without an answer.</summary>
     /// <value>4 MiB, less than a channel has for one group while others are busy; at least
     /// <see cref="MaxEntryBytes"/>, at most <see cref="LaneWindowBytes"/>.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public int MaxInflightBytes { get; set; } = DefaultMaxInflightBytes;
 
     /// <summary>
@@ -250,6 +263,7 @@ public sealed class RaftOptions
     /// at once with <c>RaftBusyException</c>: nothing was done.
     /// </summary>
     /// <value>100,000; 1 to 10,000,000.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public int MaxWaitingRequests { get; set; } = DefaultMaxWaitingRequests;
 
     /// <summary>
@@ -259,6 +273,7 @@ public sealed class RaftOptions
     /// all logs together take half of <see cref="CompactionBytes"/>.
     /// </summary>
     /// <value>10,000; 10 to 10,000,000.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public long CompactionEntries { get; set; } = DefaultCompactionEntries;
 
     /// <summary>
@@ -276,6 +291,7 @@ public sealed class RaftOptions
     /// would take a quarter of the bytes at which it is cut.
     /// </summary>
     /// <value>1,000; 0 to 10,000,000.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public long CompactionTailEntries { get; set; } = DefaultCompactionTailEntries;
 
     /// <summary>
@@ -301,6 +317,7 @@ public sealed class RaftOptions
     /// nothing (<c>IRaftManagementGrain.RecoverGroupAsync</c>).
     /// </summary>
     /// <value>False.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool ResumeIrreplaceableReplicas { get; set; }
 
     /// <summary>
