@@ -38,6 +38,9 @@ internal sealed partial class Link(
     /// <inheritdoc/>
     public string Name { get; } = name;
 
+    /// <summary>Opens the TCP connections.</summary>
+    public Dialer Dialer { get; init; } = new(time);
+
     /// <summary>Whether the link dials again; asked after each pause. <see cref="DialNow"/> dials in any case.</summary>
     public Func<bool> IsNeeded { get; init; } = static () => true;
 
@@ -224,10 +227,8 @@ internal sealed partial class Link(
             throw new TransportException("The address does not have the form host:port.");
         }
 
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        await Within(TransportLimits.ConnectTime)
-            .RunAsync(token => socket.ConnectAsync(host, port, token).AsTask())
-            .ConfigureAwait(false);
+        var (connected, remote) = await Dialer.DialAsync(host, port, _stopping.Token).ConfigureAwait(false);
+        using var socket = connected;
         await using var network = new NetworkStream(socket, ownsSocket: false);
         await using Stream stream = tls is null ? network : new SslStream(network, leaveInnerStreamOpen: true);
         if (stream is SslStream ssl)
@@ -246,7 +247,7 @@ internal sealed partial class Link(
         (Trouble, _failures) = ("", []);
         _connecting.TrySetResult(connection);
         _startLogs.End();
-        LogConnected(peer.ToString(), address);
+        LogConnected(peer.ToString(), address == $"{remote}" ? address : $"{address} ({remote})");
         await connection.RunAsync(_stopping.Token).ConfigureAwait(false);
     }
 

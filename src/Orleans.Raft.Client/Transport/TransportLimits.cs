@@ -42,7 +42,13 @@ internal static class TransportLimits
     /// </summary>
     public static readonly TimeSpan HandshakeTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>Time limit for establishing a TCP connection.</summary>
+    /// <summary>Time limit for resolving a name. A resolver asks its next server after 5 s, and may have three.</summary>
+    public static readonly TimeSpan ResolveTime = TimeSpan.FromSeconds(12);
+
+    /// <summary>How long an address may stay silent before the name's next address is tried beside it.</summary>
+    public static readonly TimeSpan AttemptDelay = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>Time limit for establishing a TCP connection to one address.</summary>
     public static readonly TimeSpan ConnectTime = TimeSpan.FromSeconds(2);
 
     /// <summary>Time between two heartbeats of the side that dialed.</summary>
