@@ -40,8 +40,9 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
     // While silos without the index write, there is new work just after each end.
     private static readonly TimeSpan StaysInCharge = TimeSpan.FromSeconds(3);
 
-    // A selector that has failed is tried again at the start of each process, and then at this interval.
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromMinutes(10);
+    // Failed states are tried again at the start of each process, and then after these pauses. A serializer may fail for
+    // a moment, and queries fail until the retry. So each new failure begins the series anew.
+    private static readonly Backoff Retries = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(2));
 
     private static readonly KeyRange Waiting = IndexKeys.Between(TermKind.Waiting, TermKind.Waiting);
     private static readonly KeyRange Failed = IndexKeys.Between(TermKind.Failed, TermKind.Failed);
@@ -52,6 +53,7 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
     private (byte[] Work, Deadline Until)? _seen;
     private Deadline? _inCharge;
     private Deadline? _nextRetry;
+    private int _retries;
     private bool _hasDefined;
 
     // Where the passes over the waiting and the failed states continue.
@@ -100,6 +102,11 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
                     HasMore: true
                 ),
             };
+            if (step.Failure is not null)
+            {
+                RetrySoon();
+            }
+
             var isDone = !step.HasMore && page.Index is { Stage: IndexStage.Ready };
             (page, _inCharge) = (step.Page, Deadline.After(StaysInCharge, _time));
             yield return step;
@@ -132,6 +139,17 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
                 [var first] => first.Position.ToArray(),
                 _ => [],
             };
+    }
+
+    // A retry that is due earlier stays, or a stream of failures would put it off for good.
+    private void RetrySoon()
+    {
+        if (_retries > 1 && !IsRetryDue)
+        {
+            _nextRetry = Deadline.After(Retries.First, _time);
+        }
+
+        _retries = Math.Min(_retries, 1);
     }
 
     // Two deployments may name the columns differently, so each process sends its names only once.
@@ -175,7 +193,7 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
                 return retry with { Failure = step.Failure };
             }
 
-            (_failed, _nextRetry) = (Failed.From, Deadline.After(RetryInterval, _time));
+            (_failed, _nextRetry) = (Failed.From, Deadline.After(Retries.After(_retries++), _time));
         }
 
         return step with

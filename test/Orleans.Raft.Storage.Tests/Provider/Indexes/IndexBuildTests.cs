@@ -189,6 +189,45 @@ public sealed class IndexBuildTests : IDisposable
         });
 
     [Fact]
+    public void Failed_states_are_retried_after_a_second_then_less_often_and_soon_again_after_a_new_failure() =>
+        _model.Order.Run(async () =>
+        {
+            var (isBroken, runs) = (true, 0);
+            var flaky = Carts.On("flaky", cart =>
+                ++runs > 0 && isBroken ? throw new IOException("not now") : cart.Text
+            );
+            using var silo = new IndexSilo(_model, flaky);
+            var turn = silo.KeepBuilder(0);
+            await _plain.WriteAsync(1, "one");
+            await WorkAsync(seconds: 8);
+            Assert.InRange(runs, 4, 6);
+            isBroken = false;
+            await WorkAsync(seconds: 10);
+            Assert.Empty(Assert.Single(await silo.Management.ListAsync()).Failures);
+
+            (isBroken, runs) = (true, 0);
+            await _plain.WriteAsync(1, "two");
+            await WorkAsync(seconds: 70);
+            Assert.InRange(runs, 6, 9);
+            await _plain.WriteAsync(2, "three");
+            await WorkAsync(seconds: 1);
+            isBroken = false;
+            await WorkAsync(seconds: 4);
+            Assert.Empty(Assert.Single(await silo.Management.ListAsync()).Failures);
+            Assert.Equal(2, await silo.Catalog.Query(flaky).CountAsync());
+
+            async Task WorkAsync(int seconds)
+            {
+                var end = Deadline.After(TimeSpan.FromSeconds(seconds), _model.Order);
+                while (!end.HasPassed)
+                {
+                    await turn();
+                    await _model.Order.YieldAsync(200);
+                }
+            }
+        });
+
+    [Fact]
     public void A_state_with_too_many_entries_in_all_its_indexes_is_not_written() =>
         _model.Order.Run(async () =>
         {

@@ -57,6 +57,20 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
         }
     }
 
+    /// <summary>A builder of the first index that keeps its pauses. The result gives it one turn.</summary>
+    public Func<Task> KeepBuilder(int group)
+    {
+        var builder = new GroupBuilder(Get<IndexGroups>(), Get<LocalIndexes>(), Index, model[group]);
+        return async () =>
+        {
+            var turn = await builder.LookAsync(
+                read => IndexGroups.ReadAsync(model[group], read, default),
+                isLeader: true
+            );
+            await builder.WorkAsync(default).Take(turn is BuilderTurn.Own ? int.MaxValue : 0).CountAsync();
+        };
+    }
+
     public async Task BuildAsync()
     {
         for (var group = 0; group < model.Family.Count; group++)
