@@ -14,6 +14,9 @@ internal static class TestProgram
                 return await WriterProcess.RunAsync(directory, int.Parse(seed, CultureInfo.InvariantCulture));
             case ["rewrite", var directory]:
                 return await Resources.SmallMemoryTests.RewriteAsync(directory);
+            case ["open-files", var directory]:
+                await Faults.OpenFilesTests.ExhaustAsync(directory);
+                return 0;
             case ["kill", .. var options]:
                 var chosen = Option(options, "--seed") ?? Environment.TickCount;
                 Console.WriteLine($"seed {chosen}");

@@ -42,9 +42,22 @@ internal class Platform
     /// <summary>A number that this process has not had before, from 1 on.</summary>
     public ulong NextSerial() => (ulong)Interlocked.Increment(ref _serial);
 
-    /// <summary>Runs work that may wait for the disk, without occupying a thread of the pool.</summary>
-    public virtual Task<T> RunOnOwnThread<T>(Func<T> work) =>
-        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    /// <summary>Runs work that may wait for the disk, without occupying a thread of the pool if another can start.</summary>
+    public virtual Task<T> RunOnOwnThread<T>(Func<T> work)
+    {
+        try
+        {
+            return Start(TaskCreationOptions.LongRunning);
+        }
+        catch (TaskSchedulerException)
+        {
+            // A new thread needs file descriptors, which the application may have used up for a moment.
+            return Start(TaskCreationOptions.None);
+        }
+
+        Task<T> Start(TaskCreationOptions options) =>
+            Task.Factory.StartNew(work, CancellationToken.None, options, TaskScheduler.Default);
+    }
 
     private static ulong NewSecureNumber() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 }

@@ -26,6 +26,7 @@ internal sealed class InlineLogStore : ILogStore
         _cutTail = opener.CutTail;
         _mover = new SegmentMover(_log, Move);
         _log.Segments.MaintenanceNeeded += () => _isMaintenanceNeeded = true;
+        _log.Segments.WaitForRoom = static refusal => refusal is NoHandlesException;
     }
 
     public event Action<LogStoreException>? Failed;
@@ -120,6 +121,18 @@ internal sealed class InlineLogStore : ILogStore
             _log.Commit(_one);
         });
 
+    private void MaintainIfPossible()
+    {
+        try
+        {
+            _log.Segments.Maintain();
+        }
+        catch (NoHandlesException)
+        {
+            // As for the keeper, the next round or the writer repeats it.
+        }
+    }
+
     private void Run(Action work)
     {
         if (_failure is not null)
@@ -133,7 +146,7 @@ internal sealed class InlineLogStore : ILogStore
             while (_isMaintenanceNeeded)
             {
                 _isMaintenanceNeeded = false;
-                _log.Segments.Maintain();
+                MaintainIfPossible();
                 _isMaintenanceNeeded |= _mover.TryEmptyOldest();
             }
         }

@@ -35,6 +35,7 @@ internal sealed partial class SimulatedDisk
     {
         lock (_lock)
         {
+            TakeHandle(path);
             Do(DiskOperation.Create, path);
             var content = new Content([]);
             Change(new NameChange(null, path, content));
@@ -46,6 +47,7 @@ internal sealed partial class SimulatedDisk
     {
         lock (_lock)
         {
+            TakeHandle(path);
             return _names.TryGetValue(path, out var content)
                 ? new Handle(this, path, content)
                 : throw new FileNotFoundException(path);
@@ -75,6 +77,7 @@ internal sealed partial class SimulatedDisk
     {
         lock (_lock)
         {
+            TakeHandle(path);
             try
             {
                 Do(DiskOperation.SyncDirectory, path);

@@ -45,6 +45,9 @@ internal sealed partial class SimulatedDisk : IFileSystem
     /// <summary>Gets the path of each file that is read, and returns the read's failure, if any.</summary>
     public Func<string, IOException?>? ReadFault { get; set; }
 
+    /// <summary>Asked whenever a call needs a file descriptor; true refuses the call before it has done anything.</summary>
+    public Func<bool>? IsOutOfHandles { get; set; }
+
     /// <summary>Bytes that all files may have together.</summary>
     public long Capacity { get; set; } = long.MaxValue;
 
@@ -154,6 +157,14 @@ internal sealed partial class SimulatedDisk : IFileSystem
             _locked.Clear();
             CutAt = int.MaxValue;
             Fault = null;
+        }
+    }
+
+    private void TakeHandle(string path)
+    {
+        if (IsOutOfHandles?.Invoke() is true)
+        {
+            throw new NoHandlesException(path);
         }
     }
 

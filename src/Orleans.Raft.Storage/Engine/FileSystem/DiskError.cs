@@ -17,6 +17,9 @@ internal enum DiskErrorKind
     /// <summary>The volume, its directory or the user's quota is full.</summary>
     NoRoom,
 
+    /// <summary>The process or the system has reached its limit of open files.</summary>
+    NoHandles,
+
     /// <summary>The volume is mounted read-only.</summary>
     ReadOnly,
 
@@ -39,6 +42,7 @@ internal static class DiskError
         failure switch
         {
             UnauthorizedAccessException => DiskErrorKind.Denied,
+            NoHandlesException => DiskErrorKind.NoHandles,
             NoRoomException => DiskErrorKind.NoRoom,
             IOException => KindOf(failure.HResult),
             _ => DiskErrorKind.Other,
@@ -53,6 +57,7 @@ internal static class DiskError
                 {
                     32 or 33 => DiskErrorKind.Locked,
                     39 or 112 or 1295 => DiskErrorKind.NoRoom,
+                    4 or 1450 => DiskErrorKind.NoHandles,
                     19 => DiskErrorKind.ReadOnly,
                     5 => DiskErrorKind.Denied,
                     _ => DiskErrorKind.Other,
@@ -60,6 +65,7 @@ internal static class DiskError
             : code switch
             {
                 1 or 13 => DiskErrorKind.Denied,
+                23 or 24 => DiskErrorKind.NoHandles,
                 28 => DiskErrorKind.NoRoom,
                 30 => DiskErrorKind.ReadOnly,
                 11 or 122 when OperatingSystem.IsLinux() => code == 11 ? DiskErrorKind.Locked : DiskErrorKind.NoRoom,
@@ -93,6 +99,7 @@ internal static class DiskError
                     + "set RaftEngineOptions.AcceptMissingLocks.",
             DiskErrorKind.NoRoom => $"{path}: the volume of the data directory has no room for another file ({cause}). "
                 + $"Free some space or inodes, or name a directory on another volume in {DirectoryOption}.",
+            DiskErrorKind.NoHandles => $"{path}: {OpenFiles.Exhausted}. Raise the limit, or close other files.",
             DiskErrorKind.ReadOnly => $"{path}: the volume of the data directory is read-only ({cause}). It may have "
                 + "been mounted so, or have become so after an error of the disk, which the system's log shows. Make "
                 + $"it writable, or name a directory on another volume in {DirectoryOption}.",
@@ -112,5 +119,13 @@ internal static class DiskError
 /// <summary>There was no room for a file, and nothing of it was written: to be tried again once there is.</summary>
 /// <param name="message">Which file, and how much was requested.</param>
 /// <param name="innerException">The cause, if it was an exception.</param>
-internal sealed class NoRoomException(string message, Exception? innerException = null)
-    : IOException(message, innerException);
+internal class NoRoomException(string message, Exception? innerException = null) : IOException(message, innerException);
+
+/// <summary>
+/// A file or directory could not be opened for lack of a file descriptor. Unlike a failed write or sync, that leaves no
+/// doubt about what is on the disk, so the work is repeated as after a lack of room.
+/// </summary>
+/// <param name="path">What was to be opened.</param>
+/// <param name="innerException">The cause, if it was an exception.</param>
+internal sealed class NoHandlesException(string path, Exception? innerException = null)
+    : NoRoomException($"{OpenFiles.Exhausted}, and the store needs {path}", innerException);

@@ -3,6 +3,7 @@ namespace Orleans.Raft.Storage.Engine;
 /// <summary>
 /// The file operations that the log needs. The physical implementation calls the operating system; the simulated one
 /// injects lost and torn writes, full disks, hangs and false results. Every failure is an <see cref="IOException"/>.
+/// Creating or opening a file, and syncing a directory, may throw <see cref="NoHandlesException"/> and be repeated.
 /// </summary>
 internal interface IFileSystem
 {

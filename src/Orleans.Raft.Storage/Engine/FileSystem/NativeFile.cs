@@ -71,7 +71,10 @@ internal static partial class NativeFile
         var descriptor = open(path, OpenReadOnly);
         if (descriptor < 0)
         {
-            throw Failure("open of directory", path, Marshal.GetLastPInvokeError());
+            var code = Marshal.GetLastPInvokeError();
+            throw DiskError.KindOf(code) is DiskErrorKind.NoHandles
+                ? new NoHandlesException(path)
+                : Failure("open of directory", path, code);
         }
 
         using var handle = new SafeFileHandle(descriptor, ownsHandle: true);

@@ -132,6 +132,10 @@ internal sealed class PhysicalFileSystem : IFileSystem
         {
             throw new NoRoomException($"{path}: {e.Message}", e);
         }
+        catch (IOException e) when (DiskError.KindOf(e) is DiskErrorKind.NoHandles)
+        {
+            throw new NoHandlesException(path, e);
+        }
     }
 
     private static IOException Refusal(string path, Exception cause) =>

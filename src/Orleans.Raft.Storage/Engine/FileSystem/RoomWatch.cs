@@ -4,7 +4,7 @@ namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
 /// Watches the free space on a data directory's volume. Writes are refused before the volume is full, because votes,
-/// RocksDB's compactions and the next start need the reserve.
+/// RocksDB's compactions and the next start need the reserve. A lack of file descriptors counts as a shortage too.
 /// </summary>
 /// <param name="files">The disk.</param>
 /// <param name="directory">A directory on the volume.</param>
@@ -30,8 +30,16 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
     /// <summary>The system had no room for a file.</summary>
     public void OnRefused(NoRoomException refusal)
     {
-        _refusal = refusal.Message;
-        files.LookForQuota(directory);
+        if (refusal is NoHandlesException)
+        {
+            _refusal = refusal.Message;
+        }
+        else
+        {
+            _refusal = $"the volume of {directory} has no room for a file that the log needs ({refusal.Message})";
+            files.LookForQuota(directory);
+        }
+
         Look();
     }
 
@@ -48,7 +56,7 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
         // Hysteresis: a shortage ends only a little above the reserve, or it would flip with every file.
         var least = IsShort ? kept + (kept / 8) : kept;
         _shortage =
-            _refusal is { } refusal ? $"the volume of {directory} has no room for a file that the log needs ({refusal})"
+            _refusal is { } refusal ? refusal
             : free < least && Quota.RoomOf(directory) is not null ? $"the disk quota for {directory} is used up"
             : free < least
                 ? string.Create(
@@ -56,6 +64,7 @@ internal sealed class RoomWatch(IFileSystem files, string directory, long reserv
                     $"the volume of {directory} has {free >> 20} MiB left, and {kept >> 20} MiB are kept free "
                         + $"(RaftEngineOptions.ReserveBytes)"
                 )
+            : OpenFiles.AreExhausted ? OpenFiles.Exhausted
             : null;
     }
 }

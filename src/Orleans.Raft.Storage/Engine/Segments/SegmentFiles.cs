@@ -33,15 +33,9 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
     public Segment Make(Guid storeId, long id, long size, bool areZerosWritten)
     {
         var spare = _spares.FindIndex(spare => spare.Size == size);
-        string path;
-        if (spare >= 0)
+        var path = spare >= 0 ? _spares[spare].Path : paths.InLog("next.tmp");
+        if (spare < 0)
         {
-            path = _spares[spare].Path;
-            _spares.RemoveAt(spare);
-        }
-        else
-        {
-            path = paths.InLog("next.tmp");
             try
             {
                 Fill(path, size, areZerosWritten);
@@ -60,9 +54,11 @@ internal sealed class SegmentFiles(IFileSystem files, WalPaths paths)
             file.SyncData();
         }
 
+        // A spare stays one until it is renamed, so that an attempt that could not open it does not lose it.
         files.Rename(path, paths.Segment(id));
-        files.SyncDirectory(paths.LogDirectory);
+        _spares.RemoveAll(one => one.Path == path);
         CountSpares();
+        files.SyncDirectory(paths.LogDirectory);
         return new Segment(files.Open(paths.Segment(id)), id, size);
     }
 

@@ -24,7 +24,7 @@ internal sealed partial class SegmentStore
             {
                 MaintainOnce(bytes);
             }
-            catch (NoRoomException) when (Active is not null)
+            catch (NoRoomException refusal) when (Active is not null && refusal is not NoHandlesException)
             {
                 // New files come first in a round, so the room for them may be in segments that are still to go.
                 if (!TryFreeRoom())
@@ -78,7 +78,7 @@ internal sealed partial class SegmentStore
     }
 
     /// <summary>
-    /// Any file written here may fail for lack of space. Such a file is ignored, and the next call writes it again.
+    /// Any file written here may fail for lack of space or of descriptors. Such a file is ignored, and the next call writes it again.
     /// </summary>
     private void MaintainOnce(long bytes)
     {
@@ -148,7 +148,7 @@ internal sealed partial class SegmentStore
         {
             return files.Make(storeId, id, size, areZerosWritten: AreBatchesSmall());
         }
-        catch (NoRoomException) when (size > least)
+        catch (NoRoomException refusal) when (size > least && refusal is not NoHandlesException)
         {
             return files.Make(storeId, id, least, areZerosWritten: false);
         }

@@ -4,10 +4,10 @@ using RocksDbSharp;
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
-/// Makes a database wait out an exceeded disk quota. RocksDB does that by itself for a full disk (ENOSPC), but takes
-/// EDQUOT in a flush or a compaction for a fatal error, after which it accepts no write until it is reopened. So this
-/// listener clears such errors. The rows of a failed flush stay in memory, and writes stall once that is full. RocksDB
-/// repeats a failed compaction by itself, and the listener repeats the flush.
+/// Makes a database wait out an exceeded quota of disk space or of open files. RocksDB does that by itself for a full
+/// disk (ENOSPC), but takes EDQUOT, EMFILE or ENFILE in a flush or a compaction for a fatal error, after which it accepts
+/// no write until it is reopened. So this listener clears such errors. The rows of a failed flush stay in memory, and
+/// writes stall once that is full. RocksDB repeats a failed compaction by itself, and the listener repeats the flush.
 /// </summary>
 internal sealed class QuotaListener : IDisposable
 {
@@ -24,6 +24,7 @@ internal sealed class QuotaListener : IDisposable
     private volatile bool _isWaiting = true;
     private int _isRetryDue;
     private int _awaitedFlushes;
+    private long _cleared;
 
     /// <param name="options">Options of a database that is about to open.</param>
     /// <param name="path">The database's directory, which lies in a data directory.</param>
@@ -66,17 +67,26 @@ internal sealed class QuotaListener : IDisposable
         set => _isWaiting = value;
     }
 
+    /// <summary>How many errors it has cleared.</summary>
+    public long Cleared => Volatile.Read(ref _cleared);
+
     /// <summary>The database is open, and a flush can be started like this.</summary>
     public void Start(Action flush) => _flush = flush;
 
     /// <summary>
-    /// Runs a flush that blocks until some flush has succeeded, or tries again later if its bytes do not fit yet.
+    /// Runs a flush that blocks until some flush has succeeded, or tries again later if it would fail again.
     /// </summary>
     public void FlushIfFits(long bytes, Action flush)
     {
         if (_isWaiting && Quota.IsRefused(_dataDirectory, bytes))
         {
             Quota.OnRefused(_dataDirectory);
+            ScheduleRetry();
+            return;
+        }
+
+        if (_isWaiting && OpenFiles.IsRefused(_dataDirectory))
+        {
             ScheduleRetry();
             return;
         }
@@ -113,10 +123,16 @@ internal sealed class QuotaListener : IDisposable
         {
             if (_isWaiting && Quota.IsNamedBy(error.Message))
             {
-                Native.Instance.rocksdb_reset_status(status);
                 Quota.OnRefused(_dataDirectory);
-                ScheduleRetry();
             }
+            else if (!_isWaiting || !OpenFiles.NoteIfNamedBy(error.Message))
+            {
+                return;
+            }
+
+            Interlocked.Increment(ref _cleared);
+            Native.Instance.rocksdb_reset_status(status);
+            ScheduleRetry();
         }
     }
 

@@ -42,14 +42,7 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
             }
 
             // Blocks for as long as the disk takes, so it gets its own thread instead of a pool thread.
-            return await Task
-                .Factory.StartNew(
-                    () => TryAdd(rows, isLast),
-                    CancellationToken.None,
-                    TaskCreationOptions.LongRunning,
-                    TaskScheduler.Default
-                )
-                .ConfigureAwait(false);
+            return await Platform.Current.RunOnOwnThread(() => TryAdd(rows, isLast)).ConfigureAwait(false);
         }
 
         public void Dispose()

@@ -42,6 +42,7 @@ internal sealed class RocksHandles : IDisposable
     public RocksHandles(string path, RaftEngineOptions options)
     {
         RocksLibrary.EnsureLoaded();
+        OpenFiles.ReadLimit();
         _fileBytes = options.StateFileBytes;
         _cache = CreateCache(options.StateMemoryBytes);
         var table = new BlockBasedTableOptions()

@@ -2,7 +2,7 @@ using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
 
-/// <content>Repeats a flush that has failed because of the disk quota (<see cref="QuotaListener"/>).</content>
+/// <content>Repeats a flush that has failed because of a quota (<see cref="QuotaListener"/>).</content>
 internal sealed partial class RocksStateStore
 {
     internal void RepeatFlush()

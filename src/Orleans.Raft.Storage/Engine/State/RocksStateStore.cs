@@ -203,9 +203,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
             await _overlay.DrainAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
 
             // A flush blocks for as long as the disk takes, so it gets its own thread instead of a pool thread.
-            await Task
-                .Factory.StartNew(Flush, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default)
-                .ConfigureAwait(false);
+            await Platform.Current.RunOnOwnThread(Flush).ConfigureAwait(false);
         }
         finally
         {
@@ -294,7 +292,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
         using var use = _gate.Enter();
         try
         {
-            return AppliedCodec.Decode(_path, _database.Get(StateKeys.Applied(generation), null, options));
+            return AppliedCodec.Decode(_path, Read(StateKeys.Applied(generation), options));
         }
         catch (RocksDbException e)
         {
@@ -313,7 +311,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
         try
         {
             var began = Stopwatch.GetTimestamp();
-            var value = _database.Get(whole, null, options);
+            var value = Read(whole, options);
             _speed.OnRead(began);
             _reclaimer.OnRead();
             return value;
@@ -324,7 +322,22 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
         }
     }
 
-    private void Flush()
+    private byte[]? Read(ReadOnlySpan<byte> key, ReadOptions? options)
+    {
+        while (true)
+        {
+            try
+            {
+                return _database.Get(key, null, options);
+            }
+            catch (RocksDbException e) when (MayGetFile(e))
+            {
+                Thread.Sleep(RoomPause);
+            }
+        }
+    }
+
+    private bool Flush()
     {
         using var use = _gate.Enter();
         while (true)
@@ -332,7 +345,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
             try
             {
                 _database.Flush(_handles.FlushOptions);
-                return;
+                return true;
             }
             catch (RocksDbException e) when (MayGetRoom(e))
             {
@@ -426,6 +439,25 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
         try
         {
             Native.Instance.rocksdb_iter_get_error(iterator.Handle);
+        }
+        catch (RocksDbException e)
+        {
+            throw Met("rows in a scan", e);
+        }
+    }
+
+    /// <summary>Like <see cref="ThrowIfDamaged"/>, but pauses and returns true if a new iterator may get further.</summary>
+    private bool PauseIfOutOfFiles(Iterator iterator)
+    {
+        try
+        {
+            Native.Instance.rocksdb_iter_get_error(iterator.Handle);
+            return false;
+        }
+        catch (RocksDbException e) when (MayGetFile(e))
+        {
+            Thread.Sleep(RoomPause);
+            return true;
         }
         catch (RocksDbException e)
         {
@@ -540,7 +572,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
     }
 
     /// <summary>
-    /// True if the error is a full disk or quota, and the store is still open. After a flush fails for lack of space,
+    /// True if the error is a full disk, a quota or a lack of descriptors, and the store is still open. After a flush fails for lack of space,
     /// RocksDB refuses writes, checks for space every few seconds, and then flushes its memory to new files. For a quota,
     /// see <see cref="QuotaListener"/>.
     /// </summary>
@@ -548,7 +580,14 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
         (
             refusal.Message.Contains("No space left on device", StringComparison.Ordinal)
             || Quota.IsNamedBy(refusal.Message)
+            || OpenFiles.NoteIfNamedBy(refusal.Message)
         ) && !_overlay.IsClosed;
+
+    /// <summary>
+    /// True if a read could not open a table file for lack of a descriptor, and the store is still open. The read then
+    /// waits, as for a disk that hangs: a replica that could not read a row for a command would stop for good.
+    /// </summary>
+    private bool MayGetFile(RocksDbException refusal) => OpenFiles.NoteIfNamedBy(refusal.Message) && !_overlay.IsClosed;
 
     /// <summary>How often flushing or merging files has failed.</summary>
     private long CountBackgroundErrors() => ReadNumber("rocksdb.background-errors");
@@ -590,6 +629,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
         private readonly long _since = Stopwatch.GetTimestamp();
         private long _period = Stopwatch.GetTimestamp();
         private long _errors = store.CountBackgroundErrors();
+        private long _cleared = store._handles.Quota.Cleared;
         private int _badPeriods;
 
         public void ThrowIfStuck()
@@ -600,9 +640,9 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
             }
 
             store._room.Look();
-            var errors = store.CountBackgroundErrors();
+            var (errors, cleared) = (store.CountBackgroundErrors(), store._handles.Quota.Cleared);
             var hasFailed = errors > _errors;
-            _badPeriods = hasFailed && !store._room.IsShort ? _badPeriods + 1 : 0;
+            _badPeriods = hasFailed && cleared == _cleared && !store._room.IsShort ? _badPeriods + 1 : 0;
             if (_badPeriods == MaxBadPeriods || (hasFailed && store._overlay.IsClosed))
             {
                 throw new IOException(
@@ -615,7 +655,7 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
                 );
             }
 
-            (_period, _errors) = (Stopwatch.GetTimestamp(), errors);
+            (_period, _errors, _cleared) = (Stopwatch.GetTimestamp(), errors, cleared);
         }
     }
 }

@@ -70,7 +70,8 @@ internal sealed partial class RocksStateStore
             {
                 using var iterator = store._database.NewIterator(null, reading);
                 var (began, bytes) = (Stopwatch.GetTimestamp(), 0L);
-                iterator.Seek(next);
+                var (start, last) = (next, default(byte[]));
+                iterator.Seek(start);
                 store._speed.OnRead(began);
                 for (next = null; iterator.Valid(); iterator.Next())
                 {
@@ -83,10 +84,14 @@ internal sealed partial class RocksStateStore
                     store._reclaimer.OnRead();
                     var (key, value) = (iterator.GetKeySpan()[StateKeys.PrefixSize..].ToArray(), iterator.Value());
                     bytes += StateKeys.PrefixSize + key.Length + value.Length;
+                    last = key;
                     yield return new StateRow(key, value);
                 }
 
-                store.ThrowIfDamaged(iterator);
+                if (store.PauseIfOutOfFiles(iterator))
+                {
+                    next = last is null ? start : [.. RowKey(last), 0];
+                }
             }
 
             // The options own the bound's native copy.

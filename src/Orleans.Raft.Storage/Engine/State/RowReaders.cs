@@ -77,14 +77,18 @@ internal sealed class RowReaders
         }
         catch (Exception exception) when (exception is OutOfMemoryException or ThreadStartException)
         {
-            // The process may have no more threads. Those that run take the reads, and the next read tries again.
+            // The process may have no more threads, or no descriptors for one. Those that run take the reads, and the
+            // next read tries again. If none runs, a thread of the pool stands in.
             lock (_signal)
             {
-                _isWaking = false;
-                if (--_threads == 0)
+                if (_threads == 1)
                 {
-                    throw;
+                    ThreadPool.UnsafeQueueUserWorkItem(static readers => readers.Work(), this, preferLocal: false);
+                    return;
                 }
+
+                _isWaking = false;
+                _threads--;
             }
         }
     }

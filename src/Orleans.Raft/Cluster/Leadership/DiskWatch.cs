@@ -121,7 +121,7 @@ internal sealed partial class DiskWatch(
         if (status.Shortage is not null && _fullSince is null)
         {
             _fullSince = now;
-            LogDiskFull(settings.Silo, status.Shortage);
+            LogDiskFull(settings.Silo, status.Shortage, Shortages.RemedyFor(status.Shortage));
         }
         else if (status.Shortage is null && _fullSince is not null)
         {
@@ -149,14 +149,14 @@ internal sealed partial class DiskWatch(
         EventId = (int)RaftEvent.DiskFull,
         Level = LogLevel.Error,
         Message = "Raft on {Silo}: takes no commands, and its leaders hand over to silos that have room: "
-            + "{Shortage}. Free some space; the silo then resumes automatically."
+            + "{Shortage}. {Remedy}; the silo then resumes automatically."
     )]
-    private partial void LogDiskFull(string silo, string shortage);
+    private partial void LogDiskFull(string silo, string shortage, string remedy);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.DiskHasRoom,
         Level = LogLevel.Information,
-        Message = "Raft on {Silo}: the disk has room again, and the silo accepts commands."
+        Message = "Raft on {Silo}: the shortage is over, and the silo accepts commands."
     )]
     private partial void LogDiskHasRoom(string silo);
 

@@ -60,6 +60,6 @@ internal static class FullDisks
 
     private static string? DescribeOwn(ReplicaContext context) =>
         context.Silo.Store.GetStatus().Shortage is { } shortage
-            ? $"the disk is full on silo {context.Silo.Name}: {shortage}"
+            ? $"{(Shortages.IsOfFiles(shortage) ? "writes wait" : "the disk is full")} on silo {context.Silo.Name}: {shortage}"
             : null;
 }
