@@ -78,7 +78,8 @@ internal sealed partial class SegmentStore
     }
 
     /// <summary>
-    /// Any file written here may fail for lack of space or of descriptors. Such a file is ignored, and the next call writes it again.
+    /// Any file written here may fail for lack of space or of descriptors. Such a file is ignored, and the next call
+    /// writes it again.
     /// </summary>
     private void MaintainOnce(long bytes)
     {

@@ -572,9 +572,9 @@ internal sealed partial class RocksStateStore : IStateStore, ISharedRows, IDamag
     }
 
     /// <summary>
-    /// True if the error is a full disk, a quota or a lack of descriptors, and the store is still open. After a flush fails for lack of space,
-    /// RocksDB refuses writes, checks for space every few seconds, and then flushes its memory to new files. For a quota,
-    /// see <see cref="QuotaListener"/>.
+    /// True if the error is a full disk, a quota or a lack of descriptors, and the store is still open. After a flush
+    /// fails for lack of space, RocksDB refuses writes, checks for space every few seconds, and then flushes its memory
+    /// to new files. For the other two, see <see cref="QuotaListener"/>.
     /// </summary>
     private bool MayGetRoom(RocksDbException refusal) =>
         (
