@@ -4,59 +4,91 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  test:
+  gate:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
     strategy:
       fail-fast: false
       matrix:
-        # Together, all parts that test/run has.
-        parts: [quick storage, waiting other, alone, light, heavy]
+        # Together, all parts of the gate.
+        parts: [quick, checks storage, waiting other, alone, light, heavy]
     runs-on: ubuntu-latest
     # .ci/run installs Debian packages, and some tests need root to mount small file systems.
-    container:
+    container: &debian
       image: debian:bookworm
       options: --privileged --init
     timeout-minutes: 90
     steps:
-      - name: Install git and what the .NET SDK needs
+      - &tools
+        name: Install git and what the .NET SDK needs
         run: |
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends ca-certificates curl git libicu72 procps
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
 
-      - uses: actions/checkout@v4
+      - &checkout
+        uses: actions/checkout@v4
         with:
           # The upgrade tests build earlier releases from the history.
           fetch-depth: 0
           # For a pull request, test its own commits: the subject of GitHub's merge commit is too long for .ci/run.
           ref: ${{ github.event.pull_request.head.sha }}
 
-      - uses: actions/setup-dotnet@v4
+      - &dotnet
+        uses: actions/setup-dotnet@v4
         with:
           global-json-file: global.json
 
       # .ci/run installs the tests' S3 server with it.
-      - uses: mamba-org/setup-micromamba@v2
+      - &micromamba
+        uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
 
       - run: bash .ci/run ${{ matrix.parts }}
 
-      - name: Keep the logs and test results
+      - &results
+        name: Keep the logs and test results
         if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: test-results ${{ matrix.parts }}
+          name: test-results ${{ github.job }} ${{ strategy.job-index }}
           path: |
             artifacts/*.log
             artifacts/tests
             artifacts/slow-tests
+
+  nightly:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    container: *debian
+    timeout-minutes: 120
+    steps:
+      - *tools
+      - *checkout
+      - *dotnet
+      - *micromamba
+      - run: bash .ci/run --all
+      - *results
+
+  seeds:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - *checkout
+      - *dotnet
+      # No two runs of the workflow have the same number, so each night has seeds of its own.
+      - run: bash test/simulate --seeds 1000 --first $((100000 + 1000 * GITHUB_RUN_NUMBER))

@@ -47,6 +47,7 @@ public sealed class JobTests
     }
 
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task Jobs_that_were_scheduled_before_a_split_can_be_cancelled_after_it_and_new_ones_run()
     {
         var silo = NewSilo();

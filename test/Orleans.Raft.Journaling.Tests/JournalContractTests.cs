@@ -15,6 +15,7 @@ public sealed class JournalContractTests(JournalSilo silo) : IClassFixture<Journ
     private readonly string _id = $"test/{Guid.NewGuid():N}";
 
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task Appends_and_replacements_are_read_back_with_their_format()
     {
         var journal = silo.Open(_id);

@@ -103,6 +103,7 @@ public sealed class ClientPackageTests
         """;
 
     [Fact]
+    [Trait("Suite", "Nightly")]
     public async Task A_client_calls_grains_without_the_storage_engine_and_may_have_the_silos_package_as_well()
     {
         using var workshop = new Workshop();

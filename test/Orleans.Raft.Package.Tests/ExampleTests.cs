@@ -7,7 +7,6 @@ using Xunit;
 namespace Orleans.Raft.Package.Tests;
 
 /// <summary>The C# examples of all pages and of the XML documentation compile against the public API.</summary>
-[Trait("Suite", "Quick")]
 public sealed partial class ExampleTests
 {
     /// <summary>

@@ -8,6 +8,7 @@ using Xunit;
 namespace Orleans.Raft.Package.Tests;
 
 /// <summary>What a user installs: the packages, and the README's way to use them.</summary>
+[Trait("Suite", "Nightly")]
 public sealed partial class PackageTests
 {
     [Fact]

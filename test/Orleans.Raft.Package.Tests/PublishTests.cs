@@ -3,6 +3,7 @@ using Xunit;
 namespace Orleans.Raft.Package.Tests;
 
 /// <summary>The README's quick start, published in the ways in which silos are deployed.</summary>
+[Trait("Suite", "Nightly")]
 public sealed class PublishTests
 {
     [Fact]

@@ -6,7 +6,6 @@ using Xunit;
 namespace Orleans.Raft.Package.Tests;
 
 /// <summary>What a user sees of the public API in an editor.</summary>
-[Trait("Suite", "Quick")]
 public sealed class SurfaceTests
 {
     private static readonly Type[] Types =

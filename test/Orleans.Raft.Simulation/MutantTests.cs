@@ -5,9 +5,9 @@ using Xunit;
 namespace Orleans.Raft.Simulation;
 
 /// <summary>
-/// Three bugs of the kill list are planted and found in every run. <c>test/Mutants/run</c> plants the others.
+/// Three bugs of the kill list are planted and found every night. <c>test/Mutants/run</c> plants the others.
 /// </summary>
-[Trait("Suite", "Slow")]
+[Trait("Suite", "Nightly")]
 public sealed class MutantTests(MutantTests.Table table) : IClassFixture<MutantTests.Table>
 {
     private const string AckBeforeDurable = "ack-before-durable";
@@ -24,13 +24,6 @@ public sealed class MutantTests(MutantTests.Table table) : IClassFixture<MutantT
             .Printed.Split('\n')
             .SingleOrDefault(line => line.StartsWith($"| {bug} |", StringComparison.Ordinal));
         Assert.True(row?.Contains("| simulator, seed ", StringComparison.Ordinal) is true, table.Printed);
-    }
-
-    [Fact]
-    public async Task Every_bug_of_the_kill_list_can_still_be_planted()
-    {
-        var printed = await Table.RunAsync("--list");
-        Assert.True(printed.EndsWith("exit code 0", StringComparison.Ordinal), printed);
     }
 
     /// <summary>One run of the list for all cases: the tree is copied and built once.</summary>

@@ -5,11 +5,14 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Simulation;
 
 /// <summary>Runs the simulation of whole clusters, which needs processes of its own.</summary>
-[Trait("Suite", "Slow")]
 public sealed class WholeClusterTests(ITestOutputHelper output)
 {
+    [Fact]
+    public async Task A_seed_keeps_every_rule() => Assert.Single(await HashesAsync("--seeds 1 --hashes"));
+
     // The seeds have other predecessors in each process, so nothing may carry over from one run to the next.
     [Fact]
+    [Trait("Suite", "Slow")]
     public async Task Seeds_keep_every_rule_and_have_the_same_hash_in_other_processes()
     {
         var first = await HashesAsync("--seeds 9 --hashes");
@@ -22,6 +25,7 @@ public sealed class WholeClusterTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Suite", "Slow")]
     public async Task The_fixed_scenarios_keep_every_rule() =>
         Assert.NotEmpty(await HashesAsync("--scenarios --hashes --keep-going"));
 
@@ -29,6 +33,7 @@ public sealed class WholeClusterTests(ITestOutputHelper output)
     [InlineData("", "Give one of")]
     [InlineData("--seeds many", "--seeds needs a positive number")]
     [InlineData("--seed 1 --scenario Typo", "There is no scenario 'Typo'")]
+    [Trait("Suite", "Slow")]
     public async Task A_mistake_in_the_arguments_is_named(string arguments, string message)
     {
         await using var child = Start(arguments);

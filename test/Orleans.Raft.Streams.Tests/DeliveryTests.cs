@@ -13,6 +13,7 @@ namespace Orleans.Raft.Streams.Tests;
 public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
 {
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task Explicit_and_implicit_subscribers_get_events_and_batches_in_order_with_the_same_tokens()
     {
         var (explicitly, implicitly) = (await silo.SubscribeAsync("events/implicit-a/1"), silo.Inboxes["implicit-a"]);
@@ -33,6 +34,7 @@ public sealed class DeliveryTests(StreamSilo silo) : IClassFixture<StreamSilo>
     }
 
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task A_client_publishes_subscribes_and_rewinds_and_is_told_what_is_too_large()
     {
         using var client = await silo.ConnectAsync(static builder =>

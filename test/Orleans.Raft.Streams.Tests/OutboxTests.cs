@@ -14,6 +14,7 @@ public sealed class OutboxTests : IAsyncLifetime
     private readonly List<StreamSilo> _silos = [];
 
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task Events_go_with_the_writes_and_clears_of_their_own_state()
     {
         var silo = await StartAsync();

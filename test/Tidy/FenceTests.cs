@@ -6,7 +6,7 @@ namespace Orleans.Raft.Tidy;
 /// <summary>
 /// The fences hold: each file under <c>test/Fences/Wrong</c> is one wrong arrow, and the build must refuse it by name.
 /// </summary>
-[Trait("Suite", "Slow")]
+[Trait("Suite", "Nightly")]
 public sealed class FenceTests
 {
     [Theory]

@@ -15,6 +15,7 @@ namespace Orleans.Raft.Cluster.Tests.Admin;
 
 /// <summary>Expiry on three real silos. The clock of the first one, which serves the tool, is a year ahead.</summary>
 [Trait("Pace", "Light")]
+[Trait("Suite", "Quick")]
 public sealed class ExpiryTests : IAsyncLifetime
 {
     private const string Name = "pass";

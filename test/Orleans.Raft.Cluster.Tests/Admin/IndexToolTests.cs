@@ -5,6 +5,7 @@ namespace Orleans.Raft.Cluster.Tests.Admin;
 
 /// <summary>An operator works with indexes through the tool, and so through the HTTP API.</summary>
 [Trait("Pace", "Light")]
+[Trait("Suite", "Quick")]
 public sealed class IndexToolTests
 {
     private const string Viewer = $"--token {AdminScene.ViewToken}";

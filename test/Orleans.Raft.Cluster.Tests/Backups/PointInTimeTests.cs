@@ -27,6 +27,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task States_and_clusters_are_restored_at_a_time_with_all_keys_of_their_chain()
     {
         RaftBackup early,

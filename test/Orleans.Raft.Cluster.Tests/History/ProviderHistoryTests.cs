@@ -31,6 +31,7 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output)
     // One after the other, as operators do it. A silo of this release that is sent what only the next one knows stops.
     [Fact]
     [Trait("Pace", "Alone")]
+    [Trait("Suite", "Nightly")]
     public async Task Silos_are_replaced_by_those_of_the_next_release_one_by_one_while_histories_stay_linearizable()
     {
         using var next = new NextRelease();

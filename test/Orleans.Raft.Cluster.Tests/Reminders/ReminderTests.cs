@@ -21,6 +21,7 @@ public sealed class ReminderTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task Reminders_tick_again_with_the_start_and_period_that_they_had_after_all_silos_were_away_and_started_at_once()
     {
         await using var silos = Silos(3, _ => true);

@@ -27,6 +27,7 @@ public sealed class LeaseSceneTests : IDisposable
     public void Dispose() => _data.Dispose();
 
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task Without_an_answer_a_silo_refuses_calls_and_ticks_says_why_and_goes_on_when_one_comes()
     {
         var gate = new GatedReads();

@@ -10,6 +10,7 @@ namespace Orleans.Raft.Cluster.Tests.Soak;
 /// must return to full strength after each fault, and the clients' histories must be linearizable. By default there is
 /// one fault of each main kind. <c>test/soak</c> runs it for longer.
 /// </summary>
+[Trait("Suite", "Nightly")]
 public sealed class SoakTests(ITestOutputHelper output)
 {
     // Receives the progress while the test runs, and the silos' logs at its end.

@@ -85,6 +85,7 @@ public sealed class SplitTests
     }
 
     [Fact]
+    [Trait("Suite", "Quick")]
     public async Task No_group_of_a_provider_that_has_been_split_runs_with_a_backing_storage()
     {
         string? backing = null;

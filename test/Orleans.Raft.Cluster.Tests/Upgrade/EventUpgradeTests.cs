@@ -16,6 +16,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 public sealed class EventUpgradeTests(ITestOutputHelper output)
 {
     [SkippableFact]
+    [Trait("Suite", "Nightly")]
     public async Task No_event_is_lost_or_repeated_while_silos_are_upgraded_under_load_and_one_goes_back_midway()
     {
         var release = Release.FirstWithEvents;

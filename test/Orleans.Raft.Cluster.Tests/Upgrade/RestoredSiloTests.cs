@@ -10,6 +10,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 /// (docs/internals/safety.md#restored-copies). Silos of the release send no sequences and remember none.
 /// </summary>
 [Trait("Pace", "Alone")]
+[Trait("Suite", "Nightly")]
 public sealed class RestoredSiloTests(ITestOutputHelper output)
 {
     private const string Replaced = "all replicas of the restored directory have been replaced";

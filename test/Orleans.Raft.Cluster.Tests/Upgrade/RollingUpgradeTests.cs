@@ -10,6 +10,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 /// reminders through all of them.
 /// </summary>
 [Trait("Pace", "Alone")]
+[Trait("Suite", "Nightly")]
 public sealed class RollingUpgradeTests(ITestOutputHelper output)
 {
     [SkippableFact]
