@@ -1,9 +1,10 @@
 using System.Globalization;
 using Orleans.Raft.Storage.Tests.Kills;
+using Orleans.Raft.Storage.Tests.Outbox;
 
 namespace Orleans.Raft.Storage.Tests;
 
-/// <summary>The test assembly as a program: the process that kill runs kill, and long kill runs by command.</summary>
+/// <summary>The test assembly as a program: the processes that tests start, and long kill runs by command.</summary>
 internal static class TestProgram
 {
     public static async Task<int> Main(string[] args)
@@ -17,6 +18,11 @@ internal static class TestProgram
             case ["open-files", var directory]:
                 await Faults.OpenFilesTests.ExhaustAsync(directory);
                 return 0;
+            case ["orders", var mix, var calls]:
+                return await CallOrders.RunAsync(
+                    Enum.Parse<CallMix>(mix),
+                    int.Parse(calls, CultureInfo.InvariantCulture)
+                );
             case ["kill", .. var options]:
                 var chosen = Option(options, "--seed") ?? Environment.TickCount;
                 Console.WriteLine($"seed {chosen}");

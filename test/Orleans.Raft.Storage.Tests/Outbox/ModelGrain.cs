@@ -104,7 +104,7 @@ internal sealed class ModelGrain : IOutboxState, IStorage
         return _storage;
     }
 
-    private sealed class Contexts : IGrainContextAccessor
+    internal sealed class Contexts : IGrainContextAccessor
     {
         public IGrainContext GrainContext { get; set; } = null!;
     }
@@ -117,10 +117,13 @@ public class ModelContext : DispatchProxy
 
     public GrainId Id { get; set; }
 
+    public IServiceProvider? Services { get; set; }
+
     protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) =>
         targetMethod!.Name switch
         {
             "get_GrainId" => Id,
+            "get_ActivationServices" => Services,
             "GetComponent" => _component,
             "SetComponent" => _component = args![0],
             _ => throw new NotSupportedException(targetMethod.Name),

@@ -25,6 +25,9 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
     /// <summary>The groups are slower than any cancellation: a proposal that can be cancelled waits for that.</summary>
     public bool AreSlow { get; init; }
 
+    /// <summary>Each proposal and each read, for which the argument is true, first waits for this.</summary>
+    public Func<bool, Task>? BeforeRequest { get; set; }
+
     /// <summary>Number of commands that reached a state machine.</summary>
     public int Applied { get; private set; }
 
@@ -118,14 +121,15 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
 
         public RaftGroupId Id => id;
 
-        public ValueTask<ReadOnlyMemory<byte>> ProposeAsync(
+        public async ValueTask<ReadOnlyMemory<byte>> ProposeAsync(
             ReadOnlyMemory<byte> command,
             CancellationToken cancellationToken
         )
         {
+            await (owner.BeforeRequest?.Invoke(false) ?? Task.CompletedTask);
             if (owner.AreSlow && cancellationToken.CanBeCanceled)
             {
-                return new(new TaskCompletionSource<ReadOnlyMemory<byte>>().Task.WaitAsync(cancellationToken));
+                return await new TaskCompletionSource<ReadOnlyMemory<byte>>().Task.WaitAsync(cancellationToken);
             }
 
             lock (owner._groups)
@@ -150,25 +154,26 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
                         throw new OutcomeUnknownException($"{id} did not answer.");
                     case Fate.IsAppliedAndGarbled:
                         Apply(command);
-                        return ValueTask.FromResult<ReadOnlyMemory<byte>>(new byte[] { 99 });
+                        return new byte[] { 99 };
                     case Fate.IsCancelledAfterApply:
                         Apply(command);
                         throw new OperationCanceledException();
                     default:
-                        return ValueTask.FromResult(Apply(command));
+                        return Apply(command);
                 }
             }
         }
 
-        public ValueTask<ReadOnlyMemory<byte>> ReadAsync(
+        public async ValueTask<ReadOnlyMemory<byte>> ReadAsync(
             ReadOnlyMemory<byte> query,
             RaftReadOptions options,
             CancellationToken cancellationToken
         )
         {
+            await (owner.BeforeRequest?.Invoke(true) ?? Task.CompletedTask);
             lock (owner._groups)
             {
-                return ValueTask.FromResult(_machine.Query(query));
+                return _machine.Query(query);
             }
         }
 
