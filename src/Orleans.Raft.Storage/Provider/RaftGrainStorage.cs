@@ -121,7 +121,7 @@ internal sealed partial class RaftGrainStorage(
         CancellationToken cancellationToken
     )
     {
-        var isOwn = StagedEvents.IsOwn(cancellationToken);
+        var isOwn = WaitingCommits.IsOwn(cancellationToken);
         if (staged.Take(isClear, isOwn) is not { } taken)
         {
             return;

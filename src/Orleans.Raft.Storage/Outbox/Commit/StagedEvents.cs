@@ -2,16 +2,6 @@ using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>An event that a grain has added.</summary>
-/// <param name="Provider">The name of its stream provider.</param>
-/// <param name="Stream">Its stream.</param>
-/// <param name="Encoded">A <see cref="PendingEvent"/>.</param>
-internal readonly record struct StagedEvent(string Provider, StreamId Stream, ReadOnlyMemory<byte> Encoded)
-{
-    /// <summary>What it adds to a command, at most.</summary>
-    public int Size => Encoded.Length + (3 * Provider.Length) + 16;
-}
-
 /// <summary>
 /// The events that one activation has for one state, and that are not known to be stored (docs/internals/safety.md#outbox-fate).
 /// </summary>
@@ -27,41 +17,73 @@ internal readonly record struct StagedEvent(string Provider, StreamId Stream, Re
 /// again, which happens before the grain's next call. The same is done whenever it can't be told which changes go with
 /// which events.
 /// </para>
+/// <para>
+/// This class decides when the state is stale: <see cref="Memory"/> has the states, and <see cref="Next"/> their
+/// transitions. The events are in an <see cref="EventList"/>, and the calls that wait or have failed in
+/// <see cref="WaitingCommits"/> and <see cref="FailedCalls"/>.
+/// </para>
 /// <para>All members run on the activation's scheduler, and Orleans runs one operation of a state at a time.</para>
 /// </remarks>
-internal sealed class StagedEvents(string stateName, TimeProvider time)
+internal sealed class StagedEvents
 {
-    // Orleans never merges or skips a write that can be cancelled, and the provider knows the outbox's own writes by it.
-    private static readonly CancellationTokenSource Own = new();
-
-    private readonly FailedCalls _failed = new(time);
-    private readonly List<Item> _items = [];
-    private readonly List<OutboxCommit> _waiting = [];
-    private readonly LostWrites _lost = new();
-
-    // The operation that is under way. A write or clear has the first items.
-    private TakenEvents? _taken;
-    private bool _isReading;
-
-    // Stands for the outbox's write that is in Orleans' queue, and has not begun.
-    private object? _queued;
-    private bool _endsWithClear;
-    private bool _hasFailed;
+    private readonly EventList _events;
+    private readonly WaitingCommits _waiting;
+    private readonly FailedCalls _failed;
+    private Memory _memory;
+    private Operation _operation;
     private Task _refreshing = Task.CompletedTask;
 
-    private enum Stage : byte
+    public StagedEvents(string stateName, TimeProvider time)
     {
-        New,
+        StateName = stateName;
+        _events = new EventList((call, fate) => call.Note(this, fate));
+        _waiting = new WaitingCommits(exception => Invalidate(exception));
+        _failed = new FailedCalls(time);
+    }
 
-        /// <summary>A write of it has failed.</summary>
-        OfWrite,
+    /// <summary>How the state in memory relates to the stored one.</summary>
+    private enum Memory
+    {
+        /// <summary>It is the stored state with the changes that no operation has tried to store yet, or one is storing.</summary>
+        Current,
 
-        /// <summary>It was added for a clear that has failed. Only a repetition of that clear takes it.</summary>
-        OfClear,
+        /// <summary>It also has the changes of a failed operation. Their events are kept, and go with the next one.</summary>
+        Unwritten,
+
+        /// <summary>Its changes no longer match the events. No commit waits, and no write or clear begins.</summary>
+        Stale,
+    }
+
+    private enum Change
+    {
+        /// <summary>A write or clear has succeeded.</summary>
+        Stored,
+
+        /// <summary>A write or clear has failed, or has an unknown outcome.</summary>
+        Failed,
+
+        /// <summary>Changes have lost their events, or events their changes.</summary>
+        Invalidated,
+
+        /// <summary>A read has replaced the state in memory.</summary>
+        Replaced,
+    }
+
+    /// <summary>What the provider is doing with the state.</summary>
+    private enum Operation
+    {
+        None,
+        Reading,
+
+        /// <summary>A write or clear for which no commit waits.</summary>
+        Storing,
+
+        /// <summary>A write or clear that has taken commits.</summary>
+        Committing,
     }
 
     /// <summary>The state's name.</summary>
-    public string StateName => stateName;
+    public string StateName { get; }
 
     /// <summary>Whether the activation has a state of this name in the provider.</summary>
     public bool HasState { get; private set; }
@@ -73,38 +95,29 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
     public bool Interleaves { get; set; }
 
     /// <summary>Whether the state in memory must be read again before it is written.</summary>
-    public bool IsStale
-    {
-        get => field || _failed.MayHaveUndone;
-        private set;
-    }
+    public bool IsStale => _memory is Memory.Stale || _failed.MayHaveUndone;
 
-    public int Count => _items.Count;
+    public int Count => _events.Count;
 
     /// <summary>The sum of the events' sizes.</summary>
-    public long Size { get; private set; }
+    public long Size => _events.Size;
 
     /// <summary>Whether a write with events has an unknown outcome.</summary>
-    public bool FollowsLostEvents => !_lost.IsEmpty;
+    public bool FollowsLostEvents => !_events.Lost.IsEmpty;
 
     /// <summary>
     /// Whether all changes in memory are those of waiting commits. A read that finds the record unchanged then leaves
     /// them alone, as Orleans does with a read that follows a write.
     /// </summary>
-    public bool IsOnlyWaiting =>
-        _waiting.Count > 0 && !_hasFailed && !IsStale && _items.TrueForAll(static one => one.IsOfCommit);
-
-    /// <summary>Whether an operation with this token is the outbox's own write.</summary>
-    public static bool IsOwn(CancellationToken token) => token == Own.Token;
+    public bool IsOnlyWaiting => !_waiting.IsEmpty && _memory is Memory.Current && !IsStale && _events.AreAllOfCommits;
 
     public void Add(StagedEvent added)
     {
         DropThoseOfClear();
-        var (call, isLate) = (OutboxCall.Current, _isReading || _taken is not null);
-        Interleaves |= _items is [.., { IsOfOtherCall: true }];
-        Append(new Item(added) { IsLate = isLate });
-        _endsWithClear = false;
-        if (call?[this] is CallFate.Stored)
+        Interleaves |= _events.EndsWithOtherCall;
+        _events.Add(added, isLate: _operation is not Operation.None);
+        _waiting.OnEventAdded();
+        if (OutboxCall.Current is { } call && call[this] is CallFate.Stored)
         {
             call[this] = CallFate.None;
         }
@@ -113,23 +126,11 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
     /// <summary>Forgets the added events, or in a grain that interleaves those of the current call.</summary>
     public void Discard()
     {
-        var call = OutboxCall.Current;
-        var hasOwn = _items.Exists(one => !one.IsOfCommit && one.Call == call);
-        var bound = Math.Max(_taken?.Events.Length ?? 0, _lost.Reach);
-        if (call?[this] is CallFate.Stored or CallFate.Lost || _items.Take(bound).Any(IsMeant))
+        if (OutboxCall.Current?[this] is CallFate.Stored or CallFate.Lost || !_events.TryDiscard(Interleaves))
         {
             // The grain has undone a change whose events are stored, or may be, or one that a read has discarded already.
             Invalidate();
         }
-        else
-        {
-            Remove(IsMeant);
-        }
-
-        bool IsMeant(Item one) =>
-            !one.IsOfCommit
-            && !one.IsOfOtherCall
-            && (!Interleaves || (hasOwn ? one.Call == call : one.Stage is not Stage.OfWrite));
     }
 
     /// <summary>Stores the state as it is in memory, or clears it, together with some events.</summary>
@@ -138,14 +139,8 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
         RequireFresh(OutboxCall.Current, isCommit: true);
         DropThoseOfClear();
         var commit = new OutboxCommit(isClear ? state.Reset() : null);
-        Array.ForEach(events, one => Append(new Item(one) { IsOfCommit = true }));
-        _waiting.Add(commit);
-        _endsWithClear = isClear;
-        if (_queued is null)
-        {
-            WriteAsync(state, _queued = new object()).Ignore();
-        }
-
+        Array.ForEach(events, _events.AddOfCommit);
+        _waiting.Add(commit, isClear, state);
         return commit.Done;
     }
 
@@ -159,7 +154,7 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
     /// <summary>The events no longer fit one write. Those that have piled up in failed writes give way, with their changes.</summary>
     public void OnTooLarge()
     {
-        if (_items.Exists(static one => one.Stage is Stage.OfWrite))
+        if (_events.HasThoseOfFailedWrite)
         {
             Invalidate();
         }
@@ -215,9 +210,13 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
     /// <exception cref="InconsistentStateException">The state is stale, or the caller's changes were discarded.</exception>
     public TakenEvents? Take(bool isClear, bool isOwn)
     {
-        _queued = isOwn ? null : _queued;
+        if (isOwn)
+        {
+            _waiting.OnOwnWriteBegun();
+        }
+
         RequireFresh(isOwn ? null : OutboxCall.Current, isCommit: false);
-        if (isOwn && _waiting.Count == 0)
+        if (isOwn && _waiting.IsEmpty)
         {
             return null;
         }
@@ -227,38 +226,20 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
             DropThoseOfClear();
         }
 
-        bool[] origins =
-        [
-            .. _items.Select(static one => one.IsOfDelivery),
-            .. _waiting.Select(static one => one.IsOfDelivery),
-            .. isOwn ? [] : (bool[])[DeliveryMark.IsSet],
-        ];
-        var origin =
-            !origins.Contains(true) ? WriteOrigin.Outside
-            : origins.Contains(false) ? WriteOrigin.Mixed
-            : WriteOrigin.Delivery;
-        _taken = new TakenEvents(this, [.. _items.Select(static one => one.Event)], [.. _waiting], _lost.All, origin)
+        var commits = _waiting.TakeAll();
+        _operation = commits is [] ? Operation.Storing : Operation.Committing;
+        return new TakenEvents(this, _events.Take(), commits, _events.Lost.All, OriginOf(commits, isOwn))
         {
-            IsClear = isClear || (isOwn && _endsWithClear),
+            IsClear = isClear || (isOwn && _waiting.EndWithClear),
             ResetsState = isClear,
         };
-        _waiting.Clear();
-        _items.ForEach(static one => one.Stage = one.Stage is Stage.OfClear ? Stage.New : one.Stage);
-        return _taken;
     }
 
     /// <summary>The write or clear is done.</summary>
     public void OnStored(TakenEvents taken)
     {
-        foreach (var one in _items.Take(taken.Events.Length))
-        {
-            Size -= one.Event.Size;
-            (one is { IsOfCommit: false, IsOfOtherCall: true } ? one.Call : null)?.Note(this, CallFate.Stored);
-        }
-
-        _items.RemoveRange(0, taken.Events.Length);
-        _lost.Clear();
-        (_taken, _hasFailed) = (null, false);
+        (_operation, _memory) = (Operation.None, Next(_memory, Change.Stored));
+        _events.OnStored(taken);
         Array.ForEach(taken.Commits, static commit => commit.Complete());
         if (taken.ResetsState)
         {
@@ -269,20 +250,14 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
     /// <summary>The write or clear has failed, or has an unknown outcome.</summary>
     public void OnFailed(TakenEvents taken, Exception exception)
     {
-        (_taken, _hasFailed) = (null, true);
-        if (taken.Unknown is { } operation && taken.Events.Length + taken.Commits.Length > 0)
-        {
-            _lost.Add(new LostWrite(operation, taken.Events.Length));
-        }
-
-        var tried = _items.Take(taken.Events.Length).Where(static one => one.Stage is Stage.New).ToList();
-        tried.ForEach(one => one.Stage = taken.ResetsState ? Stage.OfClear : Stage.OfWrite);
+        (_operation, _memory) = (Operation.None, Next(_memory, Change.Failed));
+        var hadOtherCall = _events.OnFailed(taken);
 
         // Another call's event may be for a write that waits, or for this clear. And a delivery must not fail for good
         // because of the events of other calls.
         if (
             taken.Commits.Length > 0
-            || (taken.ResetsState && tried.Exists(static one => one.IsOfOtherCall))
+            || (taken.ResetsState && hadOtherCall)
             || taken is { IsLaneFull: true, Origin: WriteOrigin.Mixed }
         )
         {
@@ -294,7 +269,7 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
             exception is not OperationCanceledException ? exception
             : taken.Unknown is null ? Overtaken()
             : new OutcomeUnknownException(
-                $"The write of state '{stateName}' was cancelled by another call.",
+                $"The write of state '{StateName}' was cancelled by another call.",
                 exception
             );
         foreach (var commit in Enumerable.Reverse(taken.Commits))
@@ -304,10 +279,10 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
     }
 
     /// <summary>A read begins or ends.</summary>
-    public void OnReading(bool isReading) => _isReading = isReading;
+    public void OnReading(bool isReading) => _operation = isReading ? Operation.Reading : Operation.None;
 
     /// <inheritdoc cref="LostWrites.AddCopy"/>
-    public void OnRewritten(OperationId copy, OperationId? original) => _lost.AddCopy(copy, original);
+    public void OnRewritten(OperationId copy, OperationId? original) => _events.Lost.AddCopy(copy, original);
 
     /// <summary>A read is done, and no lost write can be applied any more.</summary>
     /// <param name="isReplaced">Whether it has replaced the state in memory.</param>
@@ -321,61 +296,57 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
 
         if (isReplaced)
         {
-            (IsStale, HasState, _hasFailed) = (false, true, false);
+            (HasState, _memory) = (true, Next(_memory, Change.Replaced));
             _failed.OnReplaced();
-            _lost.Clear();
+            _events.Lost.Clear();
             DropAll();
         }
     }
 
     /// <summary>What moves with the state when the activation migrates. Empty if the activation has no such state.</summary>
-    public byte[] Encode()
-    {
-        (OutboxLane, ReadOnlyMemory<byte>)[] events =
-        [
-            .. _items.Select(static one => (new OutboxLane(one.Event.Provider, 0), one.Event.Encoded)),
-        ];
-        var isStale = IsStale || _waiting.Count > 0 || _taken is { Commits.Length: > 0 };
-        byte[] notes = [isStale ? (byte)1 : (byte)0, .. _items.Select(static one => (byte)one.Stage)];
-        return HasState ? new OutboxWrite(notes, 0, _lost.All, events).Encode() : [];
-    }
+    public byte[] Encode() =>
+        HasState ? _events.Encode(IsStale || !_waiting.IsEmpty || _operation is Operation.Committing) : [];
 
     /// <summary>Continues after a migration, with what <see cref="Encode"/> has returned, if anything.</summary>
     public void OnMigrated(byte[]? encoded)
     {
         HasState = encoded is not [];
-        if (OutboxMessage.TryDecode(encoded, out var message) && OutboxWrite.TryDecode(message.Body) is { } moved)
+        if (_events.TryDecode(encoded, out var isStale))
         {
-            // Release 0.2.0 sends no notes, and they read as zeros.
-            var notes = new ByteReader(moved.Command);
-            (IsStale, _hasFailed) = (notes.Byte() != 0, moved.Events.Count > 0);
-            moved.Lost.ToList().ForEach(_lost.Add);
-            foreach (var (lane, content) in moved.Events)
-            {
-                var one = new StagedEvent(lane.Provider, PendingEvent.Decode(content).Stream, content);
-                Append(new Item(one) { Stage = (Stage)notes.Byte() });
-            }
+            _memory =
+                isStale ? Memory.Stale
+                : Count > 0 ? Memory.Unwritten
+                : Memory.Current;
         }
+    }
+
+    // Only a read ends staleness. A write that was under way when it began does not.
+    private static Memory Next(Memory memory, Change change) =>
+        change switch
+        {
+            Change.Stored => memory is Memory.Stale ? Memory.Stale : Memory.Current,
+            Change.Failed => memory is Memory.Stale ? Memory.Stale : Memory.Unwritten,
+            Change.Invalidated => Memory.Stale,
+            Change.Replaced => Memory.Current,
+        };
+
+    private WriteOrigin OriginOf(OutboxCommit[] commits, bool isOwn)
+    {
+        bool[] areOfDelivery =
+        [
+            .. _events.AreOfDelivery,
+            .. commits.Select(static one => one.IsOfDelivery),
+            .. isOwn ? [] : (bool[])[DeliveryMark.IsSet],
+        ];
+        return !areOfDelivery.Contains(true) ? WriteOrigin.Outside
+            : areOfDelivery.Contains(false) ? WriteOrigin.Mixed
+            : WriteOrigin.Delivery;
     }
 
     private async Task ReadAsync(IOutboxState state)
     {
         await _failed.WaitAsync();
         await (IsStale ? state.Storage.ReadStateAsync() : Task.CompletedTask);
-    }
-
-    private async Task WriteAsync(IOutboxState state, object turn)
-    {
-        try
-        {
-            await state.Storage.WriteStateAsync(Own.Token);
-        }
-        catch (Exception exception) when (_queued == turn)
-        {
-            // It has not reached the provider. The commits of a write that has are told by OnFailed.
-            _queued = null;
-            Invalidate(exception);
-        }
     }
 
     private void RequireFresh(OutboxCall? call, bool isCommit)
@@ -388,11 +359,11 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
 
         OnCallFailed(call);
         Invalidate();
-        _items.ForEach(static one => one.Stage = Stage.OfWrite);
+        _events.OnRejected();
         throw isCommit && call is not null && !isOvertaken
             ? Overtaken()
             : new InconsistentStateException(
-                $"State '{stateName}' was not written, because its changes in memory no longer match the events of its "
+                $"State '{StateName}' was not written, because its changes in memory no longer match the events of its "
                     + "outbox: a write has failed, or another call has read or cleared the state. Call ReadStateAsync and "
                     + "make the changes again, or let this exception end the call."
             );
@@ -400,84 +371,37 @@ internal sealed class StagedEvents(string stateName, TimeProvider time)
 
     private RaftUnavailableException Overtaken() =>
         new(
-            $"State '{stateName}' and its events were not written, because another call of the grain has failed to write "
+            $"State '{StateName}' and its events were not written, because another call of the grain has failed to write "
                 + "the state, or has read or cleared it meanwhile. Repeat the call."
         );
 
+    // The last commit fails first, so that each clear puts back the state that it has found.
     private void Invalidate(Exception? reason = null, bool isReplaced = false)
     {
-        IsStale = true;
-        foreach (var commit in Enumerable.Reverse(_waiting))
+        _memory = Next(_memory, Change.Invalidated);
+        foreach (var commit in Enumerable.Reverse(_waiting.TakeAll()))
         {
             commit.Fail(this, reason ?? Overtaken(), isReplaced);
         }
-
-        _waiting.Clear();
     }
 
     // The state in memory is a new one. A call that has yet to write its changes must not succeed, nor undo them in it.
     private void DropAll()
     {
-        if (
-            _waiting.Count > 0
-            || _items.Exists(static one =>
-                one is { IsOfCommit: false, Stage: Stage.New } && (one.IsLate || one.IsOfOtherCall)
-            )
-        )
+        if (!_waiting.IsEmpty || _events.HasThoseOfLaterWrite)
         {
             Invalidate(isReplaced: true);
         }
 
-        Lose(static _ => true);
+        _events.DropAll();
     }
 
+    // The condition only spares each Add a search.
     private void DropThoseOfClear()
     {
-        if (_hasFailed && _items.FindIndex(static one => one.Stage is Stage.OfClear) is >= 0 and var first)
+        if (_memory is not Memory.Current)
         {
-            _lost.AbandonFrom(first);
-            Lose(static one => one.Stage is Stage.OfClear);
+            _events.DropThoseOfClear();
         }
-    }
-
-    private void Lose(Predicate<Item> isLost)
-    {
-        foreach (var one in _items.FindAll(one => !one.IsOfCommit && one.IsOfOtherCall && isLost(one)))
-        {
-            one.Call!.Note(this, CallFate.Lost);
-        }
-
-        Remove(isLost);
-    }
-
-    private void Append(Item item)
-    {
-        _items.Add(item);
-        Size += item.Event.Size;
-    }
-
-    private void Remove(Predicate<Item> isMeant)
-    {
-        _items.RemoveAll(isMeant);
-        Size = _items.Sum(static one => (long)one.Event.Size);
-    }
-
-    /// <summary>An event, and the call that has made it.</summary>
-    private sealed class Item(StagedEvent staged)
-    {
-        public StagedEvent Event => staged;
-
-        public OutboxCall? Call { get; } = OutboxCall.Current;
-
-        public bool IsOfDelivery { get; } = DeliveryMark.IsSet;
-
-        public bool IsOfCommit { get; init; }
-
-        /// <summary>Whether it was added while an operation was under way.</summary>
-        public bool IsLate { get; init; }
-
-        public Stage Stage { get; set; }
-
-        public bool IsOfOtherCall => Call is { IsRunning: true } && Call != OutboxCall.Current;
     }
 }
