@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Writes the golden data of a release: bash eng/write-golden-data.sh COMMIT [events]. The product is that commit's, unchanged; only
-# the program that drives it comes from this working copy: test/ClusteringSilo/Golden*.cs, or with "events" test/ReleaseSilo, which
-# needs release 0.2.0 or later. Needs git, zip and the .NET SDK.
+# Writes the golden data of a release: bash eng/write-golden-data.sh COMMIT [events|vouchers]. The product is that commit's,
+# unchanged; only the program that drives it comes from this working copy: test/ClusteringSilo/Golden*.cs, or else test/ReleaseSilo.
+# "events" needs release 0.2.0 or later, and "vouchers" 0.3.0 or later. Needs git, zip and the .NET SDK.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 commit=$(git rev-parse --short=7 "${1:?name the commit of the release}^{commit}")
@@ -12,7 +12,7 @@ trap 'rm -rf "$work"' EXIT
 
 mkdir "$work/source" "$work/data"
 git archive "$commit" | tar -x -C "$work/source"
-if [ "${2-}" = events ]; then
+if [ -n "${2-}" ]; then
   program=ReleaseSilo
   mkdir -p "$work/source/test/$program"
   cp test/$program/*.cs* "$work/source/test/$program"
@@ -24,7 +24,7 @@ fi
 dotnet build "$work/source/test/$program" -c Release --nologo -v q -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false
 
 # The program ends by SIGKILL, after it has written the list of what the data holds.
-dotnet "$work/source/test/$program/bin/Release/net10.0/$program.dll" golden "$work/data" || [ -s "$work/data/expected.tsv" ]
+dotnet "$work/source/test/$program/bin/Release/net10.0/$program.dll" "${2:-golden}" "$work/data" || [ -s "$work/data/expected.tsv" ]
 # RocksDB's LOG files are diagnostics.
 (cd "$work/data" && zip -q -r -9 -X "$archive" . -x '*/LOG' '*/LOG.old.*')
 ls -l "$archive"

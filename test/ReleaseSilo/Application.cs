@@ -20,7 +20,7 @@ internal static class Application
     /// <summary>The bytes of one queue, which about 30 events fill.</summary>
     private const int QueueBytes = 64 << 10;
 
-    public static IHost Build(SiloArguments silo)
+    public static IHost Build(SiloArguments silo, Action<ISiloBuilder>? configure)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddEnvironmentVariables("RELEASE_SILO_");
@@ -32,6 +32,7 @@ internal static class Application
             );
         builder.Services.AddHealthChecks().AddRaftClustering();
         builder.UseOrleans(orleans =>
+        {
             orleans
                 .Configure<SiloOptions>(options => options.SiloName = silo.Name)
                 .Configure<ClusterOptions>(static options =>
@@ -50,8 +51,9 @@ internal static class Application
                     (options.Groups, options.MaxQueueBytes) = (2, QueueBytes)
                 )
                 .AddRaftJournalStorage(static options => options.Groups = 1)
-                .UseJsonJournalFormat(new DefaultJsonTypeInfoResolver())
-        );
+                .UseJsonJournalFormat(new DefaultJsonTypeInfoResolver());
+            configure?.Invoke(orleans);
+        });
         return builder.Build();
     }
 
@@ -128,7 +130,11 @@ internal static class Application
                 var factory = services.GetRequiredService<IRaftGroupFactory>();
                 return $"{factory.GetType().GetInterface("IFamilyCatalog")!.GetProperty("FeatureLevel")!.GetValue(factory)}";
             default:
+#if VOUCHERS
+                return await Vouchers.AskAsync(services, verb, key, text);
+#else
                 throw new ArgumentException($"There is no verb {verb}.", nameof(verb));
+#endif
         }
     }
 }

@@ -1,8 +1,6 @@
-using System.Diagnostics;
-using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Orleans.Raft;
+using static ReleaseSilo.GoldenSilos;
 
 namespace ReleaseSilo;
 
@@ -19,29 +17,12 @@ internal static class GoldenEvents
     public static async Task WriteAsync(string directory)
     {
         Chain.IsHolding = true;
-        var voters = LoopbackPorts
-            .Take(3)
-            .Index()
-            .ToDictionary(static port => $"s{port.Index + 1}", static port => $"127.0.0.1:{port.Item}");
-        var hosts = voters.Keys.Select(name => Build(name, directory, voters)).ToList();
-        await Task.WhenAll(hosts.Select(static host => host.StartAsync()));
-        var services = hosts[0].Services;
+        var services = (await StartAsync(directory))[0].Services;
         await UntilAsync(services, "level", "", "8");
         var expected = new List<string>();
 
         await WriteRoundAsync(services, 1, expected);
-        var management = services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
-        foreach (var (done, family) in new[] { "raft", "orleans-reminders", "orleans-journals" }.Index())
-        {
-            await management.SplitGroupAsync(family, 0);
-
-            // A split has one event for its beginning and one for its end.
-            await UntilAsync(async () =>
-                (await management.GetEventsAsync()).Count(static step => step.Kind is RaftPlanStepKind.Split)
-                >= 2 * (done + 1)
-            );
-        }
-
+        await SplitAsync(services, "raft", "orleans-reminders", "orleans-journals");
         await WriteRoundAsync(services, 2, expected);
         for (var number = 1; number <= 60; number++)
         {
@@ -53,14 +34,7 @@ internal static class GoldenEvents
         await services
             .GetRequiredService<IRaftBackups>()
             .CreateAsync("golden", new RaftBackupDirectory(Path.Combine(directory, "backups")));
-        await File.WriteAllLinesAsync(Path.Combine(directory, "expected.tsv"), expected);
-        Process.GetCurrentProcess().Kill();
-    }
-
-    private static IHost Build(string name, string directory, Dictionary<string, string> voters)
-    {
-        var ports = LoopbackPorts.Take(2);
-        return Application.Build(new SiloArguments(name, ports[0], ports[1], Path.Combine(directory, name), voters));
+        await EndAsync(directory, expected);
     }
 
     private static async Task WriteRoundAsync(IServiceProvider services, int round, List<string> expected)
@@ -73,22 +47,6 @@ internal static class GoldenEvents
             await UntilAsync(services, "write", key, text);
             await UntilAsync(services, "upsert-reminder", key, text);
             expected.AddRange([$"read\t{key}\t{text}", $"read-reminder\t{key}\t{text}"]);
-        }
-    }
-
-    private static Task UntilAsync(IServiceProvider services, string verb, string key, string text) =>
-        UntilAsync(async () =>
-            await Application.DoAsync(services, verb, key, null, text) is { Outcome: "done" } answer
-            && answer.Text == text
-        );
-
-    private static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(3));
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-        while (!await condition())
-        {
-            await timer.WaitForNextTickAsync(limit.Token);
         }
     }
 }

@@ -2,15 +2,26 @@ using ClusteringSilo;
 using Microsoft.Extensions.Hosting;
 using ReleaseSilo;
 
-// "golden DIRECTORY" writes golden data. "provider ..." runs one silo until its input ends, and answers each line of
-// the input as the program ClusteringSilo does.
-if (args[0] == "golden")
+// "events DIRECTORY" and "vouchers DIRECTORY" write golden data. "provider ... [vouchers]" runs one silo until its input
+// ends, and answers each line of the input as the program ClusteringSilo does.
+if (args[0] == "events")
 {
     await GoldenEvents.WriteAsync(args[1]);
     return;
 }
 
-using var host = Application.Build(SiloArguments.Parse(args[1..]));
+Action<ISiloBuilder>? configure = null;
+#if VOUCHERS
+if (args[0] == "vouchers")
+{
+    await GoldenVouchers.WriteAsync(args[1]);
+    return;
+}
+
+configure = args[^1] == "vouchers" ? Vouchers.Add : null;
+#endif
+
+using var host = Application.Build(SiloArguments.Parse(args[1..]), configure);
 await host.StartAsync();
 Console.WriteLine("> active");
 while (await Console.In.ReadLineAsync() is { } line)

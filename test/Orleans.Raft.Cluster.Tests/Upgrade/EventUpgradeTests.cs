@@ -5,6 +5,7 @@ using Orleans.Raft.Cluster.Tests.History;
 using Orleans.Raft.Wire;
 using Xunit;
 using Xunit.Abstractions;
+using static Orleans.Raft.Cluster.Tests.Upgrade.ApplicationSilos;
 
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
 
@@ -26,42 +27,24 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
         await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
         {
             await AnswersAsync(silos[0], "level", "-", $"{release.FeatureLevel}");
-            var sent = new int[4];
-            using var stop = new CancellationTokenSource();
-            var sending = Task.WhenAll(
-                sent.Select((_, chain) => KeepSendingAsync(silos, sent, chain, stop.Token)).ToList()
-            );
-            try
+            var load = new ApplicationLoad(silos, "send", "c0", "c1", "c2", "c3");
+            await load.DuringAsync(async () =>
             {
-                await AllChainsMoveAsync();
+                // More events than a queue takes, so that it also deletes some in each step.
+                const int Events = 20;
+                await load.AdvancesAsync(Events);
                 foreach (var (silo, build) in new[] { (0, current), (1, current), (0, old), (2, current) })
                 {
                     await cluster.RestartAsync(silos[silo], build);
-                    await AllChainsMoveAsync();
+                    await load.AdvancesAsync(Events);
                     Assert.Equal(release.FeatureLevel, await ProviderCluster.LevelAsync(silos[silo]));
                 }
 
                 await cluster.RestartAsync(silos[0], current);
                 await Assert.AllAsync(silos, static silo => AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}"));
-                await AllChainsMoveAsync();
-            }
-            finally
-            {
-                await stop.CancelAsync();
-            }
-
-            await sending;
-            await Assert.AllAsync(sent, (count, chain) => ContinuesAsync(silos[0], $"c{chain}", count + 1));
-
-            // More events than a queue takes, so that it also deletes some in each step.
-            Task AllChainsMoveAsync()
-            {
-                var before = sent.ToArray();
-                return Until.AsyncTrue(
-                    () => Task.FromResult(sent.Zip(before, static (now, then) => now - then).Min()),
-                    static more => more >= 20
-                );
-            }
+                await load.AdvancesAsync(Events);
+            });
+            await Assert.AllAsync(load.Counts, chain => ContinuesAsync(silos[0], chain.Key, chain.Count + 1));
         });
     }
 
@@ -75,13 +58,13 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
             .ToList();
         Assert.Equal(31, expected.Count);
 
-        await RunAsync(data.Path, ["s1", "s2", "s3"], async silo =>
+        await RunAsync(output, data.Path, ["s1", "s2", "s3"], async silo =>
         {
             // The catalog, the subscriptions and two queues, and three families that have one split each.
             await AnswersAsync(silo, "whole", "-", "11");
             await AssertExpectedAsync(silo);
         });
-        await RunAsync(data.Path, ["restored"], async silo =>
+        await RunAsync(output, data.Path, ["restored"], async silo =>
         {
             await AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}");
             var restored = await silo.DoAsync("restore", "golden", null, Path.Combine(data.Path, "backups"));
@@ -109,11 +92,7 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
     {
         using var data = new TemporaryDirectory();
         var (sink, mark) = (new RaftBackupDirectory(Path.Combine(data.Path, "backups")), "");
-        var settings = Marks
-            .Schedule()
-            .Append(new($"{Marks.Section}:Directory", $"{sink}"))
-            .Select(static one => KeyValuePair.Create($"RELEASE_SILO_{one.Key.Replace(":", "__")}", one.Value!));
-        await RunAsync(data.Path, ["old"], settings: settings, use: async silo =>
+        await RunAsync(output, data.Path, ["old"], settings: Schedule(sink), use: async silo =>
         {
             await AnswersAsync(silo, "hold", "held", "held");
             await ContinuesAsync(silo, "flowing", 1);
@@ -135,7 +114,7 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
             await AnswersAsync(silo, "send", "held", "61");
             await Marks.NextAsync(sink);
         });
-        await RunAsync(data.Path, ["restored"], async silo =>
+        await RunAsync(output, data.Path, ["restored"], async silo =>
         {
             await AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}");
             Assert.Equal(new ProviderAnswer("done", null, mark), await silo.DoAsync("restore", mark, null, $"{sink}"));
@@ -145,68 +124,5 @@ public sealed class EventUpgradeTests(ITestOutputHelper output)
             Assert.Equal(new("done", null, null), await silo.DoAsync("read-reminder", "removed", null, null));
             await ContinuesAsync(silo, "held", 61);
         });
-    }
-
-    private static async Task KeepSendingAsync(ProviderSilo[] silos, int[] sent, int chain, CancellationToken stop)
-    {
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        for (var turn = chain; !stop.IsCancellationRequested; turn++)
-        {
-            var answer = await silos[turn % silos.Length].DoAsync("send", $"c{chain}", null, $"{sent[chain] + 1}");
-            sent[chain] += answer.Outcome == "done" ? 1 : 0;
-            await pace.WaitForNextTickAsync(CancellationToken.None);
-        }
-    }
-
-    private static async Task ContinuesAsync(ProviderSilo silo, string chain, int next)
-    {
-        await AnswersAsync(silo, "send", chain, $"{next}");
-        await AnswersAsync(silo, "chain", chain, $"{next}/{next}/{next}/0");
-    }
-
-    private static Task AnswersAsync(ProviderSilo silo, string verb, string key, string text) =>
-        Until.AsyncTrue(
-            () => silo.DoAsync(verb, key, null, text),
-            answer => answer.Outcome == "done" && answer.Text == text
-        );
-
-    private async Task RunAsync(
-        string directory,
-        string[] names,
-        Func<ProviderSilo, Task> use,
-        IEnumerable<KeyValuePair<string, string>>? settings = null
-    )
-    {
-        // The ports differ from those in the data, as on other machines.
-        var ports = names.ToDictionary(static name => name, static _ => LoopbackPorts.Take(3));
-        var voters = ports.ToDictionary(static silo => silo.Key, static silo => $"127.0.0.1:{silo.Value[2]}");
-        var silos = names
-            .Select(name => new SiloArguments(
-                name,
-                ports[name][0],
-                ports[name][1],
-                Path.Combine(directory, name),
-                voters
-            ))
-            .Select(static arguments => new ProviderSilo(arguments) { Assembly = SiloPrograms.Application })
-            .ToList();
-        foreach (var (name, value) in settings ?? [])
-        {
-            silos.ForEach(silo => silo.Variables[name] = value);
-        }
-
-        try
-        {
-            await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
-            await use(silos[0]);
-        }
-        finally
-        {
-            foreach (var silo in silos)
-            {
-                await silo.DisposeAsync();
-                output.WriteLine(silo.Output);
-            }
-        }
     }
 }

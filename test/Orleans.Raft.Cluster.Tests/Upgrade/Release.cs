@@ -15,6 +15,9 @@ internal sealed record Release(string Commit, int FeatureLevel)
     /// <summary>Release 0.2.0, the first with streams, the outbox, journals and splits.</summary>
     public static Release FirstWithEvents { get; } = new("2d4a6584449898de5550de67acc1ca85591e2dfd", FeatureLevel: 8);
 
+    /// <summary>Release 0.3.0, the first with indexes, expiry, dead letters and increments.</summary>
+    public static Release Latest { get; } = new("cc98086f142cc2318d472402a16de842aa5c9172", FeatureLevel: 12);
+
     /// <summary>
     /// Returns the path of the release's silo, for <c>ProviderSilo.Assembly</c>. It is built once, and kept in the
     /// folder <c>orleans-raft-releases</c> of the temporary directory.

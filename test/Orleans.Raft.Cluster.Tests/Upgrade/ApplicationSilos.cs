@@ -1,0 +1,74 @@
+using ClusteringSilo;
+using Orleans.Raft.Cluster.Tests.Backups;
+using Orleans.Raft.Cluster.Tests.History;
+using Xunit.Abstractions;
+
+namespace Orleans.Raft.Cluster.Tests.Upgrade;
+
+/// <summary>Runs and asks the silos of <c>test/ReleaseSilo</c>.</summary>
+internal static class ApplicationSilos
+{
+    /// <summary>The environment variables that make a silo take an increment each second.</summary>
+    public static Dictionary<string, string> Schedule(RaftBackupDirectory sink) =>
+        Marks
+            .Schedule()
+            .Append(new($"{Marks.Section}:Directory", $"{sink}"))
+            .ToDictionary(static one => $"RELEASE_SILO_{one.Key.Replace(":", "__")}", static one => one.Value!);
+
+    /// <summary>Sends the next number of a chain, and waits until it has arrived everywhere.</summary>
+    public static async Task ContinuesAsync(ProviderSilo silo, string chain, int next)
+    {
+        await AnswersAsync(silo, "send", chain, $"{next}");
+        await AnswersAsync(silo, "chain", chain, $"{next}/{next}/{next}/0");
+    }
+
+    /// <summary>Repeats a verb until its answer is the text.</summary>
+    public static Task AnswersAsync(ProviderSilo silo, string verb, string key, string text) =>
+        Until.AsyncTrue(
+            () => silo.DoAsync(verb, key, null, text),
+            answer => answer.Outcome == "done" && answer.Text == text
+        );
+
+    /// <summary>Starts silos of this build, each in the folder of its name, and uses the first.</summary>
+    public static async Task RunAsync(
+        ITestOutputHelper output,
+        string directory,
+        string[] names,
+        Func<ProviderSilo, Task> use,
+        string options = "",
+        Dictionary<string, string>? settings = null
+    )
+    {
+        // The ports differ from those in the data, as on other machines.
+        var ports = names.ToDictionary(static name => name, static _ => LoopbackPorts.Take(3));
+        var voters = ports.ToDictionary(static silo => silo.Key, static silo => $"127.0.0.1:{silo.Value[2]}");
+        var silos = names
+            .Select(name => new SiloArguments(
+                name,
+                ports[name][0],
+                ports[name][1],
+                Path.Combine(directory, name),
+                voters
+            ))
+            .Select(arguments => new ProviderSilo(arguments) { Assembly = SiloPrograms.Application, Options = options })
+            .ToList();
+        foreach (var (name, value) in settings ?? [])
+        {
+            silos.ForEach(silo => silo.Variables[name] = value);
+        }
+
+        try
+        {
+            await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
+            await use(silos[0]);
+        }
+        finally
+        {
+            foreach (var silo in silos)
+            {
+                await silo.DisposeAsync();
+                output.WriteLine(silo.Output);
+            }
+        }
+    }
+}
