@@ -108,7 +108,8 @@ internal abstract class StateFromJson
             {
                 var read = JsonSerializer.Deserialize<T>(JsonSerializer.Serialize(stored, _options), _options);
                 var back = _serializer.Deserialize<T>(_serializer.Serialize(read));
-                return JsonFitness.FindDifference(stored, back) is { } path
+                var changed = StateComparison.FindChanged(stored, back, transient: []);
+                return changed.Values.FirstOrDefault() is { } path
                     ? $"the stored state would come back changed at {path}"
                     : null;
             }

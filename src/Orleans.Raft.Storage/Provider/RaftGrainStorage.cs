@@ -232,7 +232,7 @@ internal sealed partial class RaftGrainStorage(
         }
         catch (CodecNotFoundException exception)
         {
-            var explained = WithRemedy<T>(exception, id);
+            var explained = WithRemedy<T>(exception, $"{id}", name);
             LogUnserializable(explained, name, id.Grain.Type, id.Name, id.Grain);
             throw explained;
         }
@@ -485,9 +485,14 @@ internal sealed partial class RaftGrainStorage(
         return bytes;
     }
 
-    private CodecNotFoundException WithRemedy<T>(CodecNotFoundException exception, StateId id) =>
+    /// <summary>The error of the binary serializer about a class without attributes, with the state and the remedy.</summary>
+    internal static CodecNotFoundException WithRemedy<T>(
+        CodecNotFoundException exception,
+        string state,
+        string provider
+    ) =>
         new(
-            $"State {id} can't be stored by provider '{name}': {exception.Message} Put "
+            $"State {state} can't be stored by provider '{provider}': {exception.Message} Put "
                 + $"[GenerateSerializer] on {typeof(T)} and on the types of its members, and [Id(…)] on the members; or let "
                 + $"the provider write JSON, by {nameof(RaftGrainStorageOptions)}."
                 + $"{nameof(RaftGrainStorageOptions.GrainStorageSerializer)}. Nothing was written."

@@ -34,8 +34,10 @@ internal static class RaftGrainStorageFactory
         var time = services.GetRequiredService<TimeProvider>();
         var declared = services.GetRequiredKeyedService<LocalIndexes>(name).Declared;
         var reader = services.GetRequiredKeyedService<IIndexReader>(name);
+        var logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
         return new RaftStorageCatalog(name, router, serializers, texts, options.MaxStateSize, time, declared, reader)
         {
+            Foreign = new ForeignStates(name, options, type => new GrainKeys(services).ClassOf($"{type}"), logger),
             Expiry = ExpiryOf(services, name, options),
         };
     }

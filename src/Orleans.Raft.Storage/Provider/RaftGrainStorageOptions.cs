@@ -109,6 +109,14 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
     public IList<RaftIndex> Indexes { get; } = [];
 
     /// <summary>
+    /// Members of state classes that are not meant to be stored, such as caches. A copy from or to another kind of grain
+    /// storage is refused if it loses any other member. Each is its class's full name and its own, as the error shows
+    /// it: <c>Shop.Cart.Total</c>. This does not change what a serializer stores.
+    /// </summary>
+    /// <value>Empty by default.</value>
+    public ISet<string> TransientMembers { get; } = new HashSet<string>(StringComparer.Ordinal);
+
+    /// <summary>
     /// Serializes states. It may be changed at any time: each state records its serializer and is read with that
     /// serializer, which must stay registered with the silo's services, under any key or none.
     /// </summary>

@@ -56,7 +56,7 @@ public sealed class StateFromJsonTests : IDisposable
         var edited = Binary.Deserialize<Shelf>(Put(json, stored))!;
         Assert.Equal(("b", 1), (edited.Name, edited.Stock["TEA"]));
         edited.Name = "a";
-        Assert.Null(JsonFitness.FindDifference(stored, edited));
+        Assert.Empty(StateComparison.FindChanged(stored, edited, transient: []));
     }
 
     [Theory]

@@ -43,6 +43,10 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
             : throw new ArgumentException($"State '{stateName}' of {grainClass.Name} {problem}.", nameof(stateName));
     }
 
+    /// <summary>The names of the states that a class shows.</summary>
+    public static IEnumerable<string> NamesOf(Type grainClass) =>
+        StatesOf(grainClass).Select(static state => state.Name).Distinct();
+
     /// <summary>The provider in which the class says that it keeps the state; null if it does not say.</summary>
     public string? ProviderName =>
         GrainClass is null ? null : StatesOf(GrainClass).FirstOrDefault(state => state.Name == StateName)?.Provider;

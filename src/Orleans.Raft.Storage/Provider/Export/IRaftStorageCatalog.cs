@@ -66,7 +66,8 @@ public interface IRaftStorageCatalog
     /// <summary>
     /// Copies states from any other grain storage. The caller supplies the ids, because grain storages can't list them.
     /// States that exist here or were cleared here are left alone, so an interrupted copy can be run again. Stop all
-    /// writes to the source first: later writes are not copied.
+    /// writes to the source first: later writes are not copied. Each state is serialized, read back and compared with
+    /// its source before it is written.
     /// </summary>
     /// <typeparam name="T">Type of the state, as the grain declares it.</typeparam>
     /// <param name="source">The other grain storage: a keyed service under its provider's name.</param>
@@ -74,7 +75,12 @@ public interface IRaftStorageCatalog
     /// <param name="grains">The grains whose states are copied.</param>
     /// <param name="progress">Reported to after each state; may be null.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
-    /// <exception cref="RaftException">A state is too large, or a group could not take it.</exception>
+    /// <exception cref="RaftException">A state would lose a member that is not among
+    /// <see cref="Configuration.RaftGrainStorageOptions.TransientMembers"/>, is too large, or a group could not take it.
+    /// The states that were copied until then are complete.</exception>
+    /// <exception cref="Serialization.CodecNotFoundException">The class needs <c>[GenerateSerializer]</c>.</exception>
+    /// <exception cref="ArgumentException">The grains' class declares the name in another case, or it declares only other
+    /// names and the source has none of the states.</exception>
     Task<RaftImportProgress> ImportAsync<T>(
         IGrainStorage source,
         string stateName,
@@ -82,6 +88,31 @@ public interface IRaftStorageCatalog
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
     );
+
+    /// <summary>
+    /// Copies all states of one grain type and name to any other grain storage, and replaces what that has for them. Each
+    /// is read back from there and compared. This provider is not changed, so an interrupted copy can be run again. Stop
+    /// all writes to both providers first.
+    /// </summary>
+    /// <typeparam name="T">Type of the state, as the grain declares it.</typeparam>
+    /// <param name="target">The other grain storage: a keyed service under its provider's name.</param>
+    /// <param name="grainType">The type of the grains, as in their <see cref="GrainId.Type"/>.</param>
+    /// <param name="stateName">Name of the state, as in the grain's <c>[PersistentState]</c>.</param>
+    /// <param name="imported">The grains whose states were imported from the target, or written to it by an earlier
+    /// export. Those that have no state here are cleared in the target. Empty for a target without such states.</param>
+    /// <param name="cancellationToken">Ends the copy in the middle.</param>
+    /// <returns>How many states were written to the target, and how many were cleared there.</returns>
+    /// <exception cref="RaftException">The target has lost a member that is not among
+    /// <see cref="Configuration.RaftGrainStorageOptions.TransientMembers"/>, or a group could not answer.</exception>
+    /// <exception cref="ArgumentException">This provider has no such state at all, in which case the target is unchanged,
+    /// or one of <paramref name="imported"/> has another grain type.</exception>
+    Task<RaftImportProgress> ExportToAsync<T>(
+        IGrainStorage target,
+        GrainType grainType,
+        string stateName,
+        IAsyncEnumerable<GrainId> imported,
+        CancellationToken cancellationToken = default
+    ) => throw new NotSupportedException($"{GetType()} does not export to other grain storages.");
 
     /// <summary>
     /// Writes records returned by <see cref="ExportAsync"/> or <see cref="ReadAllAsync"/> of any provider or cluster. A

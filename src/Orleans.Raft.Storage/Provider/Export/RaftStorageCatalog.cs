@@ -26,6 +26,9 @@ internal sealed class RaftStorageCatalog(
     /// <summary>Is paused by a restore; null if the provider declares no expiry.</summary>
     public StateExpiry? Expiry { get; init; }
 
+    /// <summary>Copies states from and to other kinds of grain storage.</summary>
+    public required ForeignStates Foreign { get; init; }
+
     private readonly StateRecords _records = new(router, serializers);
 
     /// <inheritdoc/>
@@ -132,20 +135,22 @@ internal sealed class RaftStorageCatalog(
 
         // A copy that is run again must not bring back what the grains here have cleared since.
         var import = new StateImport(router, maxStateSize, RaftImportMode.KeepCleared);
-        return await ImportRun.RunAsync(grains, CopyAsync, progress, cancellationToken);
+        return await Foreign.ImportAsync<T>((source, stateName), grains, (import, writer), progress, cancellationToken);
+    }
 
-        async Task<ImportOutcome> CopyAsync(GrainId grain, CancellationToken stopping)
-        {
-            var state = new GrainState<T>();
-            await source.ReadStateAsync(stateName, grain, state, stopping);
-            if (!state.RecordExists)
-            {
-                return ImportOutcome.Absent;
-            }
-
-            var payload = writer.Serializer.Serialize(state.State).ToMemory();
-            return await import.WriteAsync(new RaftStateRecord(grain, stateName, writer.Mark, payload), stopping);
-        }
+    /// <inheritdoc/>
+    public Task<RaftImportProgress> ExportToAsync<T>(
+        IGrainStorage target,
+        GrainType grainType,
+        string stateName,
+        IAsyncEnumerable<GrainId> imported,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(target);
+        ArgumentNullException.ThrowIfNull(imported);
+        ArgumentException.ThrowIfNullOrEmpty(stateName);
+        return Foreign.ExportAsync<T>(this, (target, grainType, stateName), imported, cancellationToken);
     }
 
     /// <inheritdoc/>

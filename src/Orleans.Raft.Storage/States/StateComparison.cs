@@ -1,0 +1,320 @@
+using System.Collections;
+using System.Collections.Concurrent;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Finds the members of a state that a round trip through a serializer has lost or changed.</summary>
+/// <remarks>
+/// A serializer skips the members that it does not know of, and reports nothing. So the comparison asks no serializer.
+/// It walks the state and its copy side by side, through all fields, private ones included. It does not use a class's
+/// own <c>Equals</c>, which may look only at a key. The types of .NET and collections count by their content, because
+/// their fields also hold capacities and caches. A difference is charged to the nearest member of the application.
+/// </remarks>
+internal sealed class StateComparison
+{
+    private const BindingFlags Own =
+        BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+
+    private static readonly ConcurrentDictionary<Type, Shape> Shapes = new();
+
+    // A queue, since a linked structure can be deeper than the stack.
+    private readonly Queue<(object? Original, object? Copy, Place Place)> _open = new();
+    private readonly HashSet<Pair> _seen = [];
+    private readonly Dictionary<object, object?> _copies = new(ReferenceEqualityComparer.Instance);
+    private readonly ICollection<string> _transient;
+
+    private StateComparison(ICollection<string> transient) => _transient = transient;
+
+    /// <summary>
+    /// The members in which a copy differs, each as its class's full name and its own, such as <c>Shop.Line.Note</c>.
+    /// With each comes the path of one such difference, such as <c>$.Lines[2].Note</c>.
+    /// </summary>
+    /// <param name="original">The state.</param>
+    /// <param name="copy">What was read back.</param>
+    /// <param name="transient">Members that are not compared, named in the same way.</param>
+    public static SortedDictionary<string, string> FindChanged<T>(T original, T copy, ICollection<string> transient)
+    {
+        var comparison = new StateComparison(transient);
+        var changed = new SortedDictionary<string, string>(StringComparer.Ordinal);
+        comparison._open.Enqueue((original, copy, new Place(null, "$", "the state itself")));
+        while (comparison._open.TryDequeue(out var next))
+        {
+            var remark =
+                !comparison.MayMatch(Present(next.Original), Present(next.Copy), next.Place) ? ""
+                : comparison.IsNoLongerShared(next.Original, next.Copy)
+                    ? ", an object that it shares with another member"
+                : null;
+            if (remark is not null && !changed.ContainsKey(next.Place.Member))
+            {
+                changed[next.Place.Member] = next.Place.Path + remark;
+            }
+        }
+
+        return changed;
+    }
+
+    private static string NameOf(Type type) =>
+        (type.IsGenericType ? type.GetGenericTypeDefinition() : type).FullName!.Replace('+', '.');
+
+    // The compiler names the field of a property <Name>k__BackingField.
+    private static string NameOf(FieldInfo field) => field.Name.TrimStart('<').Split('>')[0];
+
+    private static bool IsOfDotNet(Type type) => $"{type.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
+
+    // The default of a struct such as ImmutableArray cannot be enumerated, and stands for null.
+    private static object? Present(object? value) =>
+        value is ValueType and IEnumerable
+        && IsOfDotNet(value.GetType())
+        && value.Equals(RuntimeHelpers.GetUninitializedObject(value.GetType()))
+            ? null
+            : value;
+
+    private static bool AreEqual(object original, object copy) =>
+        (original, copy) switch
+        {
+            (DateTime one, DateTime other) => (one.Ticks, one.Kind) == (other.Ticks, other.Kind),
+            (DateTimeOffset one, DateTimeOffset other) => one.EqualsExact(other),
+            (ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> other) => one.Span.SequenceEqual(other.Span),
+            (Memory<byte> one, Memory<byte> other) => one.Span.SequenceEqual(other.Span),
+            (JsonElement one, JsonElement other) => one.ValueKind == other.ValueKind
+                && (one.ValueKind is JsonValueKind.Undefined || JsonElement.DeepEquals(one, other)),
+            (StringBuilder one, StringBuilder other) => one.Equals(other),
+            _ => original.Equals(copy),
+        };
+
+    // Null for the default. Strings are equal by default exactly if they are equal ordinally.
+    private static object? ComparerOf(object collection) =>
+        ShapeOf(collection.GetType()).Comparer?.GetValue(collection) is { } comparer
+        && comparer != StringComparer.Ordinal
+        && (comparer is StringComparer || !IsOfDotNet(comparer.GetType()))
+            ? comparer
+            : null;
+
+    private static List<(object? Key, object? Value)> ItemsOf(IEnumerable collection)
+    {
+        if (collection is not IDictionary dictionary)
+        {
+            return [.. collection.Cast<object?>().Select(static item => (item, default(object)))];
+        }
+
+        var items = new List<(object?, object?)>(dictionary.Count);
+        foreach (DictionaryEntry entry in dictionary)
+        {
+            items.Add((entry.Key, entry.Value));
+        }
+
+        return items;
+    }
+
+    private static Shape ShapeOf(Type type) => Shapes.GetOrAdd(type, static type => new Shape(type));
+
+    // False if the two differ in themselves. Their parts are queued.
+    private bool MayMatch(object? original, object? copy, Place place)
+    {
+        switch (original, copy)
+        {
+            case (Delegate, _) or (_, Delegate):
+                return true;
+            case (null, _) or (_, null):
+                return original == copy;
+            case (GrainReference one, GrainReference other):
+                return one.GrainId == other.GrainId;
+            case (byte[] one, byte[] other):
+                return one.AsSpan().SequenceEqual(other);
+        }
+
+        var (shape, copyShape) = (ShapeOf(original.GetType()), ShapeOf(copy.GetType()));
+        if (shape.IsValue)
+        {
+            return AreEqual(original, copy);
+        }
+
+        // A member that is declared as an interface may come back as another kind of collection.
+        if (shape != copyShape && !(shape.IsCollection && copyShape.IsCollection && shape.Fields.Count == 0))
+        {
+            return false;
+        }
+
+        if (original == copy || (original is not ValueType && !_seen.Add(new Pair(original, copy))))
+        {
+            return true;
+        }
+
+        foreach (var (field, name) in shape.Fields.Where(one => one.Name is null || !_transient.Contains(one.Name)))
+        {
+            _open.Enqueue(
+                (
+                    field.GetValue(original),
+                    field.GetValue(copy),
+                    new Place(place, $".{NameOf(field)}", name ?? place.Member)
+                )
+            );
+        }
+
+        return !shape.IsCollection || ItemsMayMatch((IEnumerable)original, (IEnumerable)copy, shape.IsUnordered, place);
+    }
+
+    // Sharing an object that cannot change has no effect.
+    private bool IsNoLongerShared(object? original, object? copy) =>
+        original is not (null or Array { Length: 0 } or Delegate or GrainReference)
+        && ShapeOf(original.GetType()).IsChangeable
+        && !_copies.TryAdd(original, copy)
+        && _copies[original] != copy;
+
+    private bool ItemsMayMatch(IEnumerable original, IEnumerable copy, bool isUnordered, Place place)
+    {
+        var (items, copies) = (ItemsOf(original), ItemsOf(copy));
+        if (items.Count != copies.Count)
+        {
+            return false;
+        }
+
+        if (isUnordered)
+        {
+            // Items with equal keys belong together. Those whose keys have no equality are paired in their order.
+            var places = items.Index().ToLookup(static one => one.Item.Key, static one => one.Index);
+            var unplaced = new Queue<int>(
+                places
+                    .ExceptBy(copies.Select(static one => one.Key), static same => same.Key)
+                    .SelectMany(static same => same)
+            );
+            copies = [.. copies.OrderBy(one => places.Contains(one.Key) ? places[one.Key].First() : Next(unplaced))];
+        }
+
+        _open.Enqueue((ComparerOf(original), ComparerOf(copy), new Place(place, ", its comparer", place.Member)));
+        for (var index = 0; index < items.Count; index++)
+        {
+            var item = new Place(place, $"[{index}]", place.Member);
+            _open.Enqueue((items[index].Key, copies[index].Key, item));
+            _open.Enqueue((items[index].Value, copies[index].Value, item));
+        }
+
+        return true;
+
+        static int Next(Queue<int> places) => places.TryDequeue(out var first) ? first : 0;
+    }
+
+    /// <summary>Where in the state a value is, and the application's member that holds it.</summary>
+    private sealed class Place(Place? parent, string step, string member)
+    {
+        private readonly (Place? Parent, string Step) _link = (parent, step);
+
+        public string Member => member;
+
+        public string Path
+        {
+            get
+            {
+                var steps = new Stack<string>();
+                for (var next = this; next is not null; next = next._link.Parent)
+                {
+                    steps.Push(next._link.Step);
+                }
+
+                return string.Concat(steps);
+            }
+        }
+    }
+
+    /// <summary>Two objects, by identity.</summary>
+    private readonly record struct Pair(object Original, object Copy)
+    {
+        public bool Equals(Pair other) => Original == other.Original && Copy == other.Copy;
+
+        public override int GetHashCode() => RuntimeHelpers.GetHashCode(Original);
+    }
+
+    /// <summary>How the objects of a type are compared.</summary>
+    private sealed class Shape
+    {
+        private static readonly Type[] Values =
+        [
+            typeof(Memory<byte>),
+            typeof(ReadOnlyMemory<byte>),
+            typeof(StringBuilder),
+        ];
+
+        private static readonly string? OrleansProduct = ProductOf(typeof(GrainId));
+
+        public Shape(Type type)
+        {
+            var lineage = new List<Type>();
+            for (var next = type; next is not null; next = next.BaseType)
+            {
+                lineage.Add(next);
+            }
+
+            var interfaces = Array.ConvertAll(type.GetInterfaces(), static one =>
+                one.IsGenericType ? one.GetGenericTypeDefinition() : one
+            );
+            IsCollection =
+                type != typeof(string)
+                && (
+                    interfaces.Contains(typeof(ICollection<>))
+                    || lineage.Exists(static one => IsOfDotNet(one) && one.IsAssignableTo(typeof(IEnumerable)))
+                );
+            IsUnordered = interfaces.Contains(typeof(IDictionary)) || interfaces.Contains(typeof(ISet<>));
+            Comparer = IsUnordered
+                ? Array.Find(type.GetProperties(), static one => one.Name is "Comparer" or "KeyComparer")
+                : null;
+
+            // The equality of a generic type, such as a tuple, would ask the application's objects.
+            var hasEquality =
+                !type.IsGenericType
+                && type.GetMethod(nameof(Equals), [typeof(object)])!.DeclaringType != typeof(object);
+            IsValue = type.IsEnum || Values.Contains(type) || (IsOfDotNet(type) && !IsCollection && hasEquality);
+            Fields = IsValue ? [] : [.. lineage.SelectMany(one => FieldsOf(one, IsOfDotNet(type)))];
+            IsChangeable =
+                !type.IsValueType
+                && type.Namespace is not ("System.Collections.Immutable" or "System.Collections.Frozen")
+                && (IsCollection || Fields.Exists(static one => !one.Field.IsInitOnly));
+        }
+
+        public bool IsChangeable { get; }
+
+        public bool IsValue { get; }
+
+        public bool IsCollection { get; }
+
+        public bool IsUnordered { get; }
+
+        public PropertyInfo? Comparer { get; }
+
+        /// <summary>The fields to compare. Those of .NET and Orleans have no name, as they count for their holder.</summary>
+        public List<(FieldInfo Field, string? Name)> Fields { get; }
+
+        private static string? ProductOf(Type type) =>
+            type.Assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
+
+        private IEnumerable<(FieldInfo, string?)> FieldsOf(Type declaring, bool isOfDotNet)
+        {
+            if (IsOfDotNet(declaring))
+            {
+                return isOfDotNet && !IsCollection
+                    ? declaring.GetFields(Own).Select(static one => (one, default(string)))
+                    : [];
+            }
+
+            // Orleans' own types, such as the handles of streams, mark their links to the runtime.
+            if (ProductOf(declaring) == OrleansProduct)
+            {
+                return declaring
+                    .GetFields(Own)
+                    .Where(static one => !one.IsDefined(typeof(NonSerializedAttribute)))
+                    .Select(static one => (one, default(string)));
+            }
+
+            // A collection's other fields hold its items.
+            return declaring
+                .GetFields(Own)
+                .Where(one =>
+                    !IsCollection || one.IsPublic || one.Name.StartsWith('<') || one.IsDefined(typeof(IdAttribute))
+                )
+                .Select(one => (one, (string?)$"{NameOf(declaring)}.{NameOf(one)}"));
+        }
+    }
+}
