@@ -132,6 +132,26 @@ internal sealed class AzureStore : IObjectStore
         return ([.. found.Values.Where(item => item.IsPrefix).Select(item => item.Prefix)], found.ContinuationToken);
     }
 
+    public async Task<(IReadOnlyList<ListedObject> Objects, string? Next)> ListObjectsAsync(
+        string prefix,
+        string? page,
+        int pageSize,
+        CancellationToken cancellationToken
+    )
+    {
+        var found = await _container
+            .GetBlobsAsync(BlobTraits.None, BlobStates.None, prefix, cancellationToken)
+            .AsPages(page, pageSize)
+            .FirstAsync(cancellationToken)
+            .ConfigureAwait(false);
+        var objects = found.Values.Select(static blob => new ListedObject(
+            blob.Name,
+            blob.Properties.ContentLength ?? 0,
+            blob.Properties.LastModified
+        ));
+        return ([.. objects], found.ContinuationToken);
+    }
+
     // This also deletes a blob that has only uncommitted blocks. DeleteIfExistsAsync would hide a missing container.
     public async Task DeleteAsync(string key, CancellationToken cancellationToken)
     {

@@ -35,6 +35,10 @@ public sealed class RaftAzureBackupSink : IRaftBackupSink
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
         _sink.ListAsync(cancellationToken);
 
+    /// <inheritdoc/>
+    public Task<IReadOnlyList<RaftBackupFile>?> ListFilesAsync(string prefix, CancellationToken cancellationToken) =>
+        _sink.ListFilesAsync(prefix, cancellationToken);
+
     /// <summary>Deletes a file, and the blocks that interrupted uploads of it have left.</summary>
     public Task DeleteAsync(string backup, string file, CancellationToken cancellationToken) =>
         _sink.DeleteAsync(backup, file, cancellationToken);

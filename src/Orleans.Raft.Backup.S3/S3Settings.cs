@@ -1,3 +1,4 @@
+using System.Globalization;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
@@ -23,6 +24,10 @@ internal sealed class S3Settings : IStoreSettings
 
     public string? ServiceUrl { get; set; }
 
+    public string? ForcePathStyle { get; set; }
+
+    public string? PartMiB { get; set; }
+
     public string? AccessKey { get; set; }
 
     public string? SecretKey { get; set; }
@@ -35,10 +40,20 @@ internal sealed class S3Settings : IStoreSettings
             ServiceUrl ?? Read("AWS_ENDPOINT_URL_S3") ?? Read("AWS_ENDPOINT_URL"),
             Region ?? Read("AWS_REGION") ?? Read("AWS_DEFAULT_REGION")
         );
+        config.ForcePathStyle = (ForcePathStyle ?? Read("AWS_S3_FORCE_PATH_STYLE")) switch
+        {
+            null => config.ForcePathStyle,
+            var text when bool.TryParse(text, out var isForced) => isForced,
+            _ => throw new ArgumentException("ForcePathStyle and AWS_S3_FORCE_PATH_STYLE must be true or false."),
+        };
+        int? partMiB =
+            PartMiB is null ? null
+            : int.TryParse(PartMiB, CultureInfo.InvariantCulture, out var size) && size is >= 5 and <= 512 ? size
+            : throw new ArgumentException($"{nameof(PartMiB)} must be a whole number from 5 to 512.");
         try
         {
             var client = credentials is null ? new AmazonS3Client(config) : new AmazonS3Client(credentials, config);
-            return new RaftS3BackupSink(client, bucket, Prefix);
+            return new RaftS3BackupSink(client, bucket, Prefix, partMiB);
         }
         catch (AmazonClientException exception)
         {

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Cryptography;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
@@ -50,6 +51,7 @@ internal sealed class S3Store : IObjectStore
                 InputStream = content,
                 AutoCloseStream = false,
                 IfNoneMatch = condition,
+                MD5Digest = DigestOf(content),
 
                 // The content is in memory, so it can be signed as a whole. Not every server reads signed chunks.
                 UseChunkEncoding = false,
@@ -79,6 +81,7 @@ internal sealed class S3Store : IObjectStore
             UploadId = upload.Id,
             PartNumber = number,
             InputStream = content,
+            MD5Digest = DigestOf(content),
             UseChunkEncoding = false,
         };
         return (await _client.UploadPartAsync(request, cancellationToken).ConfigureAwait(false)).ETag;
@@ -153,21 +156,45 @@ internal sealed class S3Store : IObjectStore
         return (found.CommonPrefixes ?? [], found.IsTruncated is true ? found.NextContinuationToken : null);
     }
 
+    public async Task<(IReadOnlyList<ListedObject> Objects, string? Next)> ListObjectsAsync(
+        string prefix,
+        string? page,
+        int pageSize,
+        CancellationToken cancellationToken
+    )
+    {
+        var request = new ListObjectsV2Request
+        {
+            BucketName = _bucket,
+            Prefix = prefix,
+            MaxKeys = pageSize,
+            ContinuationToken = page,
+        };
+        var found = await _client.ListObjectsV2Async(request, cancellationToken).ConfigureAwait(false);
+        return (
+            [
+                .. (found.S3Objects ?? []).Select(static one => new ListedObject(
+                    one.Key,
+                    one.Size ?? 0,
+                    one.LastModified
+                )),
+            ],
+            found.IsTruncated is true ? found.NextContinuationToken : null
+        );
+    }
+
     public async Task DeleteAsync(string key, CancellationToken cancellationToken)
     {
         // The uploads first, so that none of them can create the object after its deletion.
-        var request = new ListMultipartUploadsRequest { BucketName = _bucket, Prefix = key };
-        ListMultipartUploadsResponse found;
-        do
+        try
         {
-            found = await _client.ListMultipartUploadsAsync(request, cancellationToken).ConfigureAwait(false);
-            foreach (var upload in (found.MultipartUploads ?? []).Where(upload => upload.Key == key))
-            {
-                await AbortAsync(key, upload.UploadId, cancellationToken).ConfigureAwait(false);
-            }
-
-            (request.KeyMarker, request.UploadIdMarker) = (found.NextKeyMarker, found.NextUploadIdMarker);
-        } while (found.IsTruncated is true && found.NextKeyMarker == key);
+            await AbortAllAsync(key, cancellationToken).ConfigureAwait(false);
+        }
+        catch (AmazonS3Exception exception) when (Explain(exception) is { IsTransient: false })
+        {
+            // Listing uploads needs a right of its own, and not every server can do it. The object can still be
+            // deleted.
+        }
 
         try
         {
@@ -216,7 +243,8 @@ internal sealed class S3Store : IObjectStore
             (401 or 403, _) => new(
                 cause,
                 "Access is denied. Check the credentials. Reading needs s3:ListBucket and s3:GetObject, and writing also "
-                    + "s3:PutObject, s3:DeleteObject, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload."
+                    + "s3:PutObject, s3:DeleteObject, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload. "
+                    + "A bucket with a KMS key also needs kms:Decrypt and kms:GenerateDataKey."
             ),
             (507, _) => new(cause, "The store is full. Make room in it."),
 
@@ -228,6 +256,29 @@ internal sealed class S3Store : IObjectStore
             or (_, "ConditionalRequestConflict" or "OperationAborted") => StoreFailure.Busy(cause),
             _ => new(cause, "Check that the endpoint is that of an S3 server, and the bucket's settings."),
         };
+
+    // A bucket with Object Lock takes no upload without a checksum. It only detects damage in transit.
+    private string? DigestOf(Stream content)
+    {
+        if (_client.Config?.RequestChecksumCalculation is not RequestChecksumCalculation.WHEN_REQUIRED)
+        {
+            return null;
+        }
+
+        var digest = Convert.ToBase64String(CryptographicOperations.HashData(HashAlgorithmName.MD5, content));
+        content.Position = 0;
+        return digest;
+    }
+
+    // Servers differ in how they say that they have no conditional writes. If the request was wrong in another way, it
+    // fails without the condition too.
+    private bool MayRejectCondition(AmazonS3Exception answer) =>
+        answer
+            is {
+                StatusCode: HttpStatusCode.NotImplemented or HttpStatusCode.BadRequest,
+                ErrorCode: not ("BadDigest" or "ExpiredToken")
+            }
+        && Explain(answer) is { IsTransient: false };
 
     private async Task<bool> TryCreateAsync(Func<string?, Task> create)
     {
@@ -242,13 +293,28 @@ internal sealed class S3Store : IObjectStore
         {
             return false;
         }
-        catch (AmazonS3Exception exception)
-            when (exception.StatusCode == HttpStatusCode.NotImplemented && condition is not null)
+        catch (AmazonS3Exception exception) when (condition is not null && MayRejectCondition(exception))
         {
             await create(null).ConfigureAwait(false);
             _ifNoneMatch = null;
             return true;
         }
+    }
+
+    private async Task AbortAllAsync(string key, CancellationToken cancellationToken)
+    {
+        var request = new ListMultipartUploadsRequest { BucketName = _bucket, Prefix = key };
+        ListMultipartUploadsResponse found;
+        do
+        {
+            found = await _client.ListMultipartUploadsAsync(request, cancellationToken).ConfigureAwait(false);
+            foreach (var upload in (found.MultipartUploads ?? []).Where(upload => upload.Key == key))
+            {
+                await AbortAsync(key, upload.UploadId, cancellationToken).ConfigureAwait(false);
+            }
+
+            (request.KeyMarker, request.UploadIdMarker) = (found.NextKeyMarker, found.NextUploadIdMarker);
+        } while (found.IsTruncated is true && found.NextKeyMarker == key);
     }
 
     private async Task AbortAsync(string key, string id, CancellationToken cancellationToken)

@@ -23,6 +23,29 @@ public interface IRaftBackupSink
     /// <summary>Returns the names under which there are files, in any order.</summary>
     Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken);
 
+    /// <summary>
+    /// Returns the files of all backups whose names begin with a text, in any order. The default returns null, which
+    /// means that the sink cannot list files. The silos' regular checks then open every file instead.
+    /// </summary>
+    Task<IReadOnlyList<RaftBackupFile>?> ListFilesAsync(string prefix, CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<RaftBackupFile>?>(null);
+
     /// <summary>Deletes a file; does nothing if it does not exist.</summary>
     Task DeleteAsync(string backup, string file, CancellationToken cancellationToken);
+}
+
+/// <summary>A file in an <see cref="IRaftBackupSink"/>.</summary>
+public sealed record RaftBackupFile
+{
+    /// <summary>The backup's name.</summary>
+    public string Backup { get; init; } = "";
+
+    /// <summary>The file's name.</summary>
+    public string Name { get; init; } = "";
+
+    /// <summary>Its length.</summary>
+    public long Bytes { get; init; }
+
+    /// <summary>When it was stored; null if the sink does not know.</summary>
+    public DateTimeOffset? Written { get; init; }
 }

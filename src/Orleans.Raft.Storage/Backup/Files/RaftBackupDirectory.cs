@@ -76,6 +76,16 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
             Directory.Exists(_path) ? [.. new DirectoryInfo(_path).EnumerateDirectories().Select(one => one.Name)] : []
         );
 
+    /// <inheritdoc/>
+    public Task<IReadOnlyList<RaftBackupFile>?> ListFilesAsync(string prefix, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(prefix);
+        var folders = Directory.Exists(_path) ? new DirectoryInfo(_path).EnumerateDirectories() : [];
+        return Task.FromResult<IReadOnlyList<RaftBackupFile>?>([
+            .. folders.Where(folder => folder.Name.StartsWith(prefix, StringComparison.Ordinal)).SelectMany(FilesOf),
+        ]);
+    }
+
     /// <summary>Deletes a file, and the backup's folder if nothing else is in it.</summary>
     public Task DeleteAsync(string backup, string file, CancellationToken cancellationToken)
     {
@@ -94,6 +104,31 @@ public sealed class RaftBackupDirectory : IRaftBackupSink
 
     /// <summary>The directory's full path.</summary>
     public override string ToString() => _path;
+
+    // Another silo may delete the folder or a file meanwhile.
+    private static RaftBackupFile[] FilesOf(DirectoryInfo folder)
+    {
+        try
+        {
+            return
+            [
+                .. folder
+                    .EnumerateFiles()
+                    .Where(static file => file.Exists)
+                    .Select(file => new RaftBackupFile
+                    {
+                        Backup = folder.Name,
+                        Name = file.Name,
+                        Bytes = file.Length,
+                        Written = file.LastWriteTimeUtc,
+                    }),
+            ];
+        }
+        catch (DirectoryNotFoundException)
+        {
+            return [];
+        }
+    }
 
     private (string Folder, string File) PathsOf(string backup, string file)
     {

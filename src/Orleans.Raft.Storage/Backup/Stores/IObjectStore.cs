@@ -38,12 +38,23 @@ internal interface IObjectStore
         CancellationToken cancellationToken
     );
 
+    /// <summary>One page of the objects whose keys begin with a prefix.</summary>
+    Task<(IReadOnlyList<ListedObject> Objects, string? Next)> ListObjectsAsync(
+        string prefix,
+        string? page,
+        int pageSize,
+        CancellationToken cancellationToken
+    );
+
     /// <summary>Removes a key's object and the parts of all its uploads, if there are any.</summary>
     Task DeleteAsync(string key, CancellationToken cancellationToken);
 
     /// <summary>What an exception of the SDK means; null for any other exception.</summary>
     StoreFailure? Explain(Exception exception);
 }
+
+/// <summary>An object as a listing has it.</summary>
+internal sealed record ListedObject(string Key, long Bytes, DateTimeOffset? Written);
 
 /// <summary>An upload in parts.</summary>
 /// <param name="Key">The object that it creates.</param>

@@ -51,21 +51,30 @@ internal sealed class ObjectSink : IRaftBackupSink
 
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
-        var (names, page) = (new HashSet<string>(StringComparer.Ordinal), (string?)null);
-        do
-        {
-            (var folders, page) = await _requests
-                .SendAsync(
-                    "list",
-                    _prefix,
-                    attempt => _requests.Store.ListAsync(_prefix, page, _requests.Limits.PageSize, attempt.Token),
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
-            names.UnionWith(folders.Select(folder => folder[_prefix.Length..].TrimEnd('/')));
-        } while (!string.IsNullOrEmpty(page));
+        var folders = await ListAllAsync(_prefix, _requests.Store.ListAsync, cancellationToken).ConfigureAwait(false);
+        return [.. folders.Select(folder => folder[_prefix.Length..].TrimEnd('/')).Distinct()];
+    }
 
-        return [.. names];
+    public async Task<IReadOnlyList<RaftBackupFile>?> ListFilesAsync(string prefix, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(prefix);
+        var objects = await ListAllAsync(_prefix + prefix, _requests.Store.ListObjectsAsync, cancellationToken)
+            .ConfigureAwait(false);
+
+        // Some stores also list an object for each folder.
+        return
+        [
+            .. from one in objects
+            let names = one.Key[_prefix.Length..].Split('/')
+            where names is [_, not ""]
+            select new RaftBackupFile
+            {
+                Backup = names[0],
+                Name = names[1],
+                Bytes = one.Bytes,
+                Written = one.Written,
+            },
+        ];
     }
 
     public Task DeleteAsync(string backup, string file, CancellationToken cancellationToken)
@@ -75,6 +84,29 @@ internal sealed class ObjectSink : IRaftBackupSink
     }
 
     public override string ToString() => $"{_requests.Store}/{_prefix}".TrimEnd('/');
+
+    private async Task<List<T>> ListAllAsync<T>(
+        string prefix,
+        Func<string, string?, int, CancellationToken, Task<(IReadOnlyList<T>, string?)>> list,
+        CancellationToken cancellationToken
+    )
+    {
+        var (all, page) = (new List<T>(), (string?)null);
+        do
+        {
+            (var some, page) = await _requests
+                .SendAsync(
+                    "list",
+                    prefix,
+                    attempt => list(prefix, page, _requests.Limits.PageSize, attempt.Token),
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
+            all.AddRange(some);
+        } while (!string.IsNullOrEmpty(page));
+
+        return all;
+    }
 
     private string KeyOf(string backup, string file) =>
         $"{_prefix}{BackupNames.Require(backup)}/{BackupNames.Require(file)}";

@@ -25,7 +25,7 @@ internal sealed class ObjectUpload(StoreRequests requests, string key, Stream co
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var first = await FillAsync([], number: 1, cancellationToken).ConfigureAwait(false);
-        if (first.Count == StoreLimits.BytesOfPart(1))
+        if (first.Count == requests.Limits.BytesOfPart(1))
         {
             await WriteInPartsAsync(first, cancellationToken).ConfigureAwait(false);
         }
@@ -112,7 +112,10 @@ internal sealed class ObjectUpload(StoreRequests requests, string key, Stream co
         CancellationToken cancellationToken
     ) =>
         number > StoreLimits.MaxParts
-            ? throw Failed("it is larger than 2.4 TiB", "Spread the states over several providers.")
+            ? throw Failed(
+                $"it has more than {StoreLimits.MaxParts} parts",
+                "Spread the states over several providers, or raise PartMiB if it is set."
+            )
             : requests.SendAsync(
                 "write",
                 key,
@@ -141,7 +144,7 @@ internal sealed class ObjectUpload(StoreRequests requests, string key, Stream co
     // Reads a whole part, or the rest of the content. The buffer grows only as far as it is filled.
     private async Task<ArraySegment<byte>> FillAsync(byte[] buffer, int number, CancellationToken cancellationToken)
     {
-        var (size, count) = (StoreLimits.BytesOfPart(number), 0);
+        var (size, count) = (requests.Limits.BytesOfPart(number), 0);
         while (count < size)
         {
             if (count == buffer.Length)

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>The sizes and times of an <see cref="ObjectSink"/>. Only tests change them.</summary>
+/// <summary>The sizes and times of an <see cref="ObjectSink"/>.</summary>
 internal sealed record StoreLimits
 {
     /// <summary>The most parts that S3 joins into one object. Azure allows more.</summary>
@@ -17,11 +17,14 @@ internal sealed record StoreLimits
 
     public int PageSize { get; init; } = 1000;
 
+    /// <summary>The size of all parts but the last, for a store that rejects parts of different sizes.</summary>
+    public int? PartBytes { get; init; }
+
     /// <summary>
-    /// The size of the part with a number from 1 on. A file's length is not known beforehand, so the parts double after
-    /// every thousand, from 8 MiB to 512 MiB. All of them hold about 2.4 TiB.
+    /// The size of the part with a number from 1 on. A file's length is not known beforehand, so by default the parts
+    /// double after every thousand, from 8 MiB to 512 MiB. All of them hold about 2.4 TiB.
     /// </summary>
-    public static int BytesOfPart(int number) => 8 << 20 << Math.Min((number - 1) / 1000, 6);
+    public int BytesOfPart(int number) => PartBytes ?? 8 << 20 << Math.Min((number - 1) / 1000, 6);
 }
 
 /// <summary>

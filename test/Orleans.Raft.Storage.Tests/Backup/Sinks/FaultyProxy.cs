@@ -16,6 +16,12 @@ public enum Fault
     /// <summary>Answers 501, as a server that lacks a feature.</summary>
     NotImplemented,
 
+    /// <summary>Answers 400, as other servers do that lack a feature.</summary>
+    BadRequest,
+
+    /// <summary>Answers 403, as for credentials that lack a right.</summary>
+    Deny,
+
     /// <summary>Passes half of the request's body on, and closes the connection.</summary>
     CutRequest,
 
@@ -126,6 +132,8 @@ internal sealed class FaultyProxy : IAsyncDisposable
             {
                 Fault.Throttle => RefuseAsync(client, 503, _busyCode),
                 Fault.NotImplemented => RefuseAsync(client, 501, "NotImplemented"),
+                Fault.BadRequest => RefuseAsync(client, 400, "NotImplemented"),
+                Fault.Deny => RefuseAsync(client, 403, "AccessDenied"),
                 Fault.Silence => SilenceAsync(),
                 _ => ForwardAsync(client, head, body, fault),
             }

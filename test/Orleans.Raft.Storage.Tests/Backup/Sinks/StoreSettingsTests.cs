@@ -21,6 +21,7 @@ public sealed class StoreSettingsTests
     [Theory]
     [InlineData("S3:Bucket= S3:Region= Azure:Container= Interval=", null)]
     [InlineData($"{S3} Azure:Container= Interval=01:00:00", "s3://shop")]
+    [InlineData($"{S3} S3:ForcePathStyle=false S3:PartMiB=64", "s3://shop")]
     [InlineData($"{S3} S3:Prefix=/a/b/", "s3://shop/a/b")]
     [InlineData($"Azure:ContainerUrl={Container}/a?sig=hidden Azure:Prefix=b", $"{Container}/a/b")]
     [InlineData($"Azure:ConnectionString={Connection} Azure:Container=shop", Container)]
@@ -37,6 +38,8 @@ public sealed class StoreSettingsTests
     [InlineData($"{S3} S3:Prefix=a/../b", "The prefix is not")]
     [InlineData($"{S3} S3:Region=a/b", "The region is not")]
     [InlineData($"{S3} S3:ServiceUrl=http://me:hidden@127.0.0.1:1", "The endpoint is not")]
+    [InlineData($"{S3} S3:ForcePathStyle=no", "must be true or false")]
+    [InlineData($"{S3} S3:PartMiB=4", "from 5 to 512")]
     [InlineData($"{S3} S3:AccessKey=", "Set both AccessKey and SecretKey")]
     [InlineData($"{S3} Directory=/backups", "Directory is set")]
     [InlineData($"{S3} Azure:Container=shop", "and Orleans:Raft:Backup:Azure is set")]
@@ -74,11 +77,23 @@ public sealed class StoreSettingsTests
     [Fact]
     public void Parts_begin_small_and_grow_so_that_their_limit_allows_terabytes()
     {
-        var sizes = Enumerable.Range(1, StoreLimits.MaxParts).Select(StoreLimits.BytesOfPart).ToArray();
+        var sizes = Enumerable.Range(1, StoreLimits.MaxParts).Select(new StoreLimits().BytesOfPart).ToArray();
         Assert.Equal(sizes.Order(), sizes);
         Assert.Equal((8 << 20, 8 << 20, 512 << 20), (sizes[0], sizes[999], sizes[^1]));
         Assert.InRange(sizes.Sum(size => (double)size) / (1L << 40), 2.4, 2.5);
     }
+
+    [Theory]
+    [InlineData("https://account.r2.cloudflarestorage.com/", null, 64)]
+    [InlineData(null, 16, 16)]
+    public void Parts_have_one_size_where_the_store_needs_that(string? endpoint, int? setting, int expected) =>
+        Assert.Equal(
+            [expected << 20],
+            Enumerable
+                .Range(1, StoreLimits.MaxParts)
+                .Select(RaftS3BackupSink.LimitsOf(endpoint, setting).BytesOfPart)
+                .Distinct()
+        );
 
     private static void AssertFails(IServiceCollection collection, string text)
     {
