@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
@@ -163,7 +162,7 @@ internal sealed class BackupRoutes : IAdminRoutes
     private static async Task<object?> DeleteAsync(AdminCall call)
     {
         var name = NameOf(call);
-        await ServiceOf(call).DeleteAsync(name, IdOf(call), call.Aborted);
+        await ServiceOf(call).DeleteAsync(name, IdOf(call), call.Optional("cluster"), call.Aborted);
         return new { Name = name, Message = $"The backup {name} is deleted." };
     }
 
@@ -261,7 +260,7 @@ internal sealed class BackupRoutes : IAdminRoutes
     private static BackupTransfer? TransferOf(AdminCall call, bool isUpload) =>
         IsSet(call, "transfer") ? new BackupTransfer(canRead: isUpload, call.Silo.Time) : null;
 
-    private static bool IsSet(AdminCall call, string argument) =>
+    public static bool IsSet(AdminCall call, string argument) =>
         call.Optional(argument) switch
         {
             null or "false" => false,
@@ -279,7 +278,7 @@ internal sealed class BackupRoutes : IAdminRoutes
                 .Parts.GroupBy(part => part.Kind)
                 .Select(kind => Words.Count(kind.Sum(part => part.Records), kind.Key.TrimEnd('s')))
                 .DefaultIfEmpty("nothing")
-        ) + string.Create(CultureInfo.InvariantCulture, $" as of {backup.Time.UtcDateTime:s}Z");
+        ) + $" as of {MarkTime.Show(backup.Time)}";
 
     private static string Holdings(RaftBackup backup) => MarkTexts.Holdings(backup, Contents(backup));
 

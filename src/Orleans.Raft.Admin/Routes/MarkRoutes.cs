@@ -21,13 +21,16 @@ internal sealed class MarkRoutes : IAdminRoutes
         };
         try
         {
-            var mark = await (at is null ? ReadAsync(service, call) : FindAtAsync(service, at.Value, call.Aborted));
+            var choice = at is null ? new(await ReadAsync(service, call)) : await FindAtAsync(service, at.Value, call);
+            var mark = choice.Mark!;
             return new
             {
                 At = at,
                 Mark = mark,
+                Cluster = choice.Descendant?.Cluster ?? mark.Cluster,
+                Skipped = choice.Skipped?.Problem,
                 Damaged = FindDamage(mark, service.Silo.Ledger.Known),
-                Message = at is null ? null : MarkTexts.Chosen(mark, at.Value),
+                Message = at is null ? null : MarkTexts.Chosen(choice, at.Value),
             };
         }
         catch (Exception exception)
@@ -44,15 +47,20 @@ internal sealed class MarkRoutes : IAdminRoutes
         return await sink.GetCompleteAsync(name, call.Aborted);
     }
 
-    private static async Task<RaftBackup> FindAtAsync(
-        BackupService service,
-        DateTimeOffset at,
-        CancellationToken cancellationToken
-    )
+    private static async Task<MarkChoice> FindAtAsync(BackupService service, DateTimeOffset at, AdminCall call)
     {
-        if (await service.Peers.FindAtAsync(at, cancellationToken) is { } mark)
+        var query = new RaftBackupQuery
         {
-            return mark;
+            Time = at,
+            Cluster = call.Optional("cluster"),
+            AcceptOlder = BackupRoutes.IsSet(call, "acceptOlder"),
+        };
+        if (
+            await service.Peers.FindAtAsync(query, BackupRoutes.IsSet(call, "forRestore"), call.Aborted) is
+            { Mark: not null } choice
+        )
+        {
+            return choice;
         }
 
         var places = await service.Peers.ListAsync();

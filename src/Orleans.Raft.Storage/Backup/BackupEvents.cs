@@ -20,8 +20,12 @@ internal static partial class BackupEvents
     [LoggerMessage(5, LogLevel.Warning, "The files of the failed backup '{Name}' could not be deleted")]
     public static partial void LogNotDeleted(ILogger logger, Exception exception, string name);
 
-    [LoggerMessage(6, LogLevel.Warning, "Old backups could not be deleted; the next scheduled backup tries again")]
-    public static partial void LogNotExpired(ILogger logger, Exception exception);
+    [LoggerMessage(
+        6,
+        LogLevel.Warning,
+        "Old backups could not be deleted; the next scheduled backup tries again: {Reason}"
+    )]
+    public static partial void LogNotExpired(ILogger logger, string reason);
 
     [LoggerMessage(
         7,
@@ -88,4 +92,17 @@ internal static partial class BackupEvents
 
     [LoggerMessage(18, LogLevel.Debug, "The old notes of changes in the group {Group} will be deleted later")]
     public static partial void LogNotSwept(ILogger logger, Exception exception, RaftGroupId group);
+
+    [LoggerMessage(19, LogLevel.Debug, "The backup '{Name}' keeps a file that is no longer needed")]
+    public static partial void LogMarkerKept(ILogger logger, Exception exception, string name);
+
+    [LoggerMessage(
+        20,
+        LogLevel.Warning,
+        "The restore could not be recorded in {Sink}. Until that succeeds, a restore by time does not know of this cluster"
+    )]
+    public static partial void LogNoRecord(ILogger logger, Exception exception, IRaftBackupSink? sink);
+
+    [LoggerMessage(21, LogLevel.Debug, "The states at the mark of '{Name}' were not counted")]
+    public static partial void LogNotCounted(ILogger logger, Exception exception, string name);
 }

@@ -36,6 +36,18 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
     [JsonIgnore]
     public ChainNotes ChainOrNone => Chain ?? ChainNotes.None;
 
+    /// <summary>
+    /// Where the cluster's data came from. Silos of 0.3.0 drop this when they change the notes; its
+    /// <see cref="ClusterRecord"/> then still has it.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public LineageNote? Lineage { get; init; }
+
+    /// <summary>Marks that the schedule has completed, and that the silos' places must have.</summary>
+    [JsonIgnore]
+    public IEnumerable<(string Name, DateTimeOffset Time)> Marks =>
+        Chain?.Last is { } last ? [(last.Name, last.Time)] : [];
+
     public static BackupNotes Parse(string text) =>
         text.Length == 0 ? None : JsonSerializer.Deserialize<BackupNotes>(text, JsonSerializerOptions.Web)!;
 
@@ -49,6 +61,27 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
                 ? $"the backup '{restore.Name}' was restored"
                 : null
         );
+
+    public RaftBackupOrigin? OriginOf(Guid cluster) => Lineage?.Cluster == cluster ? Lineage.Origin : null;
+
+    /// <summary>The notes with the cluster's identity. An offline recovery changes that, and keeps the notes.</summary>
+    public BackupNotes Of(Guid cluster, DateTimeOffset now) =>
+        Lineage?.Cluster == cluster
+            ? this
+            : this with
+            {
+                Lineage = new(
+                    cluster,
+                    Lineage is null
+                        ? null
+                        : new()
+                        {
+                            Cluster = Lineage.Cluster,
+                            Time = now,
+                            Since = now,
+                        }
+                ),
+            };
 
     public bool IsDamaged(string name) => Damaged.Split(' ').Contains(name);
 
@@ -88,6 +121,9 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
             };
 }
 
+/// <summary>A cluster's identity, and the origin of the data that it has under that identity.</summary>
+internal sealed record LineageNote(Guid Cluster, RaftBackupOrigin? Origin);
+
 /// <summary>A complete backup, and the silo that took it.</summary>
 internal sealed record GoodBackup(Guid Id, string Name, DateTimeOffset Time, string Silo)
 {
@@ -105,6 +141,23 @@ internal sealed record BackupTurn(DateTimeOffset Period, string Silo, Guid Run, 
     /// <summary>How many backups were complete in the period before this one began.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int Extras { get; init; }
+
+    /// <summary>How many turns in a row have failed, up to the latest one that has ended.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int Failures { get; init; }
+
+    /// <summary>Why the latest attempt to delete expired backups has failed; null if it has not.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Undeleted { get; init; }
+
+    /// <summary>The turn after its end.</summary>
+    public BackupTurn End(DateTimeOffset now, string? failure) =>
+        this with
+        {
+            Ended = now,
+            Failure = failure,
+            Failures = failure is null ? 0 : Failures + 1,
+        };
 
     /// <summary>Whether a period is later than this turn's. The silo's clock may have been set back during the turn.</summary>
     public bool IsBefore(DateTimeOffset period) => period > Period || period > Ended;

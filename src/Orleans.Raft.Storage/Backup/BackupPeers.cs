@@ -26,6 +26,9 @@ internal sealed class BackupPeers(BackupSilo silo)
 {
     private const int ChunkBytes = 512 * 1024;
 
+    // In a request for a time, asks for traces in place of marks. Silos of 0.3.0 ignore it.
+    private const string WithTraces = "traces";
+
     private static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan WorkTimeout = TimeSpan.FromSeconds(25);
     private static readonly TimeSpan ApplyLimit = TimeSpan.FromSeconds(5);
@@ -82,33 +85,21 @@ internal sealed class BackupPeers(BackupSilo silo)
         return holder == silo.Name ? silo.RequireSink() : new PeerSink(this, holder, IncrementName.BaseOf(name));
     }
 
-    /// <summary>The mark to restore for a time, among those of all running silos; null if there is none up to then.</summary>
-    /// <exception cref="RaftException">The marks are of several other services, or a silo could not look.</exception>
-    public async Task<RaftBackup?> FindAtAsync(DateTimeOffset time, CancellationToken cancellationToken)
-    {
-        // The own sink is asked directly, so that its failure is reported.
-        var marks = silo.Sink is { } sink ? await FindMarksAsync(sink, time, cancellationToken) : [];
-        var others = KnowChains ? silo.Running.Where(other => other != silo.Name) : [];
-        var request = new BackupRequest { Kind = Kind.At, Number = time.UtcTicks };
-        foreach (
-            var (other, answer) in await Task.WhenAll(
-                others.Select(async one => (one, await AskAsync(one, request, WorkTimeout)))
-            )
-        )
-        {
-            marks.AddRange(
-                answer?.Backup is { HasData: true } found
-                    ? JsonSerializer.Deserialize<RaftBackup[]>(found.Data.Span, JsonSerializerOptions.Web)!
-                : answer is not { Backup: null } || silo.IsGone(other) ? []
-                : throw new RaftUnavailableException(
-                    $"The silo {other} may have a newer backup, and could not look: {answer.Failure.TrimEnd('.')}. Try again, "
-                        + "or name the backups' place with --from."
-                )
-            );
-        }
-
-        return ChainListing.Choose(marks, silo.ServiceId, silo.Opened.Catalog.Current?.Cluster);
-    }
+    /// <summary>The mark for a time, among those of all running silos.</summary>
+    /// <param name="query">What is asked for.</param>
+    /// <param name="isForRestore">Whether the mark is to fill this cluster, whose own marks then have no
+    /// precedence.</param>
+    /// <param name="cancellationToken">Ends the search.</param>
+    /// <exception cref="RaftException">The choice is not clear, the newest mark is lost, or a silo could not
+    /// look.</exception>
+    public Task<MarkChoice> FindAtAsync(
+        RaftBackupQuery query,
+        bool isForRestore,
+        CancellationToken cancellationToken
+    ) =>
+        MarkChoice.FindAsync(query with { ServiceId = silo.ServiceId }, isForRestore ? null : silo.Cluster, time =>
+            ReadTracesAsync(time, cancellationToken)
+        );
 
     /// <summary>The copies of one backup, usable ones first. For an increment, those of its full backup.</summary>
     /// <exception cref="RaftException">No running silo has it, or there is no id and several have the name.</exception>
@@ -175,9 +166,7 @@ internal sealed class BackupPeers(BackupSilo silo)
                     IncrementName.BaseOf(name) == request.Backup
                 )
             ),
-            Kind.At => silo.Sink is { } sink
-                ? AnswerOf(await FindMarksAsync(sink, new DateTimeOffset(request.Number, TimeSpan.Zero), limit.Token))
-                : new BackupAnswer(),
+            Kind.At => await FindHereAsync(request, limit.Token),
         };
     }
 
@@ -189,11 +178,13 @@ internal sealed class BackupPeers(BackupSilo silo)
             ),
         };
 
-    private static async Task<List<RaftBackup>> FindMarksAsync(
-        IRaftBackupSink sink,
-        DateTimeOffset time,
-        CancellationToken cancellationToken
-    ) => await (await ChainListing.ReadAsync(sink, cancellationToken)).FindMarksAsync(time, cancellationToken);
+    // A silo of 0.3.0 answers with its marks alone.
+    private static IEnumerable<BackupTrace> TracesIn(ByteString answer) =>
+        answer.Span is [(byte)'[', ..]
+            ? JsonSerializer
+                .Deserialize<RaftBackup[]>(answer.Span, JsonSerializerOptions.Web)!
+                .Select(static mark => BackupTrace.Of(mark) with { Mark = mark })
+            : JsonSerializer.Deserialize<Findings>(answer.Span, JsonSerializerOptions.Web)!.Traces;
 
     private static RaftException NotFound(string backup, SiloBackups[] places) =>
         new(
@@ -208,6 +199,72 @@ internal sealed class BackupPeers(BackupSilo silo)
                 + (places.Length == 0 ? "No silo has the setting Orleans:Raft:Backup:Directory, :S3 or :Azure. " : "")
                 + "If the backup is on your own machine, give the path of its folder, such as ./backups/NAME."
         );
+
+    private async Task<List<BackupTrace>> ReadTracesAsync(DateTimeOffset time, CancellationToken cancellationToken)
+    {
+        // The notes first, so that the places have had all that they name. The own sink is asked directly, so that its
+        // failure is reported.
+        var notes = silo.Ledger.Known;
+        var traces = silo.Sink is { } sink ? await BackupTrace.ReadAllAsync(sink, time, cancellationToken) : [];
+        var others = KnowChains ? silo.Running.Where(other => other != silo.Name) : [];
+        var request = new BackupRequest
+        {
+            Kind = Kind.At,
+            Number = time.UtcTicks,
+            File = WithTraces,
+        };
+        foreach (
+            var (other, answer) in await Task.WhenAll(
+                others.Select(async one => (one, await AskAsync(one, request, WorkTimeout)))
+            )
+        )
+        {
+            traces.AddRange(
+                answer?.Backup is { HasData: true } found ? TracesIn(found.Data)
+                : answer is not { Backup: null } || silo.IsGone(other) ? []
+                : throw new RaftUnavailableException(
+                    $"The silo {other} may have a newer backup, and could not look: {answer.Failure.TrimEnd('.')}. Try again, "
+                        + "or name the backups' place with --from."
+                )
+            );
+        }
+
+        // A folder that is gone leaves no trace in its place if it was the last one of its chain.
+        var missing = notes.Marks.Where(mark =>
+            mark.Time <= time
+            && !traces.Exists(one =>
+                one.Name == IncrementName.BaseOf(mark.Name) && (one.Lost is not null || one.Mark?.Time >= mark.Time)
+            )
+        );
+        return
+        [
+            .. traces,
+            .. missing.Select(mark => new BackupTrace(silo.Cluster, mark.Time)
+            {
+                ServiceId = silo.ServiceId,
+                Lost = new(mark.Time, $"The cluster has taken '{mark.Name}', and no running silo has it."),
+            }),
+        ];
+    }
+
+    private async Task<BackupAnswer> FindHereAsync(BackupRequest request, CancellationToken cancellationToken)
+    {
+        if (silo.Sink is not { } sink)
+        {
+            return new BackupAnswer();
+        }
+
+        var time = new DateTimeOffset(request.Number, TimeSpan.Zero);
+        var traces = await BackupTrace.ReadAllAsync(sink, time, cancellationToken);
+        if (request.File == WithTraces)
+        {
+            return AnswerOf(new Findings(traces));
+        }
+
+        // A silo of 0.3.0 takes the newest mark that it is told, so the choice is made here.
+        var query = new RaftBackupQuery { Time = time, ServiceId = silo.ServiceId };
+        return AnswerOf<RaftBackup[]>(MarkChoice.Of(traces, query, silo.Cluster).Mark is { } mark ? [mark] : []);
+    }
 
     private async Task<BackupAnswer> FollowHereAsync(long version, CancellationToken cancellationToken)
     {
@@ -294,6 +351,8 @@ internal sealed class BackupPeers(BackupSilo silo)
                 $"The silo {other}, which has the backup '{request.Backup}', failed: {answer?.Failure.TrimEnd('.')}."
             );
     }
+
+    private sealed record Findings(List<BackupTrace> Traces);
 
     /// <summary>Another silo's sink, for reading one full backup and its increments.</summary>
     private sealed class PeerSink(BackupPeers peers, string other, string full) : IRaftBackupSink

@@ -34,6 +34,9 @@ internal sealed class BackupRun(
     private RaftGroupId[] _groups = [];
     private volatile int _done;
 
+    /// <summary>Counts the states at an increment's mark.</summary>
+    public ChainTally? Tally { get; init; }
+
     public async Task<RaftBackup> RunAsync(string name, bool isScheduled, CancellationToken cancellationToken)
     {
         var plan = await PlanAsync(name, isScheduled, cancellationToken);
@@ -61,6 +64,7 @@ internal sealed class BackupRun(
                 // Older backups are deleted for this one, so it has no manifest until it has been read back.
                 var reader = new PartReader(sink, "Verifying", backup.Bytes, progress);
                 await reader.VerifyAsync(backup, silo.Keys, cancellationToken);
+                backup = Tally is null ? backup : await Tally.CountAsync(backup, cancellationToken);
             }
 
             if (showsFiles && !await IsListedAsync())
@@ -98,7 +102,11 @@ internal sealed class BackupRun(
             }
         }
 
-        await sink.DeleteAsync(backup.Name, BackupManifest.Incomplete, abort);
+        if (await sink.TryDeleteMarkerAsync(backup.Name, abort) is { } refusal)
+        {
+            BackupEvents.LogMarkerKept(silo.Logger, refusal, backup.Name);
+        }
+
         return backup.IsScheduled ? await sink.GetCompleteAsync(backup.Name, abort) : backup;
     }
 
@@ -119,6 +127,7 @@ internal sealed class BackupRun(
             Time = silo.Time.GetUtcNow(),
             ServiceId = silo.ServiceId,
             Cluster = catalog.Cluster,
+            Origin = silo.Ledger.Known.OriginOf(catalog.Cluster),
             Silo = silo.Name,
             IsScheduled = isScheduled,
             Parts = parts,

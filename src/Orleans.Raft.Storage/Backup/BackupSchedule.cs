@@ -7,6 +7,7 @@ internal static class BackupSchedule
 {
     private static readonly TimeSpan MaxHeadStart = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan MaxRetryPause = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxBackoff = TimeSpan.FromMinutes(30);
 
     /// <summary>The start of the period that a time is in.</summary>
     public static DateTimeOffset PeriodOf(DateTimeOffset now, RaftBackupOptions options) =>
@@ -22,10 +23,13 @@ internal static class BackupSchedule
             return true;
         }
 
+        // Each failed backup may have read all states, and may leave files that the store does not let it delete.
+        var pauses = new Backoff(Shorter(interval / 2, MaxRetryPause), Shorter(interval / 2, MaxBackoff));
+
         // After a failure the other silos try first, since the cause may be one silo's disk. After a success the same silo
         // goes first, so that the backups stay together where the silos do not share their directory.
         return last.Failure is not null
-            ? (now - last.Ended)?.Duration() >= Shorter(interval / 2, MaxRetryPause) * (isOwn ? 2 : 1)
+            ? (now - last.Ended)?.Duration() >= pauses.After(last.Failures - 1) * (isOwn ? 2 : 1)
             : last.IsBefore(period) && (isOwn || now - period >= Shorter(interval / 2, MaxHeadStart));
     }
 
@@ -105,6 +109,12 @@ internal static class BackupSchedule
         object KeyOf(RaftBackup backup) => periodOf is null ? backup.Id : periodOf(backup);
     }
 
+    /// <summary>Whether the schedule of a backup's cluster has completed no later one.</summary>
+    public static bool IsCurrent(RaftBackup backup, IEnumerable<RaftBackup> all) =>
+        !all.Any(one =>
+            one is { IsScheduled: true, Problem: null } && one.Cluster == backup.Cluster && one.Time > backup.Time
+        );
+
     /// <summary>How things stand, for the health check and the console.</summary>
     public static BackupCondition Judge(
         BackupNotes notes,
@@ -115,10 +125,11 @@ internal static class BackupSchedule
     {
         var limit = options.MaxAge ?? (2 * options.Interval);
         var failure = notes.Turn?.Failure is { } reason ? $" The last scheduled backup failed: {reason}" : "";
+        var undeleted = notes.Turn?.Undeleted is { } refusal ? $" Old backups are not deleted: {refusal}" : "";
         if (notes.LastGood is not { } good)
         {
             var isOverdue = uptime > limit || (limit is not null && failure.Length > 0);
-            return new(null, isOverdue, $"The cluster has no backup.{failure}");
+            return new(null, isOverdue, $"The cluster has no backup.{failure}{undeleted}");
         }
 
         // A time in the future is from a clock that was wrong, and must not make the backup look fresh.
@@ -131,6 +142,7 @@ internal static class BackupSchedule
             age,
             age > limit || late is not null,
             $"The last good backup, '{good.Name}' by {good.Silo}, is {age} old{excess}.{failure} {late}".TrimEnd()
+                + undeleted
         )
         {
             LacksOnlyIncrements = late is not null && !(age > limit),

@@ -16,7 +16,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
     protected override DateTimeOffset? LastMarkOf(BackupNotes notes) => notes.LastGood?.Time;
 
     protected override BackupNotes Claim(BackupNotes notes, BackupTurn own) =>
-        notes with
+        notes.Of(Silo.Cluster, Silo.Time.GetUtcNow()) with
         {
             Turn = own,
             Chain = notes.Chain?.Unpin(link: null),
@@ -24,7 +24,13 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
 
     protected override bool IsDue(BackupNotes notes, DateTimeOffset now) =>
         notes.Turn is not { Ended: not null } last
-        || BackupSchedule.IsDue(last, Silo.Name, now, Silo.Options)
+        // A backup by hand that has succeeded since shows that the cause of the failures is gone.
+        || BackupSchedule.IsDue(
+            notes.LastGood?.Time > last.Ended ? last with { Failures = 0 } : last,
+            Silo.Name,
+            now,
+            Silo.Options
+        )
         || (IncrementInterval is { } interval && IncrementSchedule.NeedsBase(notes, Silo.Name, now, interval));
 
     protected override BackupTurn After(BackupTurn? last, DateTimeOffset now)
@@ -33,6 +39,8 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         return new(period, Silo.Name, Platform.Current.NewGuid(), Ended: null, last?.Failure)
         {
             Extras = last?.Period == period ? last.Extras + (last is { Ended: not null, Failure: null } ? 1 : 0) : 0,
+            Failures = last?.Failures ?? 0,
+            Undeleted = last?.Undeleted,
         };
     }
 
@@ -41,15 +49,16 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         using var limit = new CancellationTokenSource(Silo.Options.Timeout, Silo.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stopping, limit.Token);
         var (name, backup, failure) = (BackupNames.New(Silo.Time.GetUtcNow()), default(RaftBackup), default(string));
+        var undeleted = own.Undeleted;
         var step = IncrementInterval is null ? null : new ChainStep(Silo, previous: null, own);
         try
         {
             // First, because a sink that is full would never get to the deletion after a success.
-            await DeleteExpiredAsync(verified: null, own, either.Token);
+            undeleted = Warn(await DeleteExpiredAsync(verified: null, own, either.Token), undeleted) ?? undeleted;
             var run = new BackupRun(Silo, Peers, Silo.RequireSink(), progress: null, step);
             backup = await run.RunAsync(name, isScheduled: true, either.Token).WaitAsync(limit.Token);
             BackupEvents.LogTaken(Silo.Logger, name, backup.Time, Silo.Sink);
-            await DeleteExpiredAsync(backup, own, either.Token);
+            undeleted = Warn(await DeleteExpiredAsync(backup, own, either.Token), undeleted);
         }
         catch (Exception exception) when (!stopping.IsCancellationRequested)
         {
@@ -65,7 +74,7 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
                 notes.Turn == own
                     ? (backup is null ? notes : notes.With(backup, now).WithDamage(name, isDamaged: false)) with
                     {
-                        Turn = own with { Ended = now, Failure = failure },
+                        Turn = own.End(now, failure) with { Undeleted = undeleted },
                         Chain = notes.Chain?.Unpin(link),
                     }
                     : notes,
@@ -73,9 +82,25 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         );
     }
 
-    private async Task DeleteExpiredAsync(RaftBackup? verified, BackupTurn own, CancellationToken cancellationToken)
+    // Only the first failure is logged, because some stores refuse every deletion.
+    private string? Warn(Exception? failure, string? before)
     {
-        var sink = Silo.RequireSink();
+        if (failure is not null && before is null)
+        {
+            BackupEvents.LogNotExpired(Silo.Logger, failure.Message);
+        }
+
+        return failure is null ? null : Shorten(failure);
+    }
+
+    // Returns why a backup is not deleted, or null.
+    private async Task<Exception?> DeleteExpiredAsync(
+        RaftBackup? verified,
+        BackupTurn own,
+        CancellationToken cancellationToken
+    )
+    {
+        var (sink, failure) = (Silo.RequireSink(), default(Exception));
         try
         {
             var cluster = (await Silo.RequireLevelAsync(cancellationToken)).Cluster;
@@ -112,20 +137,23 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
                 // If this silo has lost its turn, the list may have the backup that its successor is writing.
                 if ((await Silo.Ledger.ReadAsync(cancellationToken)).Turn != own)
                 {
-                    return;
+                    break;
                 }
 
-                await DeleteAsync(sink, listing, backup, isWhole: expired.Contains(backup), cancellationToken);
+                failure = await DeleteAsync(sink, listing, backup, expired.Contains(backup), cancellationToken)
+                    ?? failure;
             }
+
+            return failure;
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
-            BackupEvents.LogNotExpired(Silo.Logger, exception);
+            return exception;
         }
     }
 
     // A backup that cannot be deleted must not keep the others from making room.
-    private async Task DeleteAsync(
+    private async Task<Exception?> DeleteAsync(
         IRaftBackupSink sink,
         ChainListing listing,
         RaftBackup backup,
@@ -141,10 +169,12 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
                 await sink.DeleteFilesAsync(backup, cancellationToken).WaitAsync(cancellationToken);
                 BackupEvents.LogDeleted(Silo.Logger, backup.Name);
             }
+
+            return null;
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
-            BackupEvents.LogNotExpired(Silo.Logger, exception);
+            return exception;
         }
     }
 

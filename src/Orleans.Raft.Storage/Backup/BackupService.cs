@@ -135,7 +135,12 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     }
 
     /// <summary>Deletes a backup from the sinks of all running silos, unless it is in use.</summary>
-    public async Task DeleteAsync(string name, Guid? id, CancellationToken cancellationToken)
+    /// <param name="name">Its name.</param>
+    /// <param name="id">Its id, if several have the name.</param>
+    /// <param name="owner">Names the cluster that took it. Another cluster's current chain is deleted only with
+    /// this.</param>
+    /// <param name="cancellationToken">Ends the deletion.</param>
+    public async Task DeleteAsync(string name, Guid? id, string? owner, CancellationToken cancellationToken)
     {
         RaftBackupSinkExtensions.RequireNoIncrement(name);
         var copies = await Peers.LocateAsync(name, id, cancellationToken);
@@ -157,6 +162,7 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             );
         }
 
+        await RequireOwnerAsync(copies[0].Backup, owner, cancellationToken);
         await RequireUnpromisedAsync(name, copies.Select(static copy => copy.Backup), cancellationToken);
         foreach (var (holder, _) in copies)
         {
@@ -170,6 +176,36 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
 
         BackupEvents.LogDeleted(silo.Logger, name);
         await ForgetAsync(name, isDamaged: false);
+    }
+
+    private async Task RequireOwnerAsync(RaftBackup backup, string? owner, CancellationToken cancellationToken)
+    {
+        var whose = $"the cluster {Lineage.Show(backup.Cluster)} of the service '{backup.ServiceId}'";
+        if (owner is not null && !Lineage.IsNamed(backup.Cluster, owner))
+        {
+            throw new RaftException(
+                $"Nothing was deleted, because '{backup.Name}' is of {whose}, and not of '{owner}'."
+            );
+        }
+
+        // The own sink is asked directly, because a listing that has timed out would hide the newer backups.
+        if (owner is null && backup.IsScheduled && backup.Cluster != silo.Cluster)
+        {
+            var own = silo.Sink is { } sink ? await sink.ListBackupsAsync(cancellationToken) : [];
+            if (
+                BackupSchedule.IsCurrent(
+                    backup,
+                    own.Concat((await Peers.ListAsync()).SelectMany(place => place.Backups))
+                )
+            )
+            {
+                throw new RaftException(
+                    $"Nothing was deleted, because '{backup.Name}' is the newest scheduled backup of {whose}, and this is "
+                        + $"the cluster {Lineage.Show(silo.Cluster)}. That cluster may still be running, or may have to be "
+                        + $"restored from it. To delete it anyway, add --cluster {Lineage.Show(backup.Cluster)}."
+                );
+            }
+        }
     }
 
     private async Task RequireUnpromisedAsync(
@@ -309,7 +345,10 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
                 ? new BackupScheduler(silo, Peers).RunAsync(silo.Options.IncrementInterval ?? interval, _work.Stopping)
                 : Task.CompletedTask,
             silo.Options.IncrementInterval is { } shorter
-                ? new IncrementScheduler(silo, Peers, shorter).RunAsync(shorter, _work.Stopping)
+                ? new IncrementScheduler(silo, Peers, shorter, new(silo, _work.Stopping)).RunAsync(
+                    shorter,
+                    _work.Stopping
+                )
                 : Task.CompletedTask
         );
 }

@@ -36,6 +36,9 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
 
     public string ServiceId => services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
 
+    /// <summary>The cluster's identity; empty while this silo has no catalog.</summary>
+    public Guid Cluster => Opened.Catalog.Current?.Cluster ?? Guid.Empty;
+
     /// <summary>The turns, backups and restores that this silo is running, each with the id of what it works on.</summary>
     public ConcurrentDictionary<Guid, Guid> Runs { get; } = new();
 

@@ -305,6 +305,14 @@ internal sealed class RestoreRun(
     private async Task OpenAsync(BackupChain chain, CancellationToken cancellationToken)
     {
         var good = GoodBackup.Of(chain.Base) with { Time = chain.Newest.Time };
+        var origin = new RaftBackupOrigin
+        {
+            Cluster = chain.Newest.Cluster,
+            Mark = chain.Newest.Name,
+            Time = chain.Newest.Time,
+            Since = silo.Time.GetUtcNow(),
+        };
+        await LeaveRecordAsync(origin, cancellationToken);
 
         // Backups of the cluster while it was empty are no good any more, and the schedule takes a new one at once.
         var (_, version) = await silo.Ledger.ChangeAsync(
@@ -314,12 +322,33 @@ internal sealed class RestoreRun(
                     : new BackupNotes(good, Turn: null, Advance(notes, RestoreStage.Complete).Restore)
                     {
                         Chain = notes.Chain?.End() is { } ended ? new(ended.Round, ended.Kept) : null,
+                        Lineage = new(silo.Cluster, origin),
                     },
             cancellationToken
         );
 
         // A silo that misses this request learns it from the catalog a moment later.
         await peers.FollowAsync(version);
+    }
+
+    // Before grains are admitted, so that the place knows of every cluster that may have been used. A restore needs
+    // only the right to read, so it succeeds without the record, and the next check of the backups tries again.
+    private async Task LeaveRecordAsync(RaftBackupOrigin origin, CancellationToken cancellationToken)
+    {
+        using var limit = new CancellationTokenSource(CleanupLimit, silo.Time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.Token);
+        try
+        {
+            await (
+                silo.Sink is null
+                    ? Task.CompletedTask
+                    : ClusterRecord.WriteAsync(silo, origin, either.Token).WaitAsync(either.Token)
+            );
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            BackupEvents.LogNoRecord(silo.Logger, exception, silo.Sink);
+        }
     }
 
     // A grain that was activated before the restore has read that it has no state, and would keep answering so.

@@ -14,7 +14,7 @@ internal sealed class BackupChoice
             isOptional: true
         );
 
-    public Option<string> At { get; } = Mark.AtOption();
+    public MarkOptions Time { get; init; } = new();
 
     public Option<string> From { get; } =
         Text("--from", $"Where the backups' folders are: {BackupPlace.Forms}. Default: look on the silos.");
@@ -28,9 +28,9 @@ internal sealed class BackupChoice
     public async Task<ChosenBackup> ReadAsync(Session session)
     {
         var (name, from, id) = (session.Get(Name), session.Get(From), session.Get(Id));
-        if (ReadTime(session, name) is { } at)
+        if (HasTime(session, name))
         {
-            return await ChosenBackup.AtAsync(session, at, from);
+            return await ChosenBackup.AtAsync(session, Time, from);
         }
 
         var (own, sink) =
@@ -41,13 +41,13 @@ internal sealed class BackupChoice
         return new(own, id, sink);
     }
 
-    /// <summary>The text of <c>--at</c>; null if the command line has a name instead.</summary>
+    /// <summary>Whether the command line has <c>--at</c> instead of a name.</summary>
     /// <exception cref="CommandException">It has both, or neither.</exception>
-    public string? ReadTime(Session session, string? name) =>
-        (name, session.Get(At), session.Get(Id)) switch
+    public bool HasTime(Session session, string? name) =>
+        (name, Time.HasTime(session), session.Get(Id)) switch
         {
-            (not null, null, _) => null,
-            (null, { } at, null) => at,
+            (not null, false, _) => false,
+            (null, true, null) => true,
             _ => throw new CommandException(ExitCode.Misused, "give either the backup's name, or --at with a time."),
         };
 }
@@ -66,10 +66,10 @@ internal sealed record ChosenBackup(string Name, string? Id, IRaftBackupSink? Si
             : $"backups/{Uri.EscapeDataString(Name)}";
 
     /// <summary>The newest mark up to a time, in a place or on the silos.</summary>
-    public static async Task<ChosenBackup> AtAsync(Session session, string at, string? place)
+    public static async Task<ChosenBackup> AtAsync(Session session, MarkOptions time, string? place)
     {
         var sink = place is null ? null : BackupPlace.Open(place);
-        var mark = await Mark.ChooseAsync(session, at, sink);
+        var mark = await Mark.ChooseAsync(session, time, sink);
         return new(mark.Name, $"{mark.Id}", sink);
     }
 }

@@ -18,6 +18,10 @@ internal sealed class BackupCommand : IRemoteCommand
             "With --from: a file with the keys of an encrypted backup, one on each line. May be repeated. Keys are also "
             + $"read from {KeyFiles.Variable}.",
     };
+    private readonly Option<string> _owner = Text(
+        "--cluster",
+        "The cluster that took the backup, as 'backup list' shows it. Needed for another cluster's newest scheduled backup."
+    );
     private readonly Option<string> _name = Text("--name", "The backup's name. Default: one made from the time.");
     private readonly Option<string> _to = Text(
         "--to",
@@ -46,20 +50,20 @@ internal sealed class BackupCommand : IRemoteCommand
             commands.Make(
                 "verify",
                 "Reads all records of a backup and its increments, and compares them with their checksums.",
-                [_backup.Name, _backup.At, _backup.From, _backup.Id, _keyFiles, commands.NoWait],
+                [_backup.Name, .. _backup.Time.All, _backup.From, _backup.Id, _keyFiles, commands.NoWait],
                 VerifyAsync,
                 _backup.IsLocal
             ),
             commands.Make(
                 "download",
                 "Copies a backup and its increments to this machine, or to an object store.",
-                [_copied, _backup.At, _target, _backup.Id],
+                [_copied, .. _backup.Time.All, _target, _backup.Id],
                 DownloadAsync
             ),
             commands.Make(
                 "delete",
                 "Deletes a backup and its increments from the silos.",
-                [_stored, _backup.Id, commands.Yes],
+                [_stored, _backup.Id, _owner, commands.Yes],
                 DeleteAsync
             ),
         };
@@ -73,7 +77,7 @@ internal sealed class BackupCommand : IRemoteCommand
                 ? $", and {Figure.Of(rows)} rows of journals and streams,"
                 : ""
         )
-        + $" as of {backup.Time("time")}";
+        + $" as of {ExactTime(backup, "time")}";
 
     /// <summary>The backups of a place, or only the one with a name, as the HTTP API would list them.</summary>
     public static async Task<JsonNode> ListAsync(IRaftBackupSink sink, string? name, Session session)
@@ -168,13 +172,13 @@ internal sealed class BackupCommand : IRemoteCommand
     private static IEnumerable<(string, Func<JsonNode, object>)> ColumnsOf(JsonNode all)
     {
         yield return ("name", backup => backup.Text("name"));
-        yield return ("as of", backup => backup.Items("parts").Length > 0 ? backup.Time("time") : "-");
+        yield return ("as of", backup => backup.Items("parts").Length > 0 ? ExactTime(backup, "time") : "-");
         yield return ("kind", backup => backup["problem"] is not null ? "unusable"
             : backup.Is("isDamaged") ? "damaged"
             : backup.Is("isScheduled") ? "scheduled"
             : "manual");
-        yield return ("states", backup => Figure.Of(Sum(backup, "records", "states")));
-        yield return ("reminders", backup => Figure.Of(Sum(backup, "records", "reminders")));
+        yield return ("states", backup => CountAtLastMark(backup, "states"));
+        yield return ("reminders", backup => CountAtLastMark(backup, "reminders"));
         yield return ("size", backup => Figure.Bytes(Sum(backup, "bytes") + (backup["chain"].Number("bytes") ?? 0)));
         yield return ("service", backup => backup.Text("serviceId"));
         yield return ("cluster", backup => ClusterOf(backup, all));
@@ -192,6 +196,12 @@ internal sealed class BackupCommand : IRemoteCommand
             yield return ("key", backup => backup["encryption"]?.Text("key") ?? "-");
         }
     }
+
+    // Increments of earlier releases and of large clusters have no counts.
+    private static object CountAtLastMark(JsonNode backup, string kind) =>
+        backup["chain"].Number(kind) is { } count ? Figure.Of(count)
+        : backup["chain"] is null ? Figure.Of(Sum(backup, "records", kind))
+        : $"{Figure.Of(Sum(backup, "records", kind))} at first";
 
     private static string ClusterOf(JsonNode one, JsonNode all) =>
         one.Text("cluster") == all.Text("cluster") ? "this" : one.Text("cluster")[..8];
@@ -212,6 +222,11 @@ internal sealed class BackupCommand : IRemoteCommand
                             + "restored."
                         : ""
                 ),
+            .. all.Items("backups")
+                .Where(backup => backup["origin"] is not null)
+                .Select(Mark.Of)
+                .Select(backup => $"The cluster {Lineage.Show(backup.Cluster)} {MarkTexts.Descent(backup.Origin!)}.")
+                .Distinct(),
             .. all.Items("backups").Select(backup => backup.Text("problem")),
             .. all.Items("places")
                 .GroupBy(place =>
@@ -255,8 +270,8 @@ internal sealed class BackupCommand : IRemoteCommand
     private async Task<int> DownloadAsync(Session session)
     {
         var (name, target) = (RequireName(session.Get(_copied)), BackupPlace.Open(session.Get(_target)!));
-        var backup = _backup.ReadTime(session, name) is { } at
-            ? await ChosenBackup.AtAsync(session, at, place: null)
+        var backup = _backup.HasTime(session, name)
+            ? await ChosenBackup.AtAsync(session, _backup.Time, place: null)
             : new(name!, session.Get(_backup.Id), Sink: null);
         var (route, transfer) = (backup.Route, await FileTransfer.DownloadAsync(session, target, backup.Name));
         return await transfer.RunAsync(
@@ -267,18 +282,30 @@ internal sealed class BackupCommand : IRemoteCommand
     private async Task<int> DeleteAsync(Session session)
     {
         var (name, route) = (RequireName(session.Get(_stored))!, $"backups/{session.Segment(_stored)}/delete");
-        var chain = await LocalWork.RunAsync(async () =>
-        {
-            RaftBackupSinkExtensions.RequireNoIncrement(name);
-            var all = IncrementName.MayBeBase(name) ? await session.Client.GetAsync("backups") : null;
-            return all.Items("backups").Select(Mark.Of).FirstOrDefault(one => one.Name == name)?.Chain;
-        });
+        var (id, all) = (
+            session.Get(_backup.Id),
+            await LocalWork.RunAsync(() =>
+            {
+                RaftBackupSinkExtensions.RequireNoIncrement(name);
+                return session.Client.GetAsync("backups");
+            })
+        );
+        var found = all.Items("backups")
+            .FirstOrDefault(one => one.Text("name") == name && (id is null || one.Text("id") == id));
+        var backup = found is null ? null : Mark.Of(found);
         await session.ConfirmAsync(
-            $"The backup {name} is deleted on all silos{(chain is null ? "" : $", with its {MarkTexts.Increments(chain)}")}. "
+            $"The backup {name} is deleted on all silos"
+                + (backup?.Chain is { } chain ? $", with its {MarkTexts.Increments(chain)}. " : ". ")
+                + (
+                    backup is { Parts.Count: > 0 } && found!.Text("cluster") != all.Text("cluster")
+                        ? $"It is of another cluster, {Lineage.Show(backup.Cluster)} of the service '{backup.ServiceId}'. "
+                        : ""
+                )
                 + "This cannot be undone."
         );
-        return session.Show(await session.Client.PostAsync(route, ("id", session.Get(_backup.Id))), answer =>
-            session.Line(answer.Text("message"))
+        return session.Show(
+            await session.Client.PostAsync(route, ("id", id), ("cluster", session.Get(_owner))),
+            answer => session.Line(answer.Text("message"))
         );
     }
 

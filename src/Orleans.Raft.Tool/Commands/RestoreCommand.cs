@@ -7,7 +7,7 @@ namespace Orleans.Raft.Tool;
 /// <summary><c>orleans-raft restore</c>: fills an empty cluster from a backup or increment.</summary>
 internal sealed class RestoreCommand : IRemoteCommand
 {
-    private readonly BackupChoice _backup = new();
+    private readonly BackupChoice _backup = new() { Time = new() { IsForRestore = true } };
     private readonly Option<string[]> _skip = new("--skip")
     {
         Description = "A family that is not to be restored, such as a provider or orleans-reminders. May be repeated.",
@@ -19,7 +19,7 @@ internal sealed class RestoreCommand : IRemoteCommand
         commands.Make(
             "restore",
             "Restores a backup, or a point in time, into an empty cluster.",
-            [_backup.Name, _backup.At, _backup.From, _backup.Id, _skip, commands.Yes, commands.NoWait],
+            [_backup.Name, .. _backup.Time.All, _backup.From, _backup.Id, _skip, commands.Yes, commands.NoWait],
             session => RestoreAsync(session, commands)
         );
 
@@ -76,7 +76,10 @@ internal sealed class RestoreCommand : IRemoteCommand
             [_, var second, ..] same when second["problem"] is null => throw new CommandException(
                 ExitCode.Failed,
                 $"Several backups have the name '{name}': "
-                    + string.Join("; ", same.Select(one => $"{one.Text("id")} as of {one.Time("time")}"))
+                    + string.Join(
+                        "; ",
+                        same.Select(one => $"{one.Text("id")} as of {MarkTime.Show(Mark.Of(one).Time)}")
+                    )
                     + ". Choose one with --id."
             ),
             [var backup, ..] => backup,

@@ -32,7 +32,7 @@ internal sealed class StateCommand : IRemoteCommand
         "A backup or increment: its name on the silos, or the path or URL of its folder, such as ./backups/NAME or "
             + "s3://BUCKET/NAME. With --at: where the backups' folders are, unless they are on the silos."
     );
-    private readonly Option<string> _at = Mark.AtOption();
+    private readonly MarkOptions _time = new();
     private readonly Option<string> _backupId = Text("--backup-id", "The backup's id, if several have the same name.");
     private readonly Option<string> _file = Text("--file", "The file with the JSON. Default: standard input.");
     private readonly Option<string> _to = Text("--to", "A new file that only you can read. Default: standard output.");
@@ -61,7 +61,7 @@ internal sealed class StateCommand : IRemoteCommand
         {
             commands.Make("types", "Lists the grain types that have states.", [_provider], TypesAsync),
             commands.Make("list", "Lists states.", [.. many, _limit], ListAsync),
-            commands.Make("get", "Prints a state as JSON.", [.. one, _from, _at, _backupId], GetAsync),
+            commands.Make("get", "Prints a state as JSON.", [.. one, _from, .. _time.All, _backupId], GetAsync),
             commands.Make("export", "Prints states with their values, as JSON Lines.", [.. many, _to], ExportAsync),
             commands.Make("put", "Writes a state from JSON.", [.. one, _etag, _file, commands.Yes], session =>
                 PutAsync(session, commands)
@@ -69,7 +69,7 @@ internal sealed class StateCommand : IRemoteCommand
             commands.Make(
                 "restore",
                 "Puts one state back as a backup has it, or as it was at a time.",
-                [.. one, _from, _at, _backupId, commands.Yes],
+                [.. one, _from, .. _time.All, _backupId, commands.Yes],
                 RestoreAsync
             ),
             commands.Make("clear", "Deletes a state.", [.. one, commands.Yes], ClearAsync),
@@ -190,10 +190,10 @@ internal sealed class StateCommand : IRemoteCommand
     private async Task<ChosenBackup> ChooseBackupAsync(Session session)
     {
         var (from, id) = (session.Get(_from), session.Get(_backupId));
-        if (session.Get(_at) is { } at)
+        if (_time.HasTime(session))
         {
             return id is null
-                ? await ChosenBackup.AtAsync(session, at, from)
+                ? await ChosenBackup.AtAsync(session, _time, from)
                 : throw new CommandException(
                     ExitCode.Misused,
                     "give either --at, or --backup-id with a backup's name."
@@ -229,7 +229,11 @@ internal sealed class StateCommand : IRemoteCommand
 
     private async Task<int> GetAsync(Session session) =>
         session.Show(
-            await ((session.Get(_from) ?? session.Get(_at)) is null ? FindAsync(session) : FindInBackupAsync(session)),
+            await (
+                _time.HasTime(session) || session.Get(_from) is not null
+                    ? FindInBackupAsync(session)
+                    : FindAsync(session)
+            ),
             found => Print(session, found)
         );
 

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Orleans.Raft.Storage.Backup;
@@ -8,33 +7,49 @@ namespace Orleans.Raft.Tool;
 /// <summary>Turns <c>--at</c> into a full backup or increment. The command then works on that one by its name.</summary>
 internal static class Mark
 {
-    public static Option<string> AtOption() =>
-        RemoteCommands.Text("--at", $"Use the newest backup or increment up to this time: {MarkTime.Forms}.");
-
     /// <summary>A manifest as the HTTP API has it.</summary>
     public static RaftBackup Of(JsonNode manifest) => manifest.Deserialize<RaftBackup>(JsonSerializerOptions.Web)!;
 
     /// <summary>Finds the newest mark up to a time, and shows it.</summary>
     /// <param name="session">The command's session.</param>
-    /// <param name="at">The text of <c>--at</c>.</param>
+    /// <param name="options">Have the time.</param>
     /// <param name="sink">Where to look; null for the silos, whose clock then says what time it is.</param>
-    /// <exception cref="CommandException">The time is invalid, or there is no such mark.</exception>
-    public static async Task<RaftBackup> ChooseAsync(Session session, string at, IRaftBackupSink? sink)
+    /// <exception cref="CommandException">The time is invalid, there is no such mark, or the choice is not
+    /// clear.</exception>
+    public static async Task<RaftBackup> ChooseAsync(Session session, MarkOptions options, IRaftBackupSink? sink)
     {
+        var (at, cluster, acceptsOlder) = (
+            session.Get(options.At)!,
+            session.Get(options.Cluster),
+            session.Get(options.AcceptOlder)
+        );
         var time = Parse(at);
         if (sink is null)
         {
-            return await AskAsync(session, ("at", at));
+            var (older, restore) = (acceptsOlder ? "true" : null, options.IsForRestore ? "true" : null);
+            return await AskAsync(
+                session,
+                ("at", at),
+                ("cluster", cluster),
+                ("acceptOlder", older),
+                ("forRestore", restore)
+            );
         }
 
         var own = session.HasCluster ? await session.Client.GetAsync("backups") : null;
-        var mark = await LocalWork.RunAsync(async () =>
+        var query = new RaftBackupQuery
         {
-            var listing = await ChainListing.ReadAsync(sink, session.Interrupted);
-            var marks = await listing.FindMarksAsync(time, session.Interrupted);
-            return ChainListing.Choose(marks, own?.Text("serviceId"), (Guid?)own?["cluster"]);
-        });
-        if (mark is null)
+            Time = time,
+            ServiceId = own?.Text("serviceId"),
+            Cluster = cluster,
+            AcceptOlder = acceptsOlder,
+        };
+        var choice = await LocalWork.RunAsync(() =>
+            MarkChoice.FindAsync(query, options.IsForRestore ? null : (Guid?)own?["cluster"], until =>
+                BackupTrace.ReadAllAsync(sink, until, session.Interrupted)
+            )
+        );
+        if (choice.Mark is not { } mark)
         {
             var all = (await BackupCommand.ListAsync(sink, name: null, session)).Items("backups");
             throw new CommandException(
@@ -48,14 +63,22 @@ internal static class Mark
             );
         }
 
-        session.Note(MarkTexts.Chosen(mark, time));
+        session.Note(MarkTexts.Chosen(choice, time));
         return mark;
     }
 
     /// <summary>Asks the silos for a mark, and shows what they say about it.</summary>
-    public static async Task<RaftBackup> AskAsync(Session session, (string Name, string? Value) argument)
+    public static async Task<RaftBackup> AskAsync(Session session, params (string Name, string? Value)[] arguments)
     {
-        var answer = await session.Client.GetAsync("backups/mark", argument);
+        var answer = await session.Client.GetAsync("backups/mark", arguments);
+        if (answer["cluster"] is null && arguments.Any(static one => one is ("cluster", not null)))
+        {
+            throw new CommandException(
+                ExitCode.Failed,
+                "The silo runs a release before 0.4.0, which does not know --cluster. Name the backups' place with --from."
+            );
+        }
+
         if (answer["message"] is { } message)
         {
             session.Note($"{message}");

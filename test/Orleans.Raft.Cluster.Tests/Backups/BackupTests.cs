@@ -170,7 +170,7 @@ public sealed class BackupTests : IDisposable
         await RefusedAsync<RaftException>(fresh.Backups(0).RestoreAsync("empty", Sink), "a part of the backup 'b'");
 
         await RefusedAsync<RaftException>(fresh.Backups(0).RestoreAsync("b", Sink, ["raft"]), "no longer be skipped");
-        await RefusedAsync<RaftException>(fresh.Service(1).DeleteAsync("b", null, default), "only this backup");
+        await RefusedAsync<RaftException>(fresh.Service(1).DeleteAsync("b", null, null, default), "only this backup");
 
         // An import is not rejected, and stands for any write that gets past the note.
         await using (var stray = File.OpenRead(Path.Combine(_directory.Path, "stray", "2-raft.bak")))

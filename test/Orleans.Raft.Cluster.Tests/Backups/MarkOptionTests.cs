@@ -58,6 +58,8 @@ public sealed class MarkOptionTests : IDisposable
     [InlineData("restore --at 01/05/2020", "is not a time")]
     [InlineData("restore", "either the backup's name, or --at")]
     [InlineData("restore nightly --at now", "either the backup's name, or --at")]
+    [InlineData("restore nightly --accept-older", "need --at")]
+    [InlineData("state get till 1 --cluster 5d0c91e2", "need --at")]
     [InlineData("backup download --to there", "either the backup's name, or --at")]
     [InlineData("backup verify nightly --key-file keys", "--key-file needs --from")]
     [InlineData("state restore till 1", "--from with a backup, or --at")]
@@ -91,20 +93,6 @@ public sealed class MarkOptionTests : IDisposable
                         ? null
                         : new() { Increments = increments, Until = Now.AddMinutes(minute + increments) },
             };
-    }
-
-    [Fact]
-    public void A_cluster_gets_its_own_marks_although_a_rehearsal_has_newer_ones()
-    {
-        var own = new RaftBackup
-        {
-            Cluster = Guid.NewGuid(),
-            Time = Now,
-            Parts = [new() { Records = 1 }],
-        };
-        var copy = own with { Cluster = Guid.NewGuid(), Time = Now.AddMinutes(1) };
-        Assert.Same(own, ChainListing.Choose([own, copy], own.ServiceId, own.Cluster));
-        Assert.Same(copy, ChainListing.Choose([own with { Parts = [] }, copy], own.ServiceId, own.Cluster));
     }
 
     [Theory]

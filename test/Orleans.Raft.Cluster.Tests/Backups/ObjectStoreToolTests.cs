@@ -3,6 +3,7 @@ using Amazon.S3;
 using Microsoft.Extensions.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Admin;
+using Orleans.Raft.Storage.Backup;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Backups;
@@ -54,7 +55,10 @@ public sealed class ObjectStoreToolTests
         Assert.Equal(1, await fresh.Grains.GetGrain<IBasketGrain>("3").CountAsync());
         await fresh.ExpectAsync("backup verify nightly", 0, "intact");
         await fresh.ExpectAsync("backup delete nightly --yes", 0, "deleted");
-        Assert.Empty(await new RaftS3BackupSink(client, S3Server.Bucket, "silos").ListAsync(default));
+
+        // Only the record of the restore is left.
+        var left = await new RaftS3BackupSink(client, S3Server.Bucket, "silos").ListAsync(default);
+        Assert.NotNull(ClusterRecord.Parse(Assert.Single(left)));
 
         void WithSettings(ISiloBuilder orleans, int silo) =>
             ((IConfigurationBuilder)orleans.Configuration).AddInMemoryCollection(server.SettingsFor("silos"));

@@ -60,6 +60,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         _keys = [];
         await using var fresh = new AdminScene(silos: 1, founders: 1, groups: 3, (orleans, _) => WithKeys(orleans));
         await fresh.StartAsync(0);
+        await ChooseAmongClustersAsync(fresh, rotated);
         var restore = $"restore {Marks.At(rotated)} --from {Sink}";
         await RefusesAsync(fresh, restore, "the key 'second', which is not known here");
         await RestartAsync(fresh, ("first", Marks.NewKey()), ("second", _second));
@@ -183,6 +184,11 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         var listing = await scene.ExpectAsync("backup list", 0, "Restorable with --at");
         output.WriteLine($"{listing}");
         Assert.Matches($@"(?m)^{full} .* \d+ +\S+\.\d{{3}}Z +first\s*$", listing.Output);
+        var row = listing
+            .Output.Split('\n')
+            .Single(line => line.StartsWith(full, StringComparison.Ordinal))
+            .Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        await scene.ExpectAsync($"backup verify --at {row[1]}", 0, $"The backup {full} is intact");
         await scene.ExpectAsync($"backup verify {full}", 0, "increments until");
         await scene.ExpectAsync("backup verify --at now", 0, "counting changes and deletions");
         await scene.ExpectAsync($"backup delete {late.Name} --yes", 1, "together with their full backup");
@@ -196,13 +202,30 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         await scene.ExpectAsync($"{verify} --key-file {keys}", 0, "is intact");
 
         // Damage in a link costs the marks from there on, and no earlier one.
-        await File.AppendAllTextAsync(Path.Combine($"{Sink}", late.Name, late.Parts[^1].File), "?");
+        var file = Path.Combine($"{Sink}", late.Name, late.Parts[^1].File);
+        var whole = await File.ReadAllBytesAsync(file);
+        await File.WriteAllBytesAsync(file, [.. whole[..^1], (byte)~whole[^1]]);
         await scene.ExpectAsync($"backup verify {full}", 1, $"'{late.Name}' is damaged");
         await scene.ExpectAsync("backup list", 0, $"{late.Name} has failed a verification");
         await scene.ExpectAsync($"restore {Marks.At(late)}", 1, $"It needs {late.Name}", input: "no\n");
         await scene.ExpectAsync($"backup verify {Marks.At(early)}", 0, "is intact");
-        await using var file = File.OpenWrite(Path.Combine($"{Sink}", late.Name, late.Parts[^1].File));
-        file.SetLength(late.Parts[^1].Bytes);
+        await File.WriteAllBytesAsync(file, whole);
+    }
+
+    private async Task ChooseAmongClustersAsync(AdminScene fresh, RaftBackup late)
+    {
+        var other = late with { Name = "other", Id = Guid.NewGuid(), Cluster = Guid.NewGuid(), Increment = null };
+        await BackupManifest.WriteAsync(Sink, other, BackupManifest.Complete, default);
+        var (restore, cluster) = ($"restore --at now --from {Sink}", Lineage.Show(late.Cluster));
+        await RefusesAsync(fresh, restore, "Choose a cluster with --cluster");
+        await fresh.ExpectAsync($"{restore} --cluster {cluster}", 1, $"and the cluster {cluster}", input: "no\n");
+        await Sink.DeleteBackupAsync(other.Name);
+
+        var (file, away) = (Path.Combine($"{Sink}", late.Name, late.Parts[^1].File), PathOf("away"));
+        File.Move(file, away);
+        await RefusesAsync(fresh, restore, "add --accept-older");
+        await fresh.ExpectAsync($"{restore} --accept-older", 1, $"is {late.Increment!.Previous}, as of", input: "no\n");
+        File.Move(away, file);
     }
 
     private async Task AssertKeysAreHiddenAsync(AdminScene scene)

@@ -8,6 +8,7 @@ internal enum SinkAccess
     Read,
     Write,
     List,
+    ListFiles,
     Delete,
 }
 
@@ -20,6 +21,15 @@ internal sealed class SimSink(World world) : IRaftBackupSink
     private readonly Dictionary<(string Backup, string File), byte[]> _stored = [];
 
     public int FailurePercent { get; set; }
+
+    /// <summary>Whether a name stays in listings after its last file is gone, as in a bucket with versioning.</summary>
+    public bool KeepsFolders { get; set; }
+
+    /// <summary>Whether every deletion fails, as in an immutable container.</summary>
+    public bool RefusesDeletions { get; set; }
+
+    /// <summary>The backups whose files are listed but cannot be read.</summary>
+    public HashSet<string> Archived { get; } = [];
 
     /// <summary>Is told the backup and the name of each file that is stored.</summary>
     public event Action<string, string>? Stored;
@@ -47,18 +57,41 @@ internal sealed class SimSink(World world) : IRaftBackupSink
     public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)
     {
         await ArriveAsync(SinkAccess.Read, file, cancellationToken);
-        return _files.TryGetValue((backup, file), out var bytes) ? new MemoryStream(bytes, writable: false) : null;
+        return !_files.TryGetValue((backup, file), out var bytes) ? null
+            : Archived.Contains(backup) ? throw new IOException($"{backup}/{file} is archived.")
+            : new MemoryStream(bytes, writable: false);
     }
 
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
         await ArriveAsync(SinkAccess.List, "", cancellationToken);
-        return [.. Names];
+        return [.. KeepsFolders ? _stored.Keys.Select(static key => key.Backup).Union(Names) : Names];
+    }
+
+    public async Task<IReadOnlyList<RaftBackupFile>?> ListFilesAsync(string prefix, CancellationToken cancellationToken)
+    {
+        await ArriveAsync(SinkAccess.ListFiles, "", cancellationToken);
+        return
+        [
+            .. _files
+                .Where(file => file.Key.Backup.StartsWith(prefix, StringComparison.Ordinal))
+                .Select(static file => new RaftBackupFile
+                {
+                    Backup = file.Key.Backup,
+                    Name = file.Key.File,
+                    Bytes = file.Value.Length,
+                }),
+        ];
     }
 
     public async Task DeleteAsync(string backup, string file, CancellationToken cancellationToken)
     {
         await ArriveAsync(SinkAccess.Delete, file, cancellationToken);
+        if (RefusesDeletions)
+        {
+            throw new IOException("The container is immutable.");
+        }
+
         if (_files.Remove((backup, file)))
         {
             Deleted?.Invoke(backup, file);
@@ -71,6 +104,13 @@ internal sealed class SimSink(World world) : IRaftBackupSink
 
     public RaftBackup ManifestOf(string backup, string file) =>
         JsonElement.Parse(_stored[(backup, file)]).GetProperty("backup").Deserialize<RaftBackup>(BackupManifest.Json)!;
+
+    /// <summary>Removes a file, or all files of a backup, as an operator or a lifecycle rule does.</summary>
+    public void Lose(string backup, string? file = null) =>
+        _files
+            .Keys.Where(key => key.Backup == backup && (file ?? key.File) == key.File)
+            .ToList()
+            .ForEach(key => _files.Remove(key));
 
     /// <summary>Flips a bit of a file.</summary>
     public void Damage(string backup, string file)

@@ -20,7 +20,7 @@ internal static class LastBackupScenarios
         {
             if ((name, file) is ("gone", Part))
             {
-                await RefusedAsync<RaftException>(service.DeleteAsync(name, null, default), "s1 is writing");
+                await RefusedAsync<RaftException>(service.DeleteAsync(name, null, null, default), "s1 is writing");
                 await sink.DeleteBackupAsync(name, default);
             }
         };

@@ -23,13 +23,21 @@ internal sealed class Scene : IDisposable
     private readonly World _world;
 
     /// <summary>Prepares the machines. The configuration is applied at each start of a silo.</summary>
-    public Scene(World world, int count, Action<ISiloBuilder> configure)
+    public Scene(World world, int count, Action<ISiloBuilder> configure, SimSink? sink = null, string prefix = "s")
     {
         _world = world;
 
         // Only the disks of a mix with this fault can be copied.
         var mix = new Mix { Silos = 0, Faults = Fault.RollBack };
-        Cluster = new SimCluster(world, mix with { ConfigureMore = ReplaceMix + configure }, new SimSink(world));
+        Cluster = new SimCluster(
+            world,
+            mix with
+            {
+                ConfigureMore = ReplaceMix + configure,
+            },
+            sink ?? new SimSink(world),
+            prefix
+        );
         while (Cluster.Machines.Count < count)
         {
             Cluster.AddMachine();

@@ -56,6 +56,7 @@ public sealed class BackupChainTests : IDisposable
     public async Task A_time_gets_the_newest_mark_up_to_it_but_not_one_of_an_empty_cluster()
     {
         var links = await WriteChainAsync();
+        _writer.Cluster = Guid.NewGuid();
         var empty = await _writer.WriteAsync(null, 10);
         await _writer.WriteAsync(empty, 11);
 
@@ -64,7 +65,7 @@ public sealed class BackupChainTests : IDisposable
         Assert.Equal(links[1].Name, await FindAsync(links[1].Time.ToOffset(TimeSpan.FromHours(-7))));
         Assert.Equal(links[3].Name, await FindAsync(Start.AddDays(1)));
 
-        _writer.ServiceId = "other";
+        (_writer.ServiceId, _writer.Cluster) = ("other", Guid.NewGuid());
         var other = await _writer.WriteAsync(null, 20, State("x", "0"));
         Assert.Equal(links[3].Name, await FindAsync(Start.AddDays(1), "shop"));
         Assert.Equal(other.Name, await FindAsync(Start.AddDays(1), "other"));
@@ -87,6 +88,55 @@ public sealed class BackupChainTests : IDisposable
         var refusal = await Assert.ThrowsAsync<RaftException>(() => Sink.FindBackupAtAsync(Start.AddDays(1)));
         Assert.Contains(later.Name, refusal.Message, StringComparison.Ordinal);
         Assert.Equal(links[3].Name, (await Sink.FindBackupAtAsync(Start.AddMinutes(9)))!.Name);
+    }
+
+    [Theory]
+    [InlineData(0, "")]
+    [InlineData(0, Part)]
+    [InlineData(0, BackupManifest.Complete)]
+    [InlineData(2, "")]
+    [InlineData(2, Part)]
+    [InlineData(2, BackupManifest.Complete)]
+    [InlineData(3, Part)]
+    [InlineData(3, BackupManifest.Complete)]
+    public async Task A_time_does_not_fall_back_from_a_mark_that_was_completed(int link, string file)
+    {
+        var older = await _writer.WriteAsync(null, -60, State("a", "older"));
+        var links = await WriteChainAsync();
+        Array.ForEach(file == "" ? [Part, BackupManifest.Complete] : new[] { file }, one =>
+            File.Delete(_writer.PathOf(links[link], one))
+        );
+
+        var left = link == 0 ? older : links[link - 1];
+        var refusal = await Assert.ThrowsAsync<RaftException>(() => Sink.FindBackupAsync(new()));
+        Assert.Contains($"is left is {left.Name},", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(left.Name, (await Sink.FindBackupAsync(new() { AcceptOlder = true }))!.Name);
+        Assert.Equal(left.Name, (await Sink.FindBackupAtAsync(left.Time))!.Name);
+    }
+
+    [Fact]
+    public async Task An_interrupted_increment_shows_that_the_one_before_it_was_completed()
+    {
+        var links = await WriteChainAsync();
+        File.Move(
+            _writer.PathOf(links[3], BackupManifest.Complete),
+            _writer.PathOf(links[3], BackupManifest.Incomplete)
+        );
+        Assert.Equal(links[2].Name, (await Sink.FindBackupAsync(new()))!.Name);
+        Directory.Delete(_writer.PathOf(links[2]), recursive: true);
+        await Assert.ThrowsAsync<RaftException>(() => Sink.FindBackupAsync(new()));
+    }
+
+    [Fact]
+    public async Task An_unreadable_backup_with_a_name_of_its_own_matters_unless_it_was_written_before_the_mark()
+    {
+        var links = await WriteChainAsync();
+        await Sink.WriteAsync("by-hand", BackupManifest.Complete, new MemoryStream("{"u8.ToArray()), default);
+        var path = Path.Combine($"{Sink}", "by-hand", BackupManifest.Complete);
+        File.SetLastWriteTimeUtc(path, Start.AddYears(-1).UtcDateTime);
+        Assert.Equal(links[3].Name, (await Sink.FindBackupAsync(new()))!.Name);
+        File.SetLastWriteTimeUtc(path, Start.AddHours(1).UtcDateTime);
+        await Assert.ThrowsAsync<RaftException>(() => Sink.FindBackupAsync(new()));
     }
 
     [Fact]

@@ -22,6 +22,8 @@ internal sealed class ChainWriter : IDisposable
 
     public string ServiceId { get; set; } = "shop";
 
+    public Guid Cluster { get; set; } = Guid.NewGuid();
+
     public static RaftStateRecord State(string key, string value) =>
         new(GrainId.Create("cart", key), "state", Encoding.UTF8.GetBytes(value));
 
@@ -58,6 +60,7 @@ internal sealed class ChainWriter : IDisposable
             Id = id,
             Time = time,
             ServiceId = ServiceId,
+            Cluster = Cluster,
             IsScheduled = true,
             Increment = place,
             Encryption = keys.Describe(id),

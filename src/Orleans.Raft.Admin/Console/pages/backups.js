@@ -10,6 +10,9 @@ const contents = backup => `${count(sum(backup, 'records', 'states'), 'state')} 
   + (sum(backup, 'records', 'rows') > 0 ? `, and ${count(sum(backup, 'records', 'rows'), 'row')} of journals and streams` : '');
 const size = backup => sum(backup, 'bytes') + (backup.chain?.bytes ?? 0);
 const increments = ({ chain }) => `${count(chain.increments, 'increment')} until ${date(chain.until)}`;
+const shortId = ({ cluster }) => cluster.slice(0, 8);
+const atLastMark = (backup, kind) => backup.problem ? '–' : backup.chain?.[kind] != null ? number(backup.chain[kind])
+  : number(sum(backup, 'records', kind)) + (backup.chain ? ' at first' : '');
 const isKnown = backup => backup.parts.length > 0;
 
 // A backup contains all states, so most actions also need the right to read them.
@@ -54,19 +57,20 @@ function restoreAt(view, data) {
   confirm(view, {
     title: 'Restore to a time',
     text: 'Give a time with its zone, such as 2027-01-05T14:30:00Z, or how long ago, such as 10m. The next step shows the newest mark up to then, and asks before it restores.',
-    fields: [{ name: 'at', label: 'Time', placeholder: 'now' }],
+    fields: [{ name: 'at', label: 'Time', placeholder: 'now' },
+      { name: 'cluster', label: 'Cluster (only if several have written backups)', placeholder: '5d0c91e2' }],
     verb: 'Find the mark',
-    run: async ({ at = 'now' }) => {
-      found = await get('backups/mark', { at });
+    run: async ({ at = 'now', cluster }) => {
+      found = await get('backups/mark', { at, cluster, forRestore: true });
       return { message: `Found ${found.mark.name}.` };
     },
     then: () => restore(view, found.mark, data, [found.message, ...found.damaged ? [`It needs ${found.damaged}, which has failed a verification.`] : []]),
   });
 }
 
-const remove = (view, backup) => confirm(view, {
+const remove = (view, backup, { cluster }) => confirm(view, {
   title: `Delete ${backup.name}?`,
-  text: `Its files are deleted on ${backup.storedOn.join(', ')}${backup.chain ? `, with its ${increments(backup)}` : ''}. This cannot be undone.`,
+  text: `${backup.cluster === cluster ? '' : `It is of another cluster, ${shortId(backup)} of the service “${backup.serviceId}”. `}Its files are deleted on ${backup.storedOn.join(', ')}${backup.chain ? `, with its ${increments(backup)}` : ''}. This cannot be undone.`,
   phrase: 'delete',
   verb: 'Delete',
   isDangerous: true,
@@ -79,7 +83,7 @@ const incrementFacts = (view, { intervalSeconds, keepSeconds, last, isOverdue })
 ];
 
 const spans = data => table(data.spans, span => `${span.cluster} ${span.from}`, [
-  { title: 'From', cell: span => h('div.wrap', date(span.from), ' ', span.cluster !== data.cluster && h('span.tag', 'Other cluster')) },
+  { title: 'From', cell: span => h('div.wrap', date(span.from), ' ', span.cluster !== data.cluster && h('span.tag', `Other cluster ${shortId(span)}`)) },
   { title: 'Until', cell: span => date(span.until) },
   { title: 'Marks', cell: span => number(span.marks), isNumber: true },
 ]);
@@ -100,15 +104,15 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
     title: 'Backup',
     cell: backup => h('div.wrap', h('b', backup.name), ' ',
       backup.isScheduled && h('span.tag', 'Scheduled'),
-      isKnown(backup) && backup.cluster !== data.cluster && h('span.tag', 'Other cluster'),
+      isKnown(backup) && backup.cluster !== data.cluster && h('span.tag', `Other cluster ${shortId(backup)}`),
       backup.encryption && h('span.tag', `Key ${backup.encryption.key}`),
       backup.damagedIncrement && [h('span.tag.bad', 'Damaged increment'), h('p.soft', backup.damagedIncrement)],
       backup.isDamaged && !backup.problem && h('span.tag.bad', 'Damaged'),
       backup.problem && [h('span.tag.bad', 'Unusable'), h('p.soft', backup.problem)]),
   },
   { title: 'As of', cell: backup => isKnown(backup) ? date(backup.time) : '–', isMinor: true },
-  { title: 'States', cell: backup => backup.problem ? '–' : number(sum(backup, 'records', 'states')), isNumber: true, isMinor: true },
-  { title: 'Reminders', cell: backup => backup.problem ? '–' : number(sum(backup, 'records', 'reminders')), isNumber: true, isMinor: true },
+  { title: 'States', cell: backup => atLastMark(backup, 'states'), isNumber: true, isMinor: true },
+  { title: 'Reminders', cell: backup => atLastMark(backup, 'reminders'), isNumber: true, isMinor: true },
   data.backups.some(backup => backup.chain) && { title: 'Increments', cell: ({ chain }) => number(chain?.increments), isNumber: true, isMinor: true },
   { title: 'Size', cell: backup => backup.problem ? '–' : bytes(size(backup)), isNumber: true },
   { title: 'Stored on', cell: ({ storedOn }) => storedOn.length > 3 ? count(storedOn.length, 'silo') : storedOn.map(name => [siloLink(name), ' ']), isMinor: true },
@@ -116,7 +120,7 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
     title: 'Actions',
     cell: backup => h('div.actions',
       !backup.problem && [action(view, 'Verify…', () => verify(view, backup)), stateAction(view, 'Restore…', () => restore(view, backup, data), 'risky')],
-      isKnown(backup) && stateAction(view, 'Delete…', () => remove(view, backup), 'risky')),
+      isKnown(backup) && stateAction(view, 'Delete…', () => remove(view, backup, data), 'risky')),
   },
 ]);
 

@@ -3,8 +3,8 @@ namespace Orleans.Raft.Storage.Backup;
 /// <summary>The full backups and increments in a sink. It opens the manifests of only a few increments in each chain.</summary>
 internal sealed class ChainListing
 {
-    // An interrupted attempt leaves one name. More than these mean that the chain is being deleted or copied.
-    private const int MaxTries = 16;
+    // The newest name may be that of an attempt that is running. If more are no marks, listing the files is cheaper.
+    private const int TriesBeforeListing = 2;
 
     private const int ParallelDeletions = 8;
 
@@ -17,6 +17,14 @@ internal sealed class ChainListing
     /// <summary>The increments by their full backups, the newest first. Some may be incomplete.</summary>
     public ILookup<string, IncrementName> Increments { get; }
 
+    /// <summary>
+    /// The names that may be those of full backups, including the ones that only increments are left of.
+    /// </summary>
+    public IEnumerable<string> Bases =>
+        _names.Where(static name => ClusterRecord.Parse(name) is null).Select(IncrementName.BaseOf).Distinct();
+
+    public IEnumerable<ClusterRecord> Records => _names.Select(ClusterRecord.Parse).OfType<ClusterRecord>();
+
     public static async Task<ChainListing> ReadAsync(IRaftBackupSink sink, CancellationToken cancellationToken) =>
         new(sink, [.. (await sink.ListAsync(cancellationToken)).Where(BackupNames.IsValid)]);
 
@@ -27,39 +35,11 @@ internal sealed class ChainListing
         CancellationToken cancellationToken
     ) => IncrementName.MayBeBase(name) ? await ReadAsync(sink, cancellationToken) : new(sink, []);
 
-    /// <summary>
-    /// Of the marks up to a time, the one to restore: the newest, unless it is of an empty cluster. A cluster that
-    /// replaces a lost one has the same schedule, and takes such backups until it is restored.
-    /// </summary>
-    /// <param name="marks">The newest mark of each chain.</param>
-    /// <param name="serviceId">The service whose marks are preferred.</param>
-    /// <param name="cluster">Among those, the cluster whose marks are preferred: a copy of it may use the same sink.</param>
-    /// <exception cref="RaftException">None is of that service, and they are of several others.</exception>
-    public static RaftBackup? Choose(IEnumerable<RaftBackup> marks, string? serviceId, Guid? cluster = null)
-    {
-        RaftBackup[] all = [.. marks];
-        var usable = Prefer(all, static one =>
-            one.Increment?.RecordsBefore > 0 || one.Parts.Any(static part => part.Records > 0)
-        );
-        var own = Prefer(Prefer(usable, one => one.ServiceId == serviceId), one => one.Cluster == cluster);
-        return
-            own.Select(static one => one.ServiceId).Distinct().Order(StringComparer.Ordinal).ToArray()
-                is [_, _, ..] services
-            ? throw new RaftException(
-                $"The backups are of several services: {string.Join(", ", services)}. Choose a backup or increment by its "
-                    + "name, and give each service a place of its own."
-            )
-            : own.MaxBy(static one => one.Time);
-
-        static RaftBackup[] Prefer(RaftBackup[] some, Predicate<RaftBackup> isBetter) =>
-            Array.FindAll(some, isBetter) is [_, ..] better ? better : some;
-    }
-
     /// <summary>The full backups with their chains, the newest first.</summary>
     public async Task<IReadOnlyList<RaftBackup>> ListAsync(CancellationToken cancellationToken)
     {
         var backups = new List<RaftBackup>();
-        foreach (var name in _names.Select(IncrementName.BaseOf).Distinct())
+        foreach (var name in Bases)
         {
             backups.AddRange(await DescribeAsync(name, cancellationToken) is { } found ? [found] : []);
         }
@@ -72,10 +52,7 @@ internal sealed class ChainListing
         await _sink.DescribeAsync(name, cancellationToken) switch
         {
             null => await DescribeLostAsync(name, cancellationToken),
-            { Problem: null } full => WithChain(
-                full,
-                await NewestAsync(full, DateTimeOffset.MaxValue, cancellationToken)
-            ),
+            { Problem: null } full => WithChain(full, await NewestAsync(full, cancellationToken)),
             var unusable => unusable,
         };
 
@@ -90,61 +67,23 @@ internal sealed class ChainListing
                     Newest = newest.Name,
                     Until = newest.Time,
                     Bytes = place.BytesBefore + newest.Bytes - full.Bytes,
+                    States = place.States,
+                    Reminders = place.Reminders,
                 },
             }
             : full;
 
-    /// <summary>The newest mark of each chain up to a time.</summary>
-    public async Task<List<RaftBackup>> FindMarksAsync(DateTimeOffset time, CancellationToken cancellationToken)
-    {
-        var (marks, damaged) = (new List<RaftBackup>(), new List<(DateTimeOffset Begun, string Problem)>());
-        foreach (var name in _names.Where(static name => IncrementName.Parse(name) is null).Distinct())
-        {
-            try
-            {
-                if (
-                    await _sink.FindAsync(name, cancellationToken) is { Problem: null, Increment: null } full
-                    && full.Time <= time
-                )
-                {
-                    marks.Add(await NewestAsync(full, time, cancellationToken) ?? full);
-                }
-            }
-            catch (InvalidDataException exception)
-            {
-                damaged.AddRange(
-                    IncrementName.TimeOf(name) is { } begun && begun <= time ? [(begun, exception.Message)] : []
-                );
-            }
-        }
-
-        // Neither a sink that fails nor a damaged manifest may look as if there were only older marks.
-        return damaged.Find(one => marks.TrueForAll(mark => mark.Time < one.Begun)) is { Problem: not null } newest
-            ? throw new RaftException(
-                $"{newest.Problem} To use an older mark, give a time before {MarkTime.Show(newest.Begun)}."
-            )
-            : marks;
-    }
-
     /// <summary>Stands for a full backup whose increments are left without it; null if there are none that say so.</summary>
-    public async Task<RaftBackup?> DescribeLostAsync(string name, CancellationToken cancellationToken)
-    {
-        foreach (var increment in Increments[name].Take(MaxTries))
-        {
-            if (await TryReadAsync(increment.Text, cancellationToken) is { } found)
+    public async Task<RaftBackup?> DescribeLostAsync(string name, CancellationToken cancellationToken) =>
+        await FindFirstAsync(Increments[name], tries: 0, static _ => true, cancellationToken) is { } found
+            ? found with
             {
-                return found with
-                {
-                    Name = name,
-                    Id = Guid.Empty,
-                    Increment = null,
-                    Problem = $"The backup '{name}' is missing, so its increments can't be restored.",
-                };
+                Name = name,
+                Id = Guid.Empty,
+                Increment = null,
+                Problem = $"The backup '{name}' is missing, so its increments can't be restored.",
             }
-        }
-
-        return null;
-    }
+            : null;
 
     /// <summary>
     /// Deletes the increments of a full backup, which has the same files. The newest go first, so an interruption
@@ -161,22 +100,35 @@ internal sealed class ChainListing
     }
 
     // Increments behind a missing number can't be restored.
-    private async Task<RaftBackup?> NewestAsync(
-        RaftBackup full,
-        DateTimeOffset time,
-        CancellationToken cancellationToken
-    )
+    private Task<RaftBackup?> NewestAsync(RaftBackup full, CancellationToken cancellationToken)
     {
         var unbroken = Increments[full.Name]
             .Reverse()
             .Aggregate(0, static (last, one) => one.Number == last + 1 ? last + 1 : last);
-        foreach (
-            var name in Increments[full.Name].Where(one => one.Number <= unbroken && one.Begun <= time).Take(MaxTries)
-        )
+        return FindFirstAsync(
+            Increments[full.Name].Where(one => one.Number <= unbroken),
+            TriesBeforeListing,
+            static found => found is { Problem: null, Increment: not null },
+            cancellationToken
+        );
+    }
+
+    // Some stores keep the names of failed and deleted increments, so there may be any number without a file.
+    private async Task<RaftBackup?> FindFirstAsync(
+        IEnumerable<IncrementName> increments,
+        int tries,
+        Func<RaftBackup, bool> isWanted,
+        CancellationToken cancellationToken
+    )
+    {
+        var files = ChainFiles.Unlisted(_sink);
+        foreach (var (place, name) in increments.Index())
         {
+            files = place == tries ? await ChainFiles.ReadAsync(_sink, name.Base, cancellationToken) : files;
             if (
-                await TryReadAsync(name.Text, cancellationToken) is { Problem: null, Increment: not null } found
-                && found.Time <= time
+                files.MayHave(name.Text)
+                && await TryReadAsync(name.Text, cancellationToken) is { } found
+                && isWanted(found)
             )
             {
                 return found;

@@ -9,11 +9,78 @@ internal static class MarkTexts
     public static string Subject(string name) =>
         $"The {(IncrementName.Parse(name) is null ? "backup" : "increment")} {name}";
 
+    /// <summary>Stands for an increment whose name is not known.</summary>
+    public static string Link(string full, int number) =>
+        string.Create(CultureInfo.InvariantCulture, $"increment {number} of '{full}'");
+
     /// <summary>Shows the mark that was chosen for a time.</summary>
-    public static string Chosen(RaftBackup mark, DateTimeOffset at) =>
-        $"The newest mark up to {MarkTime.Show(at)} is {mark.Name}, as of {MarkTime.Show(mark.Time)}, which is "
-        + $"{MarkTime.Show(at - mark.Time)} earlier. It is of the service '{mark.ServiceId}' and the cluster "
-        + $"{mark.Cluster.ToString()[..8]}, and has {Records(mark)}.";
+    public static string Chosen(MarkChoice choice, DateTimeOffset at)
+    {
+        var mark = choice.Mark!;
+        return (choice.Skipped is { } lost ? $"A newer mark cannot be restored, and is skipped. {lost.Problem} " : "")
+            + (
+                choice.Descendant is { } later
+                    ? $"The cluster {Lineage.Show(later.Cluster)} {Descent(later.Origin!)}, and has no mark of its own up to that time. "
+                    : ""
+            )
+            + $"The newest mark up to {MarkTime.Show(at)} is {mark.Name}, as of {MarkTime.Show(mark.Time)}, which is "
+            + $"{MarkTime.Show(at - mark.Time)} earlier. It is of the service '{mark.ServiceId}' and the cluster "
+            + $"{Lineage.Show(mark.Cluster)}, and has {Records(mark)}.";
+    }
+
+    /// <summary>Says that the newest mark is lost, and what is left.</summary>
+    public static string Refusal(LostMark lost, MarkChoice rest) =>
+        $"The newest mark up to that time cannot be restored. {lost.Problem} "
+        + rest switch
+        {
+            { Mark: { } mark } =>
+                $"The newest one that is left is {mark.Name}, as of {MarkTime.Show(mark.Time)}. To use "
+                    + "it, and lose what was written after it, add --accept-older.",
+            { Descendant.Origin: { } origin } =>
+                $"Its cluster {Descent(origin)}. To go back to that, add --accept-older.",
+            _ => "There is no older one of that cluster.",
+        };
+
+    /// <summary>Says that the operator must choose a cluster.</summary>
+    public static string Ambiguity(Lineage[] candidates) =>
+        (
+            candidates
+                .Select(static one => one.ServiceId)
+                .OfType<string>()
+                .Distinct()
+                .Order(StringComparer.Ordinal)
+                .ToArray()
+                is [_, _, ..] services
+                ? $"The backups are of several services: {string.Join(", ", services)}."
+                : "The backups are of several clusters, and do not show that one has replaced the others."
+        ) + $" Choose a cluster with --cluster ID.{Candidates(candidates)}";
+
+    /// <summary>Describes some clusters, in sentences that each begin with a space.</summary>
+    public static string Candidates(IEnumerable<Lineage> clusters) =>
+        string.Concat(
+            clusters.Select(static one =>
+                $" The cluster {Lineage.Show(one.Cluster)} of the service '{one.ServiceId}' "
+                + (one.Origin is { } origin ? $"{Descent(origin)}. It " : "")
+                + (
+                    one.Mark is { } mark
+                        ? $"has its last mark up to that time as of {MarkTime.Show(mark.Time)}, with {Records(mark)}, in {Count((mark.Increment?.BytesBefore ?? 0) + mark.Bytes, "byte")}."
+                        : "has no mark of its own up to that time."
+                )
+                + (
+                    one.Lost?.Time > (one.Mark?.Time ?? DateTimeOffset.MinValue)
+                        ? " Its newest mark cannot be restored."
+                        : ""
+                )
+                + $" It last wrote here at {MarkTime.Show(one.LastWrite)}."
+            )
+        );
+
+    /// <summary>Continues a sentence about a cluster.</summary>
+    public static string Descent(RaftBackupOrigin origin) =>
+        origin.Mark is null
+            ? $"was recovered from the cluster {Lineage.Show(origin.Cluster)}"
+            : $"was restored at {MarkTime.Show(origin.Since)} from the cluster {Lineage.Show(origin.Cluster)} as of "
+                + MarkTime.Show(origin.Time);
 
     /// <summary>Says which marks there are, if none is early enough.</summary>
     public static string NoneUpTo(DateTimeOffset at, IEnumerable<RaftBackup> backups, string place) =>
@@ -40,10 +107,17 @@ internal static class MarkTexts
     private static string Records(RaftBackup mark)
     {
         var own = mark.Parts.Sum(static part => part.Records);
-        return mark.Increment is { } place
-            ? $"{Count(place.RecordsBefore + own, "record")} in a full backup and {Count(place.Number, "increment")}, "
-                + "counting changes and deletions"
-            : Count(own, "record");
+        var (states, reminders) = mark.Increment is { } counted
+            ? (counted.States, counted.Reminders)
+            : (Sum("states"), Sum("reminders"));
+        return (
+                mark.Increment is { } place
+                    ? $"{Count(place.RecordsBefore + own, "record")} in a full backup and {Count(place.Number, "increment")}, "
+                        + "counting changes and deletions"
+                    : Count(own, "record")
+            ) + (states is null ? "" : $" ({Count(states.Value, "state")} and {Count(reminders ?? 0, "reminder")})");
+
+        long Sum(string kind) => mark.Parts.Where(part => part.Kind == kind).Sum(static part => part.Records);
     }
 
     private static string Count(long count, string noun) =>

@@ -33,9 +33,13 @@ internal static partial class MarkTime
 
     /// <summary>A time in UTC. It is rounded up to milliseconds, so that the text of a mark's time chooses that mark.</summary>
     public static string Show(DateTimeOffset time) =>
-        time
-            .UtcDateTime.AddTicks(TimeSpan.TicksPerMillisecond - 1)
-            .ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+        RoundUp(time).UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+
+    /// <summary>The time that <see cref="Show(DateTimeOffset)"/> prints.</summary>
+    public static DateTimeOffset RoundUp(DateTimeOffset time) =>
+        DateTimeOffset.FromUnixTimeMilliseconds(
+            time.AddTicks(TimeSpan.TicksPerMillisecond - 1).ToUnixTimeMilliseconds()
+        );
 
     /// <summary>A duration in its two largest units.</summary>
     public static string Show(TimeSpan span) =>

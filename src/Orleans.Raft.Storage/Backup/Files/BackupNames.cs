@@ -33,5 +33,8 @@ internal static class BackupNames
     public static string FileOf(int number, string family) =>
         $"{number}-{string.Concat(family.Take(MaxLength / 2).Select(letter => IsAllowed(letter) ? letter : '_'))}.bak";
 
+    /// <summary>Whether a name is of the kind that <see cref="FileOf"/> makes.</summary>
+    public static bool IsPart(string file) => IsValid(file) && file.EndsWith(".bak", StringComparison.Ordinal);
+
     private static bool IsAllowed(char letter) => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_';
 }

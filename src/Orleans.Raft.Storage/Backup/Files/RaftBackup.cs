@@ -20,6 +20,12 @@ public sealed record RaftBackup
     /// <summary>The identity of that cluster. A new cluster with the same configuration has another one.</summary>
     public Guid Cluster { get; init; }
 
+    /// <summary>
+    /// Where that cluster's data came from; null if it began empty, or a release before 0.4.0 restored it.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public RaftBackupOrigin? Origin { get; init; }
+
     /// <summary>The silo that took it.</summary>
     public string Silo { get; init; } = "";
 
@@ -77,6 +83,14 @@ public sealed record RaftBackupIncrement
 
     /// <summary>The length of their files.</summary>
     public long BytesBefore { get; init; }
+
+    /// <summary>How many states exist at its mark; null if they were not counted.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public long? States { get; init; }
+
+    /// <summary>How many reminders exist at its mark; null if they were not counted.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public long? Reminders { get; init; }
 }
 
 /// <summary>The increments that follow a full backup. The cluster can be restored as of each of them.</summary>
@@ -93,6 +107,28 @@ public sealed record RaftBackupChain
 
     /// <summary>The length of the files of all increments.</summary>
     public long Bytes { get; init; }
+
+    /// <summary>How many states exist at the newest one's mark; null if they were not counted.</summary>
+    public long? States { get; init; }
+
+    /// <summary>How many reminders exist at the newest one's mark; null if they were not counted.</summary>
+    public long? Reminders { get; init; }
+}
+
+/// <summary>The cluster whose data another cluster has taken over, by a restore or by an offline recovery.</summary>
+public sealed record RaftBackupOrigin
+{
+    /// <summary>The identity of the earlier cluster.</summary>
+    public Guid Cluster { get; init; }
+
+    /// <summary>The name of the backup or increment that was restored; null after a recovery.</summary>
+    public string? Mark { get; init; }
+
+    /// <summary>The moment as of which the data was taken over.</summary>
+    public DateTimeOffset Time { get; init; }
+
+    /// <summary>When that happened.</summary>
+    public DateTimeOffset Since { get; init; }
 }
 
 /// <summary>What the manifest of an encrypted <see cref="RaftBackup"/> says about its key. None of it is secret.</summary>

@@ -18,25 +18,41 @@ public static class RaftBackupSinkExtensions
         return await (await ChainListing.ReadAsync(sink, cancellationToken)).ListAsync(cancellationToken);
     }
 
-    /// <summary>
-    /// Finds the newest backup or increment whose moment is at or before a time; null if there is none. Its name can be
-    /// verified and restored. Backups of an empty cluster are passed over if there are others.
-    /// </summary>
+    /// <summary>Does what <see cref="FindBackupAsync"/> does, for a time and a service.</summary>
     /// <param name="sink">Where the backups are.</param>
     /// <param name="time">The latest acceptable moment.</param>
     /// <param name="serviceId">If the sink has backups of this service, those of other services are passed over.</param>
     /// <param name="cancellationToken">Ends the search.</param>
-    /// <exception cref="RaftException">The backups are of several services, and none of them is the given one.</exception>
-    public static async Task<RaftBackup?> FindBackupAtAsync(
+    /// <inheritdoc cref="FindBackupAsync" path="/exception"/>
+    public static Task<RaftBackup?> FindBackupAtAsync(
         this IRaftBackupSink sink,
         DateTimeOffset time,
         string? serviceId = null,
         CancellationToken cancellationToken = default
+    ) => sink.FindBackupAsync(new RaftBackupQuery { Time = time, ServiceId = serviceId }, cancellationToken);
+
+    /// <summary>
+    /// Finds the newest backup or increment whose moment is at or before a time; null if there is none. Its name can be
+    /// verified and restored. A cluster that was restored takes the place of the one whose backup it got, unless that
+    /// one went on writing. Clusters that were always empty are skipped if there are others.
+    /// </summary>
+    /// <param name="sink">Where the backups are.</param>
+    /// <param name="query">The time, and what decides if that alone does not.</param>
+    /// <param name="cancellationToken">Ends the search.</param>
+    /// <exception cref="RaftException">Several clusters may be meant, or a newer mark was completed and cannot be
+    /// restored. The message names them.</exception>
+    public static async Task<RaftBackup?> FindBackupAsync(
+        this IRaftBackupSink sink,
+        RaftBackupQuery query,
+        CancellationToken cancellationToken = default
     )
     {
         ArgumentNullException.ThrowIfNull(sink);
-        var listing = await ChainListing.ReadAsync(sink, cancellationToken);
-        return ChainListing.Choose(await listing.FindMarksAsync(time, cancellationToken), serviceId);
+        ArgumentNullException.ThrowIfNull(query);
+        var choice = await MarkChoice.FindAsync(query, own: null, time =>
+            BackupTrace.ReadAllAsync(sink, time, cancellationToken)
+        );
+        return choice.Mark;
     }
 
     /// <summary>
@@ -289,10 +305,31 @@ public static class RaftBackupSinkExtensions
             }
 
             await BackupManifest.WriteAsync(target, link, BackupManifest.Complete, cancellationToken);
-            await target.DeleteAsync(link.Name, BackupManifest.Incomplete, cancellationToken);
+            await target.TryDeleteMarkerAsync(link.Name, cancellationToken);
         }
 
         return backup;
+    }
+
+    /// <summary>
+    /// Deletes the file that marked a backup as incomplete. Returns why that failed, or null. The backup is complete
+    /// either way, since readers prefer its manifest, and some stores refuse all deletions.
+    /// </summary>
+    internal static async Task<Exception?> TryDeleteMarkerAsync(
+        this IRaftBackupSink sink,
+        string name,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            await sink.DeleteAsync(name, BackupManifest.Incomplete, cancellationToken);
+            return null;
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            return exception;
+        }
     }
 
     /// <summary>Verifies a backup with its chain, as far as that is possible with these keys or with none.</summary>

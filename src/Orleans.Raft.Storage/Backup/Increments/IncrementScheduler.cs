@@ -1,7 +1,7 @@
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>Takes the increments. It has a turn of its own, so that they continue while a full backup is being written.</summary>
-internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, TimeSpan interval)
+internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, TimeSpan interval, ChainTally tally)
     : TurnScheduler(silo, peers)
 {
     // Whether the turn before this silo's claim may have left files.
@@ -106,7 +106,7 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
 
         await (_followsFailure ? DeleteRemainsAsync(sink, full, own, cancellationToken) : Task.CompletedTask);
         var step = new ChainStep(Silo, previous, own);
-        var run = new BackupRun(Silo, Peers, sink, progress: null, step);
+        var run = new BackupRun(Silo, Peers, sink, progress: null, step) { Tally = tally };
         return step.LinkOf(await run.RunAsync(name, isScheduled: true, cancellationToken))!;
     }
 
@@ -165,9 +165,18 @@ internal sealed class IncrementScheduler(BackupSilo silo, BackupPeers peers, Tim
 
         foreach (var name in listing.Increments[last.Base].TakeWhile(one => one.Number > last.Number))
         {
-            if (!await sink.HasAsync(name.Text, BackupManifest.Complete, cancellationToken))
+            try
             {
-                await sink.DeleteIncompleteAsync(full with { Name = name.Text }, cancellationToken);
+                if (!await sink.HasAsync(name.Text, BackupManifest.Complete, cancellationToken))
+                {
+                    await sink.DeleteIncompleteAsync(full with { Name = name.Text }, cancellationToken);
+                }
+            }
+            catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+            {
+                // A store that refuses deletions still takes increments.
+                BackupEvents.LogMarkerKept(Silo.Logger, exception, name.Text);
+                return;
             }
         }
     }

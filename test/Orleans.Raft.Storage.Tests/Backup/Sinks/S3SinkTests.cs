@@ -12,11 +12,13 @@ public sealed class S3SinkTests(SharedServer shared) : ObjectStoreContract(share
 {
     protected override string BusyCode => "SlowDown";
 
-    [SkippableFact]
-    public async Task A_server_without_conditional_writes_gets_plain_ones()
+    [SkippableTheory]
+    [InlineData(Fault.NotImplemented)]
+    [InlineData(Fault.BadRequest)]
+    public async Task A_server_without_conditional_writes_gets_plain_ones(Fault answer)
     {
         var sink = await OpenFaultyAsync(Quick);
-        Proxy.Otherwise = request => IsConditional(request) ? Fault.NotImplemented : Fault.None;
+        Proxy.Otherwise = request => IsConditional(request) ? answer : Fault.None;
         await WriteAsync(sink, 700);
         await WriteAsync(sink, 700, file: "second");
         await AssertHasAsync(sink, 700);
@@ -24,6 +26,47 @@ public sealed class S3SinkTests(SharedServer shared) : ObjectStoreContract(share
 
         static bool IsConditional(string request) =>
             request.Contains("If-None-Match:", StringComparison.OrdinalIgnoreCase);
+    }
+
+    [SkippableFact]
+    public async Task A_file_is_deleted_without_the_right_to_list_uploads()
+    {
+        var sink = await OpenFaultyAsync(Quick);
+        await WriteAsync(sink, 700);
+        Proxy.Plan(request => request.Contains("uploads", StringComparison.Ordinal), Fault.Deny);
+        await sink.DeleteAsync(Name, File, default);
+        Assert.True(Proxy.HasCausedAll);
+        await AssertIsEmptyAsync(sink);
+    }
+
+    [SkippableFact]
+    public async Task Another_server_gets_parts_of_the_configured_size_each_with_a_checksum()
+    {
+        await OpenFaultyAsync(Quick);
+        var settings = new S3Settings
+        {
+            Bucket = S3Server.Bucket,
+            Prefix = Prefix,
+            ServiceUrl = Proxy.Endpoint,
+            PartMiB = "5",
+        };
+        var sink = settings.Open(Server.Variables.GetValueOrDefault);
+        await WriteAsync(sink, 700, file: "small");
+        await WriteAsync(sink, 2 * Part);
+        await AssertHasAsync(sink, 2 * Part);
+        string[] puts = [.. Proxy.Requests.Where(request => request.StartsWith("PUT ", StringComparison.Ordinal))];
+        Assert.Equal(5, puts.Length);
+        Assert.All(puts, request => Assert.Contains("Content-MD5: ", request, StringComparison.OrdinalIgnoreCase));
+    }
+
+    [SkippableFact]
+    public async Task The_folders_that_a_bucket_with_Object_Lock_keeps_hide_no_mark()
+    {
+        await OpenAsync();
+        using var client = ClientOf(Server.Endpoint, new());
+        await client.PutBucketAsync(new PutBucketRequest { BucketName = "locked", ObjectLockEnabledForBucket = true });
+        var sink = new S3Settings { Bucket = "locked" }.Open(Server.Variables.GetValueOrDefault);
+        await AssertNoFallbackAsync(sink);
     }
 
     [SkippableFact]

@@ -45,6 +45,28 @@ public abstract class SinkContract
         await Assert.AllAsync(others, async one => Assert.True(await sink.HasAsync(one.Backup, one.File, default)));
     }
 
+    [SkippableFact]
+    public async Task A_listing_of_files_has_the_lengths_of_those_whose_backups_begin_alike()
+    {
+        var sink = await OpenAsync();
+        await Task.WhenAll(WriteAsync(sink, 9), WriteAsync(sink, 70, $"{Name}.2"), WriteAsync(sink, 1, "other"));
+        var files = (await sink.ListFilesAsync(Name, default))!.OrderBy(static file => file.Bytes).ToArray();
+        Assert.Equal(
+            [(Name, File, 9L), ($"{Name}.2", File, 70L)],
+            files.Select(static file => (file.Backup, file.Name, file.Bytes))
+        );
+        Assert.All(files, static file =>
+            Assert.InRange(
+                file.Written!.Value,
+                DateTimeOffset.UtcNow.AddMinutes(-10),
+                DateTimeOffset.UtcNow.AddMinutes(1)
+            )
+        );
+    }
+
+    [SkippableFact]
+    public async Task A_time_gets_the_newest_mark_or_fails() => await AssertNoFallbackAsync(await OpenAsync());
+
     [SkippableTheory]
     [InlineData(700)]
     [InlineData(Part + 1)]
@@ -131,6 +153,31 @@ public abstract class SinkContract
         await Assert.IsAssignableFrom<Stream>(stream).CopyToAsync(read);
         Assert.Equal(length, read.Length);
         Assert.True(Noise.AsSpan(0, length).SequenceEqual(read.GetBuffer().AsSpan(0, length)), "The bytes differ.");
+    }
+
+    /// <summary>Stores a chain, lets many increments fail, and then loses one from the middle.</summary>
+    protected static async Task AssertNoFallbackAsync(IRaftBackupSink sink)
+    {
+        using var writer = new ChainWriter();
+        List<RaftBackup> links = [await writer.WriteAsync(null, 0, ChainWriter.State("a", "0"))];
+        while (links.Count < 4)
+        {
+            links.Add(await writer.WriteAsync(links[^1], links.Count));
+        }
+
+        await writer.Sink.CopyAsync(links[0].Name, sink, progress: null, default);
+        foreach (var minute in Enumerable.Range(4, 17))
+        {
+            var failed = IncrementName.New(links[0].Name, 4, ChainWriter.Start.AddMinutes(minute));
+            await WriteAsync(sink, 1, failed, BackupManifest.Incomplete);
+            await sink.DeleteAsync(failed, BackupManifest.Incomplete, default);
+        }
+
+        Assert.Equal(links[3].Name, (await sink.FindBackupAsync(new()))!.Name);
+        Assert.Equal(3, Assert.Single(await sink.ListBackupsAsync()).Chain!.Increments);
+        await sink.DeleteIncompleteAsync(links[2], default);
+        await Assert.ThrowsAsync<RaftException>(() => sink.FindBackupAsync(new()));
+        Assert.Equal(links[1].Name, (await sink.FindBackupAsync(new() { AcceptOlder = true }))!.Name);
     }
 
     private static byte[] MakeNoise()

@@ -1,0 +1,152 @@
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// Makes the <see cref="BackupTrace"/> of one chain. It lists the chain's files, and reads only the manifests near the
+/// time.
+/// <para>
+/// An increment counts as completed if it has a manifest, if it has parts but is not marked as incomplete, or if one
+/// with a higher number was begun. So the last attempt, which the loss of the cluster may have interrupted, is no lost
+/// mark.
+/// </para>
+/// </summary>
+internal sealed class ChainSearch(ChainFiles files, string name, IncrementName[] increments, DateTimeOffset time)
+{
+    /// <summary>The chain's trace; null if the name is not that of a backup, or all its files are gone.</summary>
+    /// <param name="sink">Where it is.</param>
+    /// <param name="name">The full backup.</param>
+    /// <param name="increments">Its increments, the newest first.</param>
+    /// <param name="time">The time that is asked for.</param>
+    /// <param name="cancellationToken">Ends the search.</param>
+    public static async Task<BackupTrace?> RunAsync(
+        IRaftBackupSink sink,
+        string name,
+        IEnumerable<IncrementName> increments,
+        DateTimeOffset time,
+        CancellationToken cancellationToken
+    )
+    {
+        // A folder with another name may hold any number of files that are no backup.
+        var files =
+            IncrementName.MayBeBase(name) || await sink.DescribeAsync(name, cancellationToken) is not null
+                ? await ChainFiles.ReadAsync(sink, name, cancellationToken)
+                : null;
+        return files is null
+            ? null
+            : await new ChainSearch(files, name, [.. increments.Where(one => files.MayHave(one.Text))], time).RunAsync(
+                cancellationToken
+            );
+    }
+
+    private async Task<BackupTrace?> RunAsync(CancellationToken cancellationToken)
+    {
+        var full = files.MayHave(name)
+            ? await files.ExamineAsync(name, [], known: null, cancellationToken)
+            : new(null, null);
+        if (full is { Manifest: { Increment: null } manifest, Problem: null })
+        {
+            return manifest.Time <= time
+                ? await FollowAsync(TraceOf(manifest), manifest, cancellationToken)
+                : TraceOf(manifest);
+        }
+
+        // An increment under another name is no mark, because a restore would not find its chain.
+        return full.Manifest?.Increment is not null ? null : await DescribeBrokenAsync(full, cancellationToken);
+    }
+
+    private async Task<BackupTrace> FollowAsync(BackupTrace trace, RaftBackup full, CancellationToken cancellationToken)
+    {
+        var (gap, mark, lost) = (FindGap(full), full, default(LostMark));
+        foreach (var increment in increments.Where(one => one.Begun <= time))
+        {
+            if (increment.Number >= gap && lost is not null)
+            {
+                continue;
+            }
+
+            var link = await files.ExamineAsync(increment.Text, full.Parts, known: null, cancellationToken);
+            if (!link.WasCompleted || link.Manifest?.Time > time)
+            {
+                continue;
+            }
+
+            if (link.Problem is null && increment.Number < gap)
+            {
+                mark = link.Manifest!;
+                break;
+            }
+
+            lost ??= new(
+                link.Manifest?.Time ?? increment.Begun,
+                link.Problem
+                    ?? $"The increment '{increment.Text}' builds on {MarkTexts.Link(name, gap)}, which is missing or incomplete."
+            );
+        }
+
+        // Without a name, nothing tells how long after its predecessor it was taken.
+        if (gap == (mark.Increment?.Number ?? 0) + 1 && !increments.Any(one => one.Number == gap && one.Begun > time))
+        {
+            lost ??= new(mark.Time, $"The next mark, {MarkTexts.Link(name, gap)}, is missing or incomplete.");
+        }
+
+        // The time in a name is cut to seconds.
+        return trace with
+        {
+            Mark = mark,
+            Lost = lost?.Time <= mark.Time ? lost with { Time = mark.Time.AddTicks(1) } : lost,
+        };
+    }
+
+    // The first number that later increments build on, and of which a file is missing.
+    private int FindGap(RaftBackup full)
+    {
+        var whole = increments
+            .Where(one =>
+                files.MayHave(one.Text, BackupManifest.Complete)
+                && full.Parts.All(part => files.MayHave(one.Text, part.File))
+            )
+            .Select(static one => one.Number)
+            .ToHashSet();
+        var needed = increments is [var newest, ..] ? Math.Max(newest.Number - 1, 0) : 0;
+        return Enumerable.Range(1, needed).FirstOrDefault(number => !whole.Contains(number), int.MaxValue);
+    }
+
+    // No mark of the chain can be restored. The newest increment up to the time tells how much that loses, and whose it
+    // is.
+    private async Task<BackupTrace?> DescribeBrokenAsync(LinkState full, CancellationToken cancellationToken)
+    {
+        var (known, newest) = (full.Manifest ?? full.Plan, default(DateTimeOffset?));
+        foreach (var increment in increments.Where(one => one.Begun <= time))
+        {
+            var link = await files.ExamineAsync(increment.Text, [], known: null, cancellationToken);
+            known ??= link.Manifest ?? link.Plan;
+            if (link.WasCompleted && !(link.Manifest?.Time > time))
+            {
+                newest = link.Manifest?.Time ?? increment.Begun;
+                break;
+            }
+        }
+
+        var moment = newest
+            ?? (full.WasCompleted ? full.Manifest?.Time ?? IncrementName.TimeOf(name) ?? LatestPossible() : null);
+        var lost =
+            moment <= time
+                ? new LostMark(
+                    moment.Value,
+                    full.Problem ?? $"The backup '{name}' is missing, so its increments can't be restored."
+                )
+                : null;
+        return known is not null ? TraceOf(known) with { Lost = lost }
+            : lost is not null ? new(Cluster: null, lost.Time) { Name = name, Lost = lost }
+            : null;
+    }
+
+    // A manifest is written after its mark.
+    private DateTimeOffset LatestPossible() =>
+        files.Find(name, BackupManifest.Complete)?.Written is { } written && written < time ? written : time;
+
+    private BackupTrace TraceOf(RaftBackup link) =>
+        BackupTrace.Of(link) with
+        {
+            LastWrite = increments.Select(static one => one.Begun).Append(link.Time).Max(),
+        };
+}

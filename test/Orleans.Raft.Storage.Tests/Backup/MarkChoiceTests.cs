@@ -1,0 +1,105 @@
+using Orleans.Raft.Storage.Backup;
+using Xunit;
+
+namespace Orleans.Raft.Storage.Tests.Backup;
+
+/// <summary>Which cluster a time means. Clusters are numbered, and times are minutes.</summary>
+public sealed class MarkChoiceTests
+{
+    private const int Now = 1000;
+
+    [Fact]
+    public void Clusters_without_a_lineage_are_never_chosen_by_the_clock() => AssertAsks([Chain(1, 10), Chain(2, 20)]);
+
+    [Fact]
+    public void A_restored_cluster_replaces_its_origin_only_if_that_has_written_nothing_since()
+    {
+        var restored = Chain(2, 50, From(1, mark: 10, since: 30));
+        Assert.Equal(2, ClusterOf([Chain(1, 29), restored]));
+        AssertAsks([Chain(1, 31), restored]);
+    }
+
+    [Fact]
+    public void An_origin_that_wrote_only_after_the_time_was_running_at_that_time() =>
+        AssertAsks([Chain(1, 10) with { LastWrite = At(900) }, Chain(2, 50, From(1, 10, 30))], time: 60);
+
+    [Fact]
+    public void Two_clusters_that_were_restored_from_one_are_both_candidates() =>
+        AssertAsks([Chain(1, 20), Chain(2, 40, From(1, 10, 30)), Chain(3, 60, From(1, 20, 50))]);
+
+    [Fact]
+    public void A_recovered_cluster_replaces_the_one_that_it_was() =>
+        Assert.Equal(2, ClusterOf([Chain(1, 20), Chain(2, 50, From(1, 30, 30) with { Mark = null })]));
+
+    [Fact]
+    public void A_copy_under_another_service_does_not_replace_its_origin()
+    {
+        BackupTrace[] traces = [Chain(1, 20), Chain(2, 50, From(1, 20, 30)) with { ServiceId = "staging" }];
+        Assert.Equal(1, ClusterOf(traces));
+        Assert.Throws<RaftException>(() => MarkChoice.Of(traces, new(), own: null));
+    }
+
+    [Fact]
+    public void A_cluster_gets_its_own_marks_unless_it_is_empty()
+    {
+        Assert.Equal(1, ClusterOf([Chain(1, 10), Chain(2, 20)], own: 1));
+        Assert.Equal(2, ClusterOf([Chain(1, 30, records: 0), Chain(2, 20)], own: 1));
+    }
+
+    [Fact]
+    public void A_cluster_that_was_emptied_does_not_fall_back_to_a_mark_with_data() =>
+        Assert.Equal(At(20), MarkChoice.Of([Chain(1, 10), Chain(1, 20, records: 0)], new(), own: null).Mark!.Time);
+
+    [Fact]
+    public void The_record_of_a_rehearsal_counts_for_as_long_as_the_backup_that_it_got_is_kept()
+    {
+        var record = new BackupTrace(Id(2), At(30)) { ServiceId = "shop", Origin = From(1, 10, 30) };
+        AssertAsks([Chain(1, 10), Chain(1, 90), record]);
+        Assert.Equal(1, ClusterOf([Chain(1, 90), record]));
+    }
+
+    [Fact]
+    public void A_name_must_fit_one_cluster() =>
+        Assert.All(["0000000", "00000003"], named =>
+            Assert.Throws<RaftException>(() => MarkChoice.Of([Chain(1, 10)], new() { Cluster = named }, own: null))
+        );
+
+    private static Guid Id(int cluster) => new(cluster, 0, 0, new byte[8]);
+
+    private static DateTimeOffset At(int minute) => ChainWriter.Start.AddMinutes(minute);
+
+    private static RaftBackupOrigin From(int cluster, int mark, int since) =>
+        new()
+        {
+            Cluster = Id(cluster),
+            Mark = $"{cluster}-{mark}",
+            Time = At(mark),
+            Since = At(since),
+        };
+
+    private static BackupTrace Chain(int cluster, int minute, RaftBackupOrigin? origin = null, int records = 1)
+    {
+        var mark = new RaftBackup
+        {
+            Name = $"{cluster}-{minute}",
+            Cluster = Id(cluster),
+            ServiceId = "shop",
+            Time = At(minute),
+            Origin = origin,
+            Parts = [new() { Records = records }],
+        };
+        return BackupTrace.Of(mark) with { Mark = mark };
+    }
+
+    private static int ClusterOf(BackupTrace[] traces, int time = Now, int? own = null) =>
+        MarkChoice
+            .Of(traces, new() { Time = At(time), ServiceId = "shop" }, own is { } asking ? Id(asking) : null)
+            .Mark!.Cluster.ToByteArray()[0];
+
+    private static void AssertAsks(BackupTrace[] traces, int time = Now) =>
+        Assert.Contains(
+            "--cluster",
+            Assert.Throws<RaftException>(() => ClusterOf(traces, time)).Message,
+            StringComparison.Ordinal
+        );
+}
