@@ -116,6 +116,22 @@ tests:
         eval_time: 75m
         exp_samples: []
 
+  - name: A damaged backup fires at once, until it is repaired
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x20
+      - series: orleans_raft_backup_damaged{job="orleans-raft", instance="s1", silo="s1"}
+        values: 0x4 1x4 0x10
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="RaftBackupDamaged"}', value: 1 }
+      - expr: ALERTS
+        eval_time: 15m
+        exp_samples: []
+
   - name: Overdue increments fire until one is taken
     interval: 1m
     input_series:

@@ -153,6 +153,17 @@ groups:
             Run 'orleans-raft backup create'. It takes a backup now, or says what keeps backups from succeeding.
             Directory and Interval in the section Orleans:Raft:Backup set the schedule.
 
+      - alert: RaftBackupDamaged
+        expr: max by (job) (orleans_raft_backup_damaged) > 0
+        labels: { severity: warning }
+        annotations:
+          runbook: troubleshooting.html#a-backup-is-damaged
+          summary: A backup that the cluster keeps cannot be restored, or only in part.
+          remedy: >-
+            'orleans-raft backup list' shows the damage. Put the files or the key back, and the next check notices that.
+            After a failed verification, also run 'orleans-raft backup verify NAME'. To give the backup up, run
+            'orleans-raft backup delete NAME'.
+
       - alert: RaftIncrementsOverdue
         # Only silos with IncrementInterval have this series. It is 1 after three intervals without an increment.
         expr: min by (job) (orleans_raft_backup_increments_overdue) > 0

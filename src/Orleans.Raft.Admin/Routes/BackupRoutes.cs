@@ -31,7 +31,7 @@ internal sealed class BackupRoutes : IAdminRoutes
         admin.Services.GetService<BackupService>() switch
         {
             { Silo.Ledger.Closure: var (reason, remedy) } => [Finding.Unavailable(reason, remedy)],
-            { Condition: { IsOverdue: true } late } service => [Finding.Degraded(late.Description, service.Remedy)],
+            { } service => [.. service.Problems.Select(one => Finding.Degraded(one.Description, one.Remedy))],
             _ => [],
         };
 
@@ -71,6 +71,9 @@ internal sealed class BackupRoutes : IAdminRoutes
             AgeSeconds = service.Condition?.Age?.TotalSeconds,
             service.Condition?.IsOverdue,
             service.Condition?.Description,
+            Checked = notes.Check?.Turn is { Failure: null } check ? check.Period : (DateTimeOffset?)null,
+            Damage = notes.Faults.Select(fault => fault.Problem),
+            notes.Check?.Rivals,
             Restore = notes.Restore is { } restore
                 ? new
                 {
@@ -116,10 +119,8 @@ internal sealed class BackupRoutes : IAdminRoutes
 
     private static JsonNode Describe(RaftBackup backup, IEnumerable<string> silos, BackupNotes notes)
     {
-        var node = JsonSerializer.SerializeToNode(backup, AdminJson.Options)!;
+        var node = ListedBackups.Describe(backup, notes, AdminJson.Options);
         node["storedOn"] = JsonSerializer.SerializeToNode(silos.Order(StringComparer.Ordinal), AdminJson.Options);
-        node["isDamaged"] = notes.IsDamaged(backup.Name);
-        node["damagedIncrement"] = MarkSpan.FirstDamaged(backup.Name, notes)?.Text;
         return node;
     }
 

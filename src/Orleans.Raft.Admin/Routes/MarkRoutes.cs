@@ -73,9 +73,9 @@ internal sealed class MarkRoutes : IAdminRoutes
         );
     }
 
-    // The first link of the mark's chain that has failed a verification.
+    // The first link of the mark's chain that is known to be damaged.
     private static string? FindDamage(RaftBackup mark, BackupNotes notes) =>
-        (mark.Increment?.Base ?? mark.Name) is var full && notes.IsDamaged(full) ? full
-        : MarkSpan.FirstDamaged(full, notes) is { } damaged && damaged.Number <= mark.Increment?.Number ? damaged.Text
-        : null;
+        notes.FaultOf(mark.Increment?.Base ?? mark.Name) is { } fault && fault.Number <= (mark.Increment?.Number ?? 0)
+            ? fault.Name
+            : null;
 }

@@ -99,10 +99,19 @@ internal static partial class BackupEvents
     [LoggerMessage(
         20,
         LogLevel.Warning,
-        "The restore could not be recorded in {Sink}. Until that succeeds, a restore by time does not know of this cluster"
+        "The cluster could not leave its record in {Sink}. Until that succeeds, a restore by time may not know of it"
     )]
     public static partial void LogNoRecord(ILogger logger, Exception exception, IRaftBackupSink? sink);
 
     [LoggerMessage(21, LogLevel.Debug, "The states at the mark of '{Name}' were not counted")]
     public static partial void LogNotCounted(ILogger logger, Exception exception, string name);
+
+    [LoggerMessage(22, LogLevel.Warning, "The kept backups could not be checked; the next check tries again")]
+    public static partial void LogNotChecked(ILogger logger, Exception exception);
+
+    [LoggerMessage(23, LogLevel.Error, "A kept backup cannot be restored: {Problem}")]
+    public static partial void LogDamaged(ILogger logger, string problem);
+
+    [LoggerMessage(24, LogLevel.Warning, "The regular verification of the backup '{Name}' has failed")]
+    public static partial void LogNotVerified(ILogger logger, Exception exception, string name);
 }

@@ -3,7 +3,7 @@ using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Storage.Backup;
 
-/// <summary>Whether the cluster has a recent backup, and no incomplete restore.</summary>
+/// <summary>Whether the cluster has a recent backup, no damaged one, and no incomplete restore.</summary>
 internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
 {
     /// <inheritdoc/>
@@ -19,7 +19,7 @@ internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
             return Task.FromResult(
                 service is null ? new(failure, "This silo has neither Raft grain storage nor Raft reminders.")
                 : service.Silo.Ledger.Closure is var (reason, remedy) ? new(failure, $"{reason} {remedy}")
-                : service.Condition is { } condition ? ResultOf(condition, service.Remedy, failure)
+                : service.Condition is { } condition ? ResultOf(condition, service, failure)
                 : new(failure, "This silo has not joined its cluster yet.")
             );
         }
@@ -29,13 +29,17 @@ internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
         }
     }
 
-    private static HealthCheckResult ResultOf(BackupCondition condition, Remedy remedy, HealthStatus failure)
+    private static HealthCheckResult ResultOf(BackupCondition condition, BackupService service, HealthStatus failure)
     {
         var data = condition.Age is { } age
             ? new Dictionary<string, object> { ["ageSeconds"] = age.TotalSeconds }
             : null;
-        return condition is { Age: not null, IsOverdue: false }
-            ? new(HealthStatus.Healthy, condition.Description, data: data)
-            : new(failure, $"{condition.Description} {remedy}", data: data);
+        var problems = service.Problems.Concat(
+            condition is { Age: null, IsOverdue: false } ? [(condition.Description, service.Remedy)] : []
+        );
+        return
+            string.Join(' ', problems.Select(static one => $"{one.Description} {one.Remedy}")) is { Length: > 0 } text
+            ? new(failure, text, data: data)
+            : new(HealthStatus.Healthy, condition.Description, data: data);
     }
 }

@@ -103,7 +103,8 @@ internal sealed class BackupLedger(LocalRaft raft, IOptions<RaftBackupOptions> o
             var notes = Learn(catalog);
             var next = change(notes);
             return new(
-                result: next == notes
+                // The notes hold lists, which records compare by reference.
+                result: next == notes || next.Encode() == notes.Encode()
                     ? new((notes, catalog.Version))
                     : new(null, [new CatalogStep.SetBackupNotes(next.Encode())])
             );

@@ -43,10 +43,32 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public LineageNote? Lineage { get; init; }
 
+    /// <summary>What the checks have found; null before the first backup.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public CheckNotes? Check { get; init; }
+
+    [JsonIgnore]
+    public CheckNotes CheckOrNone => Check ?? CheckNotes.None;
+
     /// <summary>Marks that the schedule has completed, and that the silos' places must have.</summary>
     [JsonIgnore]
     public IEnumerable<(string Name, DateTimeOffset Time)> Marks =>
-        Chain?.Last is { } last ? [(last.Name, last.Time)] : [];
+        CheckOrNone
+            .Kept.Where(static one => one is { IsScheduled: true, Retired: Retirement.None })
+            .Select(static one => (one.Name, one.Time))
+            .Concat(Chain?.Last is { } last ? [(last.Name, last.Time)] : []);
+
+    /// <summary>The first fault of each kept backup that has one.</summary>
+    [JsonIgnore]
+    public IEnumerable<BackupFault> Faults =>
+        CheckOrNone
+            .Kept.Select(one =>
+                FaultOf(one.Name) is { } fault
+                && one.Retired < (fault.Number == 0 ? Retirement.All : Retirement.Increments)
+                    ? fault
+                    : null
+            )
+            .OfType<BackupFault>();
 
     public static BackupNotes Parse(string text) =>
         text.Length == 0 ? None : JsonSerializer.Deserialize<BackupNotes>(text, JsonSerializerOptions.Web)!;
@@ -85,6 +107,52 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
 
     public bool IsDamaged(string name) => Damaged.Split(' ').Contains(name);
 
+    /// <summary>
+    /// The first link of a chain in which a check or a verification has found damage; null if there is none.
+    /// </summary>
+    public BackupFault? FaultOf(string full)
+    {
+        var failed = Damaged
+            .Split(' ')
+            .Where(name => IncrementName.BaseOf(name) == full)
+            .Select(static name => new BackupFault(
+                name,
+                IncrementName.Parse(name)?.Number ?? 0,
+                $"{MarkTexts.Subject(name)} has failed a verification."
+            ));
+        return failed.Prepend(Check?.Find(full)?.Fault).OfType<BackupFault>().MinBy(static fault => fault.Number);
+    }
+
+    /// <summary>Whether not even the full backup of a chain can be restored.</summary>
+    public bool IsUnusable(string full) => FaultOf(full) is { Number: 0 };
+
+    /// <summary>
+    /// The notes with the result of a check. Damage ends the current chain, and may change the last good backup.
+    /// </summary>
+    /// <param name="check">The result.</param>
+    /// <param name="own">The cluster's complete backups.</param>
+    /// <param name="now">The time.</param>
+    public BackupNotes AfterCheck(CheckNotes check, IReadOnlyList<RaftBackup> own, DateTimeOffset now)
+    {
+        var notes = this with { Check = check };
+        foreach (var kept in check.Kept.Where(static one => one.Fault is not null))
+        {
+            notes = (kept.Fault!.Number == 0 ? notes.Without(kept.Name, own) : notes).WithoutChainOf(kept.Name);
+        }
+
+        var repaired = own.Where(one => IsUnusable(one.Name) && !notes.IsUnusable(one.Name))
+            .MaxBy(static one => one.Time);
+        return repaired is null ? notes : notes.With(repaired, now);
+    }
+
+    /// <summary>The notes after all records of a full backup and its increments were read.</summary>
+    public BackupNotes WithVerified(RaftBackup full, DateTimeOffset time) =>
+        this with
+        {
+            Damaged = string.Join(' ', Damaged.Split(' ').Where(name => IncrementName.BaseOf(name) != full.Name)),
+            Check = Check?.Find(full.Name) is { } kept ? Check.With(kept with { Verified = time }) : Check,
+        };
+
     public BackupNotes WithDamage(string name, bool isDamaged)
     {
         var others = Damaged.Split(' ', StringSplitOptions.RemoveEmptyEntries).Where(other => other != name);
@@ -105,7 +173,7 @@ internal sealed record BackupNotes(GoodBackup? LastGood = null, BackupTurn? Turn
     /// <summary>The notes with the newest usable one of some backups as the last good one, in place of a lost one.</summary>
     public BackupNotes Without(string lost, IEnumerable<RaftBackup> backups)
     {
-        var next = backups.Where(one => one.Problem is null && !IsDamaged(one.Name)).MaxBy(static one => one.Time);
+        var next = backups.Where(one => one.Problem is null && !IsUnusable(one.Name)).MaxBy(static one => one.Time);
         return LastGood?.Name == lost ? this with { LastGood = next is null ? null : GoodBackup.Of(next) } : this;
     }
 

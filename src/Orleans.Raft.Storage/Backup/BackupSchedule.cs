@@ -98,7 +98,7 @@ internal static class BackupSchedule
                 yield return backup;
             }
 
-            kept.UnionWith(notes.IsDamaged(backup.Name) ? [] : [KeyOf(backup)]);
+            kept.UnionWith(notes.IsUnusable(backup.Name) ? [] : [KeyOf(backup)]);
         }
 
         foreach (var backup in own[false])

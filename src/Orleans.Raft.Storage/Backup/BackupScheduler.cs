@@ -31,7 +31,11 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
             now,
             Silo.Options
         )
-        || (IncrementInterval is { } interval && IncrementSchedule.NeedsBase(notes, Silo.Name, now, interval));
+        || (IncrementInterval is { } interval && IncrementSchedule.NeedsBase(notes, Silo.Name, now, interval))
+        || (
+            IsNewestUnusable(notes)
+            && IncrementSchedule.NeedsBase(notes with { Chain = null }, Silo.Name, now, Interval)
+        );
 
     protected override BackupTurn After(BackupTurn? last, DateTimeOffset now)
     {
@@ -76,11 +80,19 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
                     {
                         Turn = own.End(now, failure) with { Undeleted = undeleted },
                         Chain = notes.Chain?.Unpin(link),
+                        Check = backup is null ? notes.Check : notes.CheckOrNone.With(KeptBackup.Of(backup)),
                     }
                     : notes,
             stopping
         );
     }
+
+    private static bool IsNewestUnusable(BackupNotes notes) =>
+        notes
+            .Check?.Kept.Where(static one => one.IsScheduled && one.Retired is not Retirement.All)
+            .MaxBy(static one => one.Time)
+            is { } newest
+        && notes.IsUnusable(newest.Name);
 
     // Only the first failure is logged, because some stores refuse every deletion.
     private string? Warn(Exception? failure, string? before)
@@ -132,7 +144,9 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
             expired.AddRange(
                 await FindAbandonedAsync(sink, all.Where(one => one.Cluster == cluster), cancellationToken)
             );
-            foreach (var backup in expired.Concat(trimmed).Where(one => one.Name != extended))
+            RaftBackup[] deleted = [.. expired.Concat(trimmed).Where(one => one.Name != extended)];
+            await RetireAsync(deleted, expired, own, cancellationToken);
+            foreach (var backup in deleted)
             {
                 // If this silo has lost its turn, the list may have the backup that its successor is writing.
                 if ((await Silo.Ledger.ReadAsync(cancellationToken)).Turn != own)
@@ -150,6 +164,34 @@ internal sealed class BackupScheduler(BackupSilo silo, BackupPeers peers) : Turn
         {
             return exception;
         }
+    }
+
+    // A check must not take these deletions for losses. The remains of a backup that was lost stay a loss.
+    private async Task RetireAsync(
+        RaftBackup[] deleted,
+        List<RaftBackup> whole,
+        BackupTurn own,
+        CancellationToken cancellationToken
+    )
+    {
+        if (deleted.Length > 0)
+        {
+            await Silo.Ledger.ChangeAsync(
+                notes => notes.Turn == own ? deleted.Aggregate(notes, Retire) : notes,
+                cancellationToken
+            );
+        }
+
+        BackupNotes Retire(BackupNotes notes, RaftBackup backup) =>
+            backup.Problem is null
+                ? notes with
+                {
+                    Check = notes.CheckOrNone.Retire(
+                        backup,
+                        whole.Contains(backup) ? Retirement.All : Retirement.Increments
+                    ),
+                }
+                : notes;
     }
 
     // A backup that cannot be deleted must not keep the others from making room.

@@ -14,6 +14,9 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
 {
     private const int Stage = ServiceLifecycleStage.Active + 2;
 
+    // One check may meet a passing failure of the store.
+    private const int MaxFailedChecks = 3;
+
     private readonly BackgroundWork _work = new(silo.Time);
     private readonly long _started = silo.Time.GetTimestamp();
 
@@ -42,6 +45,36 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         : silo.Options.Interval is not null && silo.Ledger.Known.Turn?.Failure is not null ? Remedies.BackupFailing()
         : Condition is { LacksOnlyIncrements: true } ? Remedies.IncrementsOverdue()
         : Remedies.BackupOverdue();
+
+    /// <summary>What is wrong with the cluster's backups, each with its remedy.</summary>
+    /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
+    public IEnumerable<(string Description, Remedy Remedy)> Problems
+    {
+        get
+        {
+            var notes = silo.Ledger.Known;
+            if (Condition is { IsOverdue: true } late)
+            {
+                yield return (late.Description, Remedy);
+            }
+
+            if (notes.Faults.ToArray() is [var first, .. var others])
+            {
+                var more = others.Length == 0 ? "" : $" Further damaged backups: {others.Length}.";
+                yield return ($"A kept backup cannot be restored. {first.Problem}{more}", Remedies.BackupDamaged());
+            }
+
+            if (notes.Check?.Turn is { Failures: >= MaxFailedChecks, Failure: var failure })
+            {
+                yield return ($"The kept backups cannot be checked: {failure}", Remedies.BackupFailing());
+            }
+
+            if (notes.Check?.Rivals is { } rivals)
+            {
+                yield return (rivals, Remedies.BackupPlaceShared());
+            }
+        }
+    }
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
@@ -109,30 +142,14 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         Guid? id,
         IProgress<RaftBackupProgress>? progress,
         CancellationToken cancellationToken
-    )
-    {
-        var sink = await Peers.FindAsync(name, id, cancellationToken);
-        try
-        {
-            var backup = await sink.CheckAsync(name, silo.Keys, progress, cancellationToken);
-            if (silo.Ledger.Known.IsDamaged(name))
-            {
-                var isOwn = backup.Cluster == silo.Opened.Catalog.Current?.Cluster && backup.Increment is null;
-                await NoteAsync(name, notes =>
-                    (isOwn ? notes.With(backup, silo.Time.GetUtcNow()) : notes).WithDamage(name, isDamaged: false)
-                );
-            }
-
-            return backup;
-        }
-        catch (InvalidDataException exception)
-            when (BackupManifest.NameIn(exception) is not null || IncrementName.Parse(name) is null)
-        {
-            // An increment that is only incomplete names no damage. Nothing builds on it.
-            await ForgetAsync(BackupManifest.NameIn(exception) ?? name, isDamaged: true);
-            throw;
-        }
-    }
+    ) =>
+        await VerifyAsync(
+            await Peers.FindAsync(name, id, cancellationToken),
+            name,
+            silo.Keys,
+            progress,
+            cancellationToken
+        );
 
     /// <summary>Deletes a backup from the sinks of all running silos, unless it is in use.</summary>
     /// <param name="name">Its name.</param>
@@ -143,6 +160,16 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
     public async Task DeleteAsync(string name, Guid? id, string? owner, CancellationToken cancellationToken)
     {
         RaftBackupSinkExtensions.RequireNoIncrement(name);
+        if (
+            silo.Ledger.Known.Check?.Find(name) is { Fault.GoneSince: not null }
+            && await silo.RequireSink().DescribeAsync(name, cancellationToken) is null
+        )
+        {
+            // Only the report of its loss is left.
+            await RetireAsync(new RaftBackup { Name = name }, Retirement.All);
+            return;
+        }
+
         var copies = await Peers.LocateAsync(name, id, cancellationToken);
         var backup = copies.Select(static copy => copy.Backup.Id).Max();
         if (await Peers.FindUserAsync(backup) is { } user)
@@ -164,19 +191,88 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
 
         await RequireOwnerAsync(copies[0].Backup, owner, cancellationToken);
         await RequireUnpromisedAsync(name, copies.Select(static copy => copy.Backup), cancellationToken);
-        foreach (var (holder, _) in copies)
-        {
-            // A long chain may take more time than a request between silos has.
-            await (
-                holder == silo.Name
-                    ? silo.RequireSink().DeleteBackupAsync(name, cancellationToken)
-                    : Peers.DeleteAsync(holder, name)
-            );
-        }
-
+        await DeleteCopiesAsync(copies, cancellationToken);
         BackupEvents.LogDeleted(silo.Logger, name);
         await ForgetAsync(name, isDamaged: false);
     }
+
+    private async Task<RaftBackup> VerifyAsync(
+        IRaftBackupSink sink,
+        string name,
+        BackupKeys? keys,
+        IProgress<RaftBackupProgress>? progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var (began, retired) = (silo.Time.GetUtcNow(), silo.Ledger.Known.Check?.Find(name)?.Retired);
+        try
+        {
+            var backup = await sink.CheckAsync(name, keys, progress, cancellationToken);
+            var (isFull, wasDamaged) = (backup.Increment is null, silo.Ledger.Known.IsDamaged(name));
+            var isOwn = isFull && backup.Cluster == silo.Cluster;
+            await (
+                isOwn || silo.Ledger.Known.FaultOf(IncrementName.BaseOf(name)) is not null
+                    ? NoteAsync(name, Note)
+                    : Task.CompletedTask
+            );
+            return backup;
+
+            BackupNotes Note(BackupNotes notes)
+            {
+                notes = isOwn && wasDamaged ? notes.With(backup, silo.Time.GetUtcNow()) : notes;
+                notes =
+                    isOwn && notes.Check?.Find(name) is null
+                        ? notes with
+                        {
+                            Check = notes.CheckOrNone.With(KeptBackup.Of(backup)),
+                        }
+                        : notes;
+                return isFull ? notes.WithVerified(backup, began) : notes.WithDamage(name, isDamaged: false);
+            }
+        }
+        catch (InvalidDataException exception)
+            when (BackupManifest.NameIn(exception) is not null || IncrementName.Parse(name) is null)
+        {
+            // An increment that is only incomplete names no damage. Nothing builds on it. Nor is it damage if the
+            // schedule has deleted the backup meanwhile.
+            if ((silo.Ledger.Known.Check?.Find(name)?.Retired ?? Retirement.None) == (retired ?? Retirement.None))
+            {
+                await ForgetAsync(BackupManifest.NameIn(exception) ?? name, isDamaged: true);
+            }
+
+            throw;
+        }
+    }
+
+    private async Task DeleteCopiesAsync((string Silo, RaftBackup Backup)[] copies, CancellationToken cancellationToken)
+    {
+        var backup = copies[0].Backup;
+        var before = silo.Ledger.Known.Check?.Find(backup.Name)?.Retired ?? Retirement.None;
+        await RetireAsync(backup, Retirement.All);
+        try
+        {
+            foreach (var (holder, _) in copies)
+            {
+                // A long chain may take more time than a request between silos has.
+                await (
+                    holder == silo.Name
+                        ? silo.RequireSink().DeleteBackupAsync(backup.Name, cancellationToken)
+                        : Peers.DeleteAsync(holder, backup.Name)
+                );
+            }
+        }
+        catch (Exception)
+        {
+            await RetireAsync(backup, before);
+            throw;
+        }
+    }
+
+    // The checks watch only scheduled backups for their loss, and others once they know them.
+    private Task RetireAsync(RaftBackup backup, Retirement what) =>
+        (backup.IsScheduled && backup.Cluster == silo.Cluster) || silo.Ledger.Known.Check?.Find(backup.Name) is not null
+            ? NoteAsync(backup.Name, notes => notes with { Check = notes.CheckOrNone.Retire(backup, what) })
+            : Task.CompletedTask;
 
     private async Task RequireOwnerAsync(RaftBackup backup, string? owner, CancellationToken cancellationToken)
     {
@@ -231,7 +327,11 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             )
         )
         {
-            if (IncrementSchedule.IsPromised(backup, notes, now, silo.Options.KeepIncrements))
+            // An operator may give up the intact marks of a damaged chain. The schedule keeps them.
+            if (
+                notes.FaultOf(backup.Name) is null
+                && IncrementSchedule.IsPromised(backup, notes, now, silo.Options.KeepIncrements)
+            )
             {
                 throw new RaftException(
                     backup.Name == notes.Chain?.Last?.Base
@@ -302,6 +402,12 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             unit: null,
             "1 if the cluster's last increment is older than three of their intervals, else 0; absent without increments."
         );
+        meter.CreateObservableGauge(
+            "orleans-raft-backup-damaged",
+            MeasureDamage,
+            unit: null,
+            "Kept backups of the cluster that cannot be restored, or only in part."
+        );
     }
 
     private IEnumerable<Measurement<double>> MeasureIncrements()
@@ -314,6 +420,9 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
             );
         }
     }
+
+    private IEnumerable<Measurement<double>> MeasureDamage() =>
+        silo.Opened.Catalog.Current is null ? [] : [new(silo.Ledger.Known.Faults.Count())];
 
     // Without a backup the age is huge, so that an alert on it fires.
     private IEnumerable<Measurement<double>> MeasureAge() =>
@@ -341,6 +450,14 @@ internal sealed class BackupService(BackupSilo silo, IMeterFactory meters)
         Task.WhenAll(
             RestoreRun.WatchAsync(silo, Peers, _work.Stopping),
             new NoteSweeper(silo, Peers).RunAsync(_work.Stopping),
+            Sink is null
+                ? Task.CompletedTask
+                : new CheckScheduler(silo, Peers).RunAsync(CheckScheduler.IntervalOf(silo.Options), _work.Stopping),
+            Sink is null || silo.Options.VerifyInterval == TimeSpan.Zero
+                ? Task.CompletedTask
+                : new BackupVerifier(silo, (sink, name, keys, token) =>
+                    VerifyAsync(sink, name, keys, progress: null, token)
+                ).RunAsync(_work.Stopping),
             silo.Options.Interval is { } interval
                 ? new BackupScheduler(silo, Peers).RunAsync(silo.Options.IncrementInterval ?? interval, _work.Stopping)
                 : Task.CompletedTask,

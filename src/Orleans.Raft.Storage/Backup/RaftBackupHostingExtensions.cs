@@ -35,8 +35,9 @@ public static class RaftBackupHostingExtensions
 
     /// <summary>
     /// Adds the check <c>raft-backup</c>, tagged <c>backup</c>. It fails while the cluster has no backup, while the last
-    /// good one is older than <see cref="RaftBackupOptions.MaxAge"/>, and while a restore is incomplete. All silos give
-    /// the same answer, so keep it out of liveness and readiness probes.
+    /// good one is older than <see cref="RaftBackupOptions.MaxAge"/>, while a kept backup is damaged or another cluster
+    /// writes to their place, and while a restore is incomplete. All silos give the same answer, so keep it out of
+    /// liveness and readiness probes.
     /// </summary>
     /// <param name="builder">The health checks of a host with a silo that has Raft grain storage or reminders.</param>
     /// <param name="failureStatus">What it reports when it fails.</param>

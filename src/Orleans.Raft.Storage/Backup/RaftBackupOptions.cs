@@ -55,6 +55,13 @@ public sealed class RaftBackupOptions
     public TimeSpan? MaxAge { get; set; }
 
     /// <summary>
+    /// How often a silo reads every record of each kept backup again, at up to 16 MiB per second; from one second to
+    /// 366 days. The default is three days. Zero turns that off, and leaves the frequent checks of files, lengths and
+    /// keys.
+    /// </summary>
+    public TimeSpan VerifyInterval { get; set; } = TimeSpan.FromDays(3);
+
+    /// <summary>
     /// The longest time for which leaders hold writes in one attempt to fix a backup's moment, from 1 ms to 1 s. The
     /// default is 50 ms. It must exceed the round-trip time between the silos.
     /// </summary>

@@ -34,6 +34,12 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
         ?? FindMistakeInKeys(options)
         ?? Outside(nameof(options.Interval), options.Interval, Second, TimeSpan.FromDays(366))
         ?? FindMistakeInIncrements(options)
+        ?? Outside(
+            nameof(options.VerifyInterval),
+            options.VerifyInterval == TimeSpan.Zero ? null : options.VerifyInterval,
+            Second,
+            TimeSpan.FromDays(366)
+        )
         ?? Outside(nameof(options.MaxHold), options.MaxHold, TimeSpan.FromMilliseconds(1), Second)
         ?? Outside(nameof(options.RetryTimeout), options.RetryTimeout, Second, TimeSpan.FromDays(1))
         ?? Outside(nameof(options.Timeout), options.Timeout, Second, TimeSpan.FromDays(30))

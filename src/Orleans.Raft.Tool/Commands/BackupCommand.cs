@@ -89,10 +89,15 @@ internal sealed class BackupCommand : IRemoteCommand
             : await sink.DescribeAsync(name, session.Interrupted) is { } backup ? [backup]
             : []
         );
+        var notes = name is null
+            ? await LocalWork.RunAsync(session, progress => InspectAsync(sink, backups, progress, session.Interrupted))
+            : BackupNotes.None;
         var listing = new
         {
-            Backups = backups.Where(backup => name is null || backup.Name == name),
-            Spans = MarkSpan.Of(backups, BackupNotes.None),
+            Backups = backups
+                .Where(backup => name is null || backup.Name == name)
+                .Select(backup => ListedBackups.Describe(backup, notes, JsonSerializerOptions.Web)),
+            Spans = MarkSpan.Of(backups, notes),
         };
         return JsonNode.Parse(JsonSerializer.Serialize(listing, JsonSerializerOptions.Web))!;
     }
@@ -122,6 +127,30 @@ internal sealed class BackupCommand : IRemoteCommand
                 .GroupBy(static place => place.Text("failure"), static place => place.Text("silo"))
                 .Select(static same => $" {string.Join(", ", same)} could not look: {same.Key.TrimEnd('.')}.")
         );
+
+    // Does for a place what the silos' checks do for theirs, except that it has no keys.
+    private static async Task<BackupNotes> InspectAsync(
+        IRaftBackupSink sink,
+        IReadOnlyList<RaftBackup> backups,
+        IProgress<RaftBackupProgress> progress,
+        CancellationToken stopping
+    )
+    {
+        var (listing, found) = (await ChainListing.ReadAsync(sink, stopping), new List<KeptBackup>());
+        foreach (var backup in backups.Where(static one => one.Problem is null))
+        {
+            progress.Report(new(found.Count, backups.Count, $"Checking the files of {backup.Name}."));
+            var kept = await new ChainInspector(sink, keys: null).InspectAsync(
+                backup.Name,
+                listing.Increments[backup.Name],
+                KeptBackup.Of(backup),
+                stopping
+            );
+            found.AddRange(kept is null ? [] : [kept]);
+        }
+
+        return new() { Check = new() { Kept = found } };
+    }
 
     // A URL may have a signature, which must reach neither a silo nor the screen.
     private static string? RequireName(string? name) =>
@@ -185,6 +214,7 @@ internal sealed class BackupCommand : IRemoteCommand
         yield return ("on", backup =>
             string.Join(',', backup.Items("storedOn").Select(silo => $"{silo}").DefaultIfEmpty("-"))
         );
+        yield return ("verified", backup => backup["verified"] is null ? "-" : ExactTime(backup, "verified"));
         if (all.Items("backups").Any(backup => backup["chain"] is not null))
         {
             yield return ("increments", backup => Figure.Of(backup["chain"].Number("increments")));
@@ -193,7 +223,11 @@ internal sealed class BackupCommand : IRemoteCommand
 
         if (all.Items("backups").Any(backup => backup["encryption"] is not null))
         {
-            yield return ("key", backup => backup["encryption"]?.Text("key") ?? "-");
+            yield return ("key", backup =>
+                backup.Items("keys") is [_, ..] keys
+                    ? string.Join(',', keys.Select(key => $"{key}"))
+                    : backup["encryption"]?.Text("key") ?? "-"
+            );
         }
     }
 
@@ -208,20 +242,33 @@ internal sealed class BackupCommand : IRemoteCommand
 
     private static string ExactTime(JsonNode node, string name) => MarkTime.Show((DateTimeOffset)node[name]!);
 
+    // A silo of 0.3.0 names only the increment.
+    private static string DamageOf(JsonNode backup) =>
+        backup["damagedIncrement"] is { } damaged
+            ? backup.Text("damage", $"The increment {damaged} has failed a verification.")
+                + " It and the later ones of its chain cannot be restored."
+            : backup.Text("damage");
+
     private static IEnumerable<string> RemarksOn(JsonNode all) =>
         [
             .. all.Items("spans")
                 .Select(span =>
                     $"Restorable with --at: {Figure.Of(span.Number("marks"))} marks from {ExactTime(span, "from")} to "
                     + $"{ExactTime(span, "until")} (cluster: {ClusterOf(span, all)})."
+                    + (
+                        all["cluster"] is null || ClusterOf(span, all) == "this"
+                            ? ""
+                            : " The silos check only their own backups. To check these, list them with --from."
+                    )
                 ),
-            .. all.Items("backups")
-                .Select(backup =>
-                    backup["damagedIncrement"] is { } damaged
-                        ? $"The increment {damaged} has failed a verification. It and the later ones of its chain cannot be "
-                            + "restored."
-                        : ""
-                ),
+            .. all.Items("backups").Select(DamageOf),
+            .. all.Items("damage")
+                .Select(static problem => $"{problem}")
+                .Except(all.Items("backups").Select(backup => backup.Text("damage"))),
+            all.Text("rivals"),
+            all["checked"] is null
+                ? ""
+                : $"The silos last checked the files and keys of their backups at {all.Time("checked")}.",
             .. all.Items("backups")
                 .Where(backup => backup["origin"] is not null)
                 .Select(Mark.Of)

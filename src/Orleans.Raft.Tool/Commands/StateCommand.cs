@@ -245,7 +245,7 @@ internal sealed class StateCommand : IRemoteCommand
             session,
             "state/restore",
             Convert.FromBase64String(found.Text("payload")),
-            $"the {found["state"]!["bytes"]} bytes that the backup {backup["name"]} has as of {backup.Time("time")}",
+            $"the {found["state"]!["bytes"]} bytes that the backup {backup["name"]} has as of {MarkTime.Show((DateTimeOffset)backup["time"]!)}",
             [("id", found["state"]!.Text("id")), (SerializerId, found.Text(SerializerId))]
         );
     }

@@ -87,7 +87,7 @@ internal static class Mark
         if (answer["damaged"] is { } damaged)
         {
             session.Note(
-                $"It needs {damaged}, which has failed a verification. If that repeats, choose an earlier time."
+                $"It needs {damaged}, in which the silos have found damage. If that repeats, choose an earlier time."
             );
         }
 

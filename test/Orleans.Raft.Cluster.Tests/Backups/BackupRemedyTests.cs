@@ -63,6 +63,42 @@ public sealed class BackupRemedyTests : IDisposable
         await PassesAsync(fresh);
     }
 
+    [Fact]
+    [Trait("Remedy", "backup-damaged: backup list")]
+    [Trait("Remedy", "backup-damaged: backup verify")]
+    [Trait("Remedy", "backup-damaged: backup delete")]
+    public async Task A_damaged_backup_is_found_and_then_repaired_or_given_up()
+    {
+        await using var scene = Scene(orleans =>
+            orleans.ConfigureRaftBackups(options =>
+                (options.Directory, options.VerifyInterval) = (_directory.Path, TimeSpan.FromSeconds(1))
+            )
+        );
+        await scene.StartAsync(0);
+        await scene.Grains.GetGrain<IBasketGrain>("alice").AddAsync("tea");
+        await scene.ExpectAsync("backup create --name first");
+        await scene.ExpectAsync("backup create --name second");
+        var file = Path.Combine(_directory.Path, "first", "2-shop.bak");
+        var whole = await File.ReadAllBytesAsync(file);
+
+        await File.WriteAllBytesAsync(file, new byte[whole.Length]);
+        await Until.AsyncTrue(
+            () => scene.RunAsync(["backup", "list"]),
+            run => run.Errors.Contains("first has failed a verification", StringComparison.Ordinal)
+        );
+        await RecommendsAsync(scene, Remedies.BackupDamaged());
+        await File.WriteAllBytesAsync(file, whole);
+        await scene.ExpectAsync("backup verify first", 0, "intact");
+        await PassesAsync(scene);
+
+        File.Delete(file);
+        await RecommendsAsync(scene, Remedies.BackupDamaged());
+        await scene.ExpectAsync("status", 1, "A kept backup cannot be restored");
+        await scene.ExpectAsync($"backup list --from {_directory.Path}", 0, "2-shop.bak is missing");
+        await scene.ExpectAsync("backup delete first --yes");
+        await PassesAsync(scene);
+    }
+
     private static AdminScene Scene(Action<ISiloBuilder> more) => new(silos: 1, founders: 1, groups: 1, (orleans, _) =>
         {
             orleans.Services.AddHealthChecks().AddRaftBackup();

@@ -183,7 +183,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
         var (full, keys) = (late.Increment!.Base, PathOf("keys.txt"));
         var listing = await scene.ExpectAsync("backup list", 0, "Restorable with --at");
         output.WriteLine($"{listing}");
-        Assert.Matches($@"(?m)^{full} .* \d+ +\S+\.\d{{3}}Z +first\s*$", listing.Output);
+        Assert.Matches($@"(?m)^{full} .* \d+ +\S+\.\d{{3}}Z +first(,second)?\s*$", listing.Output);
         var row = listing
             .Output.Split('\n')
             .Single(line => line.StartsWith(full, StringComparison.Ordinal))
@@ -223,6 +223,7 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
 
         var (file, away) = (Path.Combine($"{Sink}", late.Name, late.Parts[^1].File), PathOf("away"));
         File.Move(file, away);
+        restore = $"restore {Marks.At(late)} --from {Sink}";
         await RefusesAsync(fresh, restore, "add --accept-older");
         await fresh.ExpectAsync($"{restore} --accept-older", 1, $"is {late.Increment!.Previous}, as of", input: "no\n");
         File.Move(away, file);

@@ -46,6 +46,11 @@ internal sealed class RetentionWatch
 
     private void OnDeleted(string name, string file)
     {
+        if (file == ClusterRecord.File)
+        {
+            return;
+        }
+
         var written = _backups.GetValueOrDefault(name);
         if (written is { IsUnderWay: true } && written.Writer.Process == _world.Running)
         {

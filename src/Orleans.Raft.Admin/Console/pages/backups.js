@@ -64,7 +64,7 @@ function restoreAt(view, data) {
       found = await get('backups/mark', { at, cluster, forRestore: true });
       return { message: `Found ${found.mark.name}.` };
     },
-    then: () => restore(view, found.mark, data, [found.message, ...found.damaged ? [`It needs ${found.damaged}, which has failed a verification.`] : []]),
+    then: () => restore(view, found.mark, data, [found.message, ...found.damaged ? [`It needs ${found.damaged}, in which the silos have found damage.`] : []]),
   });
 }
 
@@ -105,15 +105,17 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
     cell: backup => h('div.wrap', h('b', backup.name), ' ',
       backup.isScheduled && h('span.tag', 'Scheduled'),
       isKnown(backup) && backup.cluster !== data.cluster && h('span.tag', `Other cluster ${shortId(backup)}`),
-      backup.encryption && h('span.tag', `Key ${backup.encryption.key}`),
-      backup.damagedIncrement && [h('span.tag.bad', 'Damaged increment'), h('p.soft', backup.damagedIncrement)],
+      backup.keys.map(key => h('span.tag', `Key ${key}`)),
+      backup.damagedIncrement && h('span.tag.bad', 'Damaged increment'),
       backup.isDamaged && !backup.problem && h('span.tag.bad', 'Damaged'),
+      backup.damage && !backup.problem && h('p.soft', backup.damage),
       backup.problem && [h('span.tag.bad', 'Unusable'), h('p.soft', backup.problem)]),
   },
   { title: 'As of', cell: backup => isKnown(backup) ? date(backup.time) : '–', isMinor: true },
   { title: 'States', cell: backup => atLastMark(backup, 'states'), isNumber: true, isMinor: true },
   { title: 'Reminders', cell: backup => atLastMark(backup, 'reminders'), isNumber: true, isMinor: true },
   data.backups.some(backup => backup.chain) && { title: 'Increments', cell: ({ chain }) => number(chain?.increments), isNumber: true, isMinor: true },
+  { title: 'Verified', cell: backup => date(backup.verified), isMinor: true },
   { title: 'Size', cell: backup => backup.problem ? '–' : bytes(size(backup)), isNumber: true },
   { title: 'Stored on', cell: ({ storedOn }) => storedOn.length > 3 ? count(storedOn.length, 'silo') : storedOn.map(name => [siloLink(name), ' ']), isMinor: true },
   view.access.canChange && {
@@ -124,7 +126,9 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
   },
 ]);
 
-const notices = ({ whyClosed, isOverdue, description, increments, place, places }) => h('div',
+const notices = ({ whyClosed, isOverdue, description, increments, damage, rivals, place, places }) => h('div',
+  damage.map(problem => h('p.notice.bad', problem)),
+  rivals && h('p.notice.warn', rivals),
   whyClosed && h('p.notice.bad', whyClosed),
   isOverdue && h('p.notice.warn', description),
   increments?.failure && !(isOverdue && description.includes(increments.failure)) && h('p.notice.warn', `The last increment failed: ${increments.failure}`),

@@ -13,15 +13,22 @@ internal sealed record MarkSpan(DateTimeOffset From, DateTimeOffset Until, int M
 
     /// <summary>The spans of some full backups, the newest first. A backup without increments makes none of its own.</summary>
     /// <param name="backups">A listing, which may have copies.</param>
-    /// <param name="notes">Tell what has failed a verification. A chain counts only up to there.</param>
+    /// <param name="notes">Tell what is damaged. A chain counts only up to there.</param>
     public static List<MarkSpan> Of(IEnumerable<RaftBackup> backups, BackupNotes notes)
     {
         var spans = new List<MarkSpan>();
         var chains = backups
-            .Where(one => one.Problem is null && !notes.IsDamaged(one.Name))
+            .Where(one => one.Problem is null && !notes.IsUnusable(one.Name))
             .OrderByDescending(static one => one.Chain?.Increments)
             .DistinctBy(static one => one.Id)
-            .Select(one => Of(one, FirstDamaged(one.Name, notes)))
+            .Select(one => Restorable(one, notes))
+            .Select(static one => new MarkSpan(
+                one.Time,
+                one.Chain?.Until ?? one.Time,
+                (one.Chain?.Increments ?? 0) + 1,
+                one.ServiceId,
+                one.Cluster
+            ))
             .OrderBy(static chain => chain.From);
         foreach (var chain in chains)
         {
@@ -40,17 +47,27 @@ internal sealed record MarkSpan(DateTimeOffset From, DateTimeOffset Until, int M
         return spans;
     }
 
-    /// <summary>The earliest increment of a full backup that has failed a verification; null if none has.</summary>
-    public static IncrementName? FirstDamaged(string full, BackupNotes notes) =>
-        IncrementName.ByBase(notes.Damaged.Split(' '))[full].LastOrDefault();
-
-    private static MarkSpan Of(RaftBackup full, IncrementName? damaged)
+    /// <summary>A listed backup with only the increments before the first damaged one.</summary>
+    public static RaftBackup Restorable(RaftBackup full, BackupNotes notes)
     {
-        var (until, marks) =
-            full.Chain is not { } chain ? (full.Time, 1)
-            : damaged?.Number <= chain.Increments ? (damaged!.Number > 1 ? damaged.Begun : full.Time, damaged.Number)
-            : (chain.Until, chain.Increments + 1);
-        return new(full.Time, until, marks, full.ServiceId, full.Cluster);
+        if (full.Chain is not { } chain || notes.FaultOf(full.Name) is not { } fault || fault.Number > chain.Increments)
+        {
+            return full;
+        }
+
+        // A verification notes only the name of the damaged increment, whose time is after the mark before it.
+        return full with
+        {
+            Chain =
+                fault.Number <= 1 ? null
+                : notes.Check?.Find(full.Name) is { } kept && kept.Fault == fault ? kept.Intact
+                : new()
+                {
+                    Increments = fault.Number - 1,
+                    Until = IncrementName.Parse(fault.Name)!.Begun,
+                    Bytes = chain.Bytes,
+                },
+        };
     }
 
     private bool IsContinuedBy(MarkSpan next) =>

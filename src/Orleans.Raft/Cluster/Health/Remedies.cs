@@ -334,6 +334,23 @@ internal static class Remedies
                 + "enlarge it or lower Orleans:Raft:Backup:Keep."
         );
 
+    /// <summary>A check or a verification has found damage in a kept backup.</summary>
+    public static Remedy BackupDamaged() =>
+        new(
+            "backup-damaged",
+            "'orleans-raft backup list' shows the damage. Put the files or the key back, and the next check notices that. "
+                + "After a failed verification, also run 'orleans-raft backup verify NAME'. To give the backup up, run "
+                + "'orleans-raft backup delete NAME'."
+        );
+
+    /// <summary>Another running cluster writes its backups to the same place.</summary>
+    public static Remedy BackupPlaceShared() =>
+        new(
+            "backup-place-shared",
+            "Give each cluster its own bucket, container, prefix or directory in the section Orleans:Raft:Backup, or stop "
+                + "the one that is no longer needed."
+        );
+
     /// <summary>The full backups are recent, and their increments are not.</summary>
     public static Remedy IncrementsOverdue() =>
         new(

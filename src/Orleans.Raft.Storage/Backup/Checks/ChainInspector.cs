@@ -1,0 +1,179 @@
+using System.Collections.Concurrent;
+
+namespace Orleans.Raft.Storage.Backup;
+
+/// <summary>
+/// Finds out how far a chain can be restored, without reading its records: each link has its manifest and its files in
+/// their lengths, follows its predecessor, and has a key that is at hand. Manifests never change, so one is read again
+/// only if the listing shows another file in its place.
+/// </summary>
+/// <param name="sink">Where the chains are.</param>
+/// <param name="keys">The keys that a restore would have; null if they are not known.</param>
+internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
+{
+    private const int LinksAtOnce = 16;
+
+    private readonly ConcurrentDictionary<string, (RaftBackupFile File, RaftBackup Manifest)> _read = new();
+
+    /// <summary>Inspects a chain; null if there is no sign that its full backup was ever complete.</summary>
+    /// <param name="name">The full backup.</param>
+    /// <param name="increments">Its increments, in any order.</param>
+    /// <param name="known">What is known to have been there.</param>
+    /// <param name="cancellationToken">Ends the inspection.</param>
+    /// <exception cref="IOException">The sink does not give a file, which may be intact.</exception>
+    public async Task<KeptBackup?> InspectAsync(
+        string name,
+        IEnumerable<IncrementName> increments,
+        KeptBackup? known,
+        CancellationToken cancellationToken
+    )
+    {
+        var files = await ChainFiles.ReadAsync(sink, name, cancellationToken);
+        IncrementName[] present =
+        [
+            .. increments.Where(one => files.MayHave(one.Text)).OrderBy(static one => one.Number),
+        ];
+        var first = await ExamineAsync(files, name, [], cancellationToken);
+        if (first.Manifest is not { } full)
+        {
+            var problem = first.Problem
+                ?? (
+                    present.Length > 0 || first.Plan is not null
+                        ? BackupManifest.Damaged(name, $"{BackupManifest.Complete} is missing").Message
+                        : null
+                );
+            return known is null || problem is null
+                ? null
+                : known with
+                {
+                    Intact = null,
+                    Fault = new(name, 0, problem),
+                };
+        }
+
+        var links = new List<(IncrementName Name, LinkState State)>();
+        foreach (var some in present.Chunk(LinksAtOnce))
+        {
+            links.AddRange(
+                await Task.WhenAll(
+                    some.Select(async one => (one, await ExamineAsync(files, one.Text, full.Parts, cancellationToken)))
+                )
+            );
+        }
+
+        // An increment is begun only when the one before it is complete.
+        var completed = links
+            .Select(static link => link.Name.Number - (link.State.WasCompleted ? 0 : 1))
+            .Append(known?.Increments ?? 0)
+            .Max();
+        var (last, fault) = first.Problem is null
+            ? Follow(full, links.ToLookup(static link => link.Name.Number), completed)
+            : (full, new(name, 0, first.Problem));
+        string[] needed =
+        [
+            .. links
+                .Select(static link => link.State.Manifest)
+                .Prepend(full)
+                .Select(static link => link?.Encryption?.Key)
+                .OfType<string>()
+                .Distinct(),
+        ];
+        return KeptBackup.Of(full) with
+        {
+            Increments = completed,
+            Intact = ChainListing.WithChain(full, last).Chain,
+            Keys = needed.Length == 0 ? null : string.Join(',', needed),
+            Fault = fault,
+        };
+    }
+
+    /// <summary>Frees the manifests of the links that are gone.</summary>
+    public void KeepOnly(ChainListing listing)
+    {
+        var names = listing
+            .Increments.SelectMany(static chain => chain)
+            .Select(static one => one.Text)
+            .Concat(listing.Bases);
+        foreach (var name in _read.Keys.Except(names))
+        {
+            _read.TryRemove(name, out _);
+        }
+    }
+
+    // A number may have several complete increments, if the catalog has missed one. Only one of them has successors.
+    private static (RaftBackup Last, BackupFault? Fault) Follow(
+        RaftBackup full,
+        ILookup<int, (IncrementName Name, LinkState State)> links,
+        int completed
+    )
+    {
+        RaftBackup[] reached = [full];
+        for (var number = 1; number <= completed; number++)
+        {
+            RaftBackup[] whole =
+            [
+                .. links[number]
+                    .Where(static link => link.State.Problem is null)
+                    .Select(static link => link.State.Manifest)
+                    .OfType<RaftBackup>(),
+            ];
+            var next = Array.FindAll(whole, link =>
+                Array.Exists(reached, earlier => earlier.Id == link.Increment?.PreviousId)
+            );
+            if (next.Length == 0)
+            {
+                var missing = MarkTexts.Link(full.Name, number);
+                return (
+                    reached.MaxBy(static link => link.Time)!,
+                    links[number].FirstOrDefault(static link => link.State.Problem is not null)
+                        is { State.Problem: { } problem } broken
+                        ? new(broken.Name.Text, number, problem)
+                    : whole is [var orphan, ..]
+                        ? new(
+                            orphan.Name,
+                            number,
+                            BackupManifest.Damaged(orphan.Name, "the link that it builds on is missing").Message
+                        )
+                    : new(missing, number, $"The {missing} is missing.")
+                );
+            }
+
+            reached = next;
+        }
+
+        return (reached.MaxBy(static link => link.Time)!, null);
+    }
+
+    private async Task<LinkState> ExamineAsync(
+        ChainFiles files,
+        string name,
+        IReadOnlyList<RaftBackupPart> parts,
+        CancellationToken cancellationToken
+    )
+    {
+        var file = files.Find(name, BackupManifest.Complete);
+        var known = _read.TryGetValue(name, out var read) && read.File == file ? read.Manifest : null;
+        var state = await files.ExamineAsync(name, parts, known, cancellationToken);
+        if (state.IsUnread)
+        {
+            throw new IOException(state.Problem);
+        }
+
+        if (file is not null && state.Manifest is { } manifest)
+        {
+            _read[name] = (file, manifest);
+        }
+
+        try
+        {
+            // A backup from before encryption was turned on is not damaged, although a restore has to be told to trust
+            // it.
+            (state.Manifest?.Encryption is null ? null : keys)?.RequireAuthentic(state.Manifest!);
+            return state;
+        }
+        catch (Exception exception) when (exception is RaftException or InvalidDataException)
+        {
+            return state with { Problem = exception.Message };
+        }
+    }
+}

@@ -1,0 +1,233 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Orleans.Raft.Storage.Backup;
+using Xunit;
+using static Orleans.Raft.ClusterSimulation.BackupPlace;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>The silos' own checks of their backups (docs/internals/safety.md#checking-backups).</summary>
+internal static class KeptBackupScenarios
+{
+    private const string Check = "raft-backup";
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_file_that_is_lost_or_cut_is_reported_until_it_is_back_and_begins_a_new_chain(World world)
+    {
+        using var place = new BackupPlace(world) { Sink = { KeepsFolders = true } };
+        var silos = await place.StartAsync("p", count: 3);
+        var (before, lost) = (await MarkAsync(silos, "before"), await MarkAsync(silos, "lost"));
+        await MarkAsync(silos, "last");
+        var file = world.Random.OneOf(Part, BackupManifest.Complete);
+        var whole = place.Sink[lost.Name, file];
+        if (world.Random.Percent(50))
+        {
+            place.Sink.Lose(lost.Name, file);
+        }
+        else
+        {
+            place.Sink[lost.Name, file] = whole[..^9];
+        }
+
+        await silos.UntilCheckAsync(2, Check, HealthStatus.Degraded, $"'{lost.Name}' is damaged");
+        await silos.UntilAsync(() => silos.ObserveAsync(1, "orleans-raft-backup-damaged"), static one => one is [1]);
+        Assert.NotEqual(lost.Base, (await MarkAsync(silos, "new chain")).Base);
+        var listed = (await place.Sink.ListBackupsAsync()).Single(one => one.Name == lost.Base);
+        Assert.InRange(MarkSpan.Restorable(listed, NotesOf(silos)).Chain!.Increments, before.Number, lost.Number - 1);
+
+        place.Sink[lost.Name, file] = whole;
+        await silos.UntilCheckAsync(2, Check, HealthStatus.Healthy);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task An_emptied_store_is_reported_also_after_the_next_backup(World world)
+    {
+        using var place = new BackupPlace(world);
+        place.Configure = world.Random.Percent(50)
+            ? null
+            : static backups => (backups.IncrementInterval, backups.VerifyInterval) = (null, Seconds(20));
+        var silos = await place.StartAsync("p");
+        await silos.UntilAsync(() => NotesOf(silos).LastGood is not null);
+        var lost = NotesOf(silos).LastGood!.Name;
+        place.Sink.Names.ToList().ForEach(name => place.Sink.Lose(name));
+
+        await silos.UntilAsync(() => NotesOf(silos).Faults.Any());
+        await silos.UntilAsync(() => NotesOf(silos).LastGood is { } good && good.Name != lost);
+        await world.WaitAsync(Seconds(50));
+        await silos.UntilCheckAsync(0, Check, HealthStatus.Degraded, $"'{lost}' is gone");
+        await DeleteAsync(silos, lost);
+        await silos.UntilCheckAsync(0, Check, HealthStatus.Healthy);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_key_that_only_the_middle_of_a_chain_needs_is_missed_and_costs_no_increment(World world)
+    {
+        using var place = new BackupPlace(world);
+        Use("a", ("a", 1));
+        var silos = await place.StartAsync("p");
+        var first = await MarkAsync(silos, "first");
+        await RestartAsync("b", ("a", 1), ("b", 2));
+        await RestartAsync("a", ("a", 1), ("b", 2));
+        await silos.UntilAsync(() => NotesOf(silos).Check?.Find(first.Base)?.Keys == "a,b");
+
+        var isRemoved = world.Random.Percent(50);
+        var last = await RestartAsync("a", isRemoved ? [("a", 1)] : [("a", 1), ("b", 3)]);
+        await silos.UntilCheckAsync(
+            0,
+            Check,
+            HealthStatus.Degraded,
+            isRemoved ? "'b', which is not known" : "another key"
+        );
+        Assert.NotEqual(first.Base, (await MarkAsync(silos, "new chain")).Base);
+
+        await RestartAsync("a", ("a", 1), ("b", 2));
+        await silos.UntilCheckAsync(0, Check, HealthStatus.Healthy);
+        await CallAsync(silos, service => service.VerifyAsync(last.Name, null, null, default));
+
+        void Use(string writing, params (string Name, byte Value)[] keys) =>
+            place.Configure = backups =>
+            {
+                (backups.EncryptWith, backups.KeepIncrements) = (writing, TimeSpan.FromHours(1));
+                Array.ForEach(keys, key =>
+                    backups.Keys[key.Name] = Convert.ToHexString([.. Enumerable.Repeat(key.Value, 32)])
+                );
+            };
+
+        async Task<ChainLink> RestartAsync(string writing, params (string Name, byte Value)[] keys)
+        {
+            await silos.StopAsync(0);
+            Use(writing, keys);
+            await silos.StartAsync(0);
+            await silos.BecomeWholeAsync(SiloServices.Storage);
+            return await MarkAsync(silos, writing);
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_flipped_bit_is_found_by_the_regular_verification(World world)
+    {
+        using var place = new BackupPlace(world) { Configure = static backups => backups.VerifyInterval = Seconds(30) };
+        var silos = await place.StartAsync("p");
+        var link = await MarkAsync(silos, "first");
+        await silos.UntilAsync(() => NotesOf(silos).Check!.Find(link.Base)!.Verified > link.Time);
+
+        place.Sink.Damage(link.Name, Part);
+        await silos.UntilCheckAsync(0, Check, HealthStatus.Degraded, $"{link.Name} has failed a verification");
+        Assert.NotEqual(link.Base, (await MarkAsync(silos, "new chain")).Base);
+        await DeleteAsync(silos, link.Base);
+        await silos.UntilCheckAsync(0, Check, HealthStatus.Healthy);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task What_the_schedule_deletes_is_never_taken_for_a_loss(World world)
+    {
+        using var place = new BackupPlace(world)
+        {
+            Sink = { KeepsFolders = world.Random.Percent(50) },
+            Configure = static backups =>
+                (backups.Interval, backups.Keep, backups.KeepIncrements, backups.VerifyInterval) = (
+                    Seconds(20),
+                    3,
+                    Seconds(10),
+                    Seconds(7)
+                ),
+        };
+        var (silos, deleted) = (await place.StartAsync("p"), 0);
+        place.Sink.Deleted += (name, file) =>
+            deleted += file == BackupManifest.Complete && IncrementName.Parse(name) is null ? 1 : 0;
+        place.Sink.Delay = (access, _) => world.WaitAsync(Millis(access is SinkAccess.Delete ? 300 : 0));
+        while (deleted < 4)
+        {
+            await world.WaitAsync(Millis(200));
+            Assert.Empty(NotesOf(silos).Faults);
+        }
+
+        Assert.True(NotesOf(silos).Check!.Turn is { Failure: null });
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_check_asks_for_each_manifest_once_and_otherwise_only_for_listings(World world)
+    {
+        using var place = new BackupPlace(world);
+        var silos = await place.StartAsync("p");
+        await world.WaitAsync(Seconds(100));
+
+        // The next increment never ends, so only the checks send requests.
+        var (requests, stuck) = (new List<SinkAccess>(), new Halt(world));
+        place.Sink.Hold = (_, file) => stuck.PassAsync(file == Part);
+        await silos.UntilAsync(() => stuck.IsReached);
+        await NextCheckAsync();
+        await NextCheckAsync();
+        place.Sink.Delay = (access, _) =>
+        {
+            requests.Add(access);
+            return Task.CompletedTask;
+        };
+        await NextCheckAsync();
+        Assert.InRange(NotesOf(silos).Check!.Kept.Single().Increments, 20, 30);
+
+        // The reads are for the full backup, the last increment, and the two files that the unfinished one may have.
+        Assert.Equal([SinkAccess.List, .. Enumerable.Repeat(SinkAccess.Read, 4), SinkAccess.ListFiles], requests);
+
+        async Task NextCheckAsync()
+        {
+            var last = NotesOf(silos).Check!.Turn!.Run;
+            await silos.UntilAsync(() => NotesOf(silos).Check!.Turn is { Ended: not null } turn && turn.Run != last);
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_store_that_cannot_be_listed_is_reported_as_unchecked_and_not_as_damaged(World world)
+    {
+        using var place = new BackupPlace(world);
+        var silos = await place.StartAsync("p");
+        var link = await MarkAsync(silos, "first");
+        place.Sink.Delay = static (access, _) =>
+            access is SinkAccess.ListFiles ? Task.FromException(new SinkException()) : Task.CompletedTask;
+        await silos.UntilAsync(() => NotesOf(silos).Check?.Turn?.Failures > 1);
+        await silos.UntilCheckAsync(0, Check, HealthStatus.Degraded, "cannot be checked");
+        place.Sink.Delay = null;
+        await silos.UntilCheckAsync(0, Check, HealthStatus.Healthy);
+        Assert.Equal(link.Base, (await MarkAsync(silos, "same chain")).Base);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Two_running_clusters_in_one_place_name_each_other_even_between_their_backups(World world)
+    {
+        using var place = new BackupPlace(world)
+        {
+            Configure = static backups => (backups.IncrementInterval, backups.VerifyInterval) = (null, Seconds(10)),
+        };
+        var production = await place.StartAsync("p");
+        await production.WriteAsync(0, 0, "money");
+        var backup = await production.Service<IRaftBackups>(0).CreateAsync();
+        await production.UntilAsync(() => NotesOf(production).Turn is { Ended: not null });
+        var copy = await place.RestoreAsync("c", backup.Name);
+        await world.WaitAsync(Seconds(100));
+        await production.UntilCheckAsync(0, Check, HealthStatus.Degraded, $"The cluster {IdOf(copy)} of");
+        await copy.UntilCheckAsync(0, Check, HealthStatus.Degraded, $"The cluster {IdOf(production)} of");
+        Assert.InRange(place.Sink.Names.Count(static name => ClusterRecord.Parse(name) is not null), 2, 4);
+
+        // Production has taken no backup since the restore, and is not replaced all the same.
+        place.Lose(production);
+        await RefusedAsync(place.FindAsync(), "--cluster");
+        await world.WaitAsync(Seconds(30));
+        await copy.UntilCheckAsync(0, Check, HealthStatus.Healthy);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_restore_that_could_not_leave_its_record_succeeds_and_leaves_it_later(World world)
+    {
+        using var place = new BackupPlace(world);
+        var production = await place.StartAsync("p");
+        var (good, _) = (await MarkAsync(production, "good"), await MarkAsync(production, "mistake"));
+        place.Lose(production);
+
+        place.Sink.Hold = static (_, _) => Task.FromException(new SinkException());
+        var restored = await place.RestoreAsync("r", good.Name);
+        place.Sink.Hold = static (_, file) =>
+            file == ClusterRecord.File ? Task.CompletedTask : Task.FromException(new SinkException());
+        await world.WaitAsync(Seconds(30));
+        await restored.UntilAsync(() => place.FindAsync(), name => name == good.Name);
+        Assert.Null(NotesOf(restored).Check!.Rivals);
+    }
+}
