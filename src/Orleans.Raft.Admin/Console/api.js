@@ -8,6 +8,9 @@ export const setToken = token => token ? sessionStorage.setItem(tokenKey, token)
 export const get = (route, parameters = {}) => send(`${route}?${query(parameters)}`, { signal: AbortSignal.timeout(20000) });
 export const post = (route, body = {}) => send(route, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(120000) });
 
+/** Sends bytes as the body, and the arguments in the query string. */
+export const postBytes = (route, parameters, body) => send(`${route}?${query(parameters)}`, { method: 'POST', body, signal: AbortSignal.timeout(120000) });
+
 /** A parameter whose value is the empty text, which would otherwise be left out. */
 export const emptyText = { toString: () => '' };
 

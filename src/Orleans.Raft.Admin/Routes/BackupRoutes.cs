@@ -21,6 +21,7 @@ internal sealed class BackupRoutes : IAdminRoutes
             new("POST", "backups/{name}/delete", WithStates, DeleteAsync),
             new("POST", "backups/{name}/restore", WithStates, Restore),
             new("POST", "backups/{name}/state", WithStates, ReadState),
+            new("POST", "state/history", WithStates, ReadHistory),
             new("POST", "jobs/{id}/state", WithStates, TakeStateAsync),
             new("POST", "jobs/{id}/transfer/next", WithStates, NextAsync),
             new("POST", "jobs/{id}/transfer/file", WithStates, ServeAsync) { StreamsBody = true },
@@ -203,6 +204,21 @@ internal sealed class BackupRoutes : IAdminRoutes
             job.KeepState(await search.FindAsync(source, backup, job, job.Token));
             return (backup, $"{MarkTexts.Subject(name)} has been searched.");
         });
+    }
+
+    private static Task<object?> ReadHistory(AdminCall call)
+    {
+        var now = ServiceOf(call).Silo.Time.GetUtcNow();
+        var since = call.Optional("since") is { } text ? MarkTime.Parse(text, now) : DateTimeOffset.MinValue;
+        var history = new StateHistory(call.Silo.Services, StateChoice.Of(call));
+        call.Silo.Jobs.RequireRoom();
+        return Task.FromResult<object?>(
+            call.StartJob("backup-history", "Read the history of a state from the backups", async job =>
+            {
+                job.KeepState(await history.FindAsync(since, job, job.Token));
+                job.Report(job.View.Total, job.View.Total, "The backups have been searched.");
+            })
+        );
     }
 
     private static async Task<object?> TakeStateAsync(AdminCall call)

@@ -21,7 +21,7 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
         CancellationToken cancellationToken
     )
     {
-        var (type, place) = (GrainType.Create(choice.Type), $" in the backup '{backup.Name}'");
+        var place = $" in the backup '{backup.Name}'";
         var (found, hasOther) = (new List<(StateId, (StateId, RaftStateRecord))>(), false);
         var silo = services.GetRequiredService<BackupSilo>();
         var chain = await BackupChain.ReadAsync(source, backup.Name, silo.Keys, progress, cancellationToken);
@@ -51,17 +51,12 @@ internal sealed class BackedUpStates(IServiceProvider services, StateChoice choi
 
         async Task SearchAsync(RaftBackupPart part, IAsyncEnumerable<RaftStateRecord> records)
         {
-            await foreach (var record in records)
+            await foreach (var record in records.Where(choice.IsOfKind))
             {
-                if (record.GrainId.Type != type || (choice.Name ?? record.StateName) != record.StateName)
+                hasOther |= choice.OtherKeys.Contains($"{record.GrainId.Key}");
+                if (choice.Matches(record))
                 {
-                    continue;
-                }
-
-                var (key, id) = ($"{record.GrainId.Key}", RecordKey.Create(record.GrainId, record.StateName));
-                hasOther |= choice.OtherKeys.Contains(key);
-                if (choice.Id?.Key.AsSpan().SequenceEqual(id) ?? choice.Keys.Contains(key))
-                {
+                    var id = RecordKey.Create(record.GrainId, record.StateName);
                     var own = new StateId(part.Name, id);
                     found.Add((own, (own, _stores[part.Name].ToRecord(id, record.Mark, record.Payload))));
                 }

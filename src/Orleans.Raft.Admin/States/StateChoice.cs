@@ -11,6 +11,7 @@ internal sealed class StateChoice
 {
     private readonly string? _key;
     private readonly string? _programKey;
+    private GrainType? _grainType;
 
     private StateChoice(AdminCall call, string idArgument, string nameArgument)
     {
@@ -63,6 +64,19 @@ internal sealed class StateChoice
     /// <exception cref="AdminException">The arguments are missing or invalid.</exception>
     public static StateChoice Of(AdminCall call, string idArgument = "id", string nameArgument = "name") =>
         new(call, idArgument, nameArgument);
+
+    /// <summary>Whether a record of a backup is of the grain type and has the name, whatever its key is.</summary>
+    public bool IsOfKind(RaftStateRecord record) =>
+        record.GrainId.Type == (_grainType ??= GrainType.Create(Type))
+        && (Name ?? record.StateName) == record.StateName;
+
+    /// <summary>Whether a record of a backup is a state that is meant.</summary>
+    public bool Matches(RaftStateRecord record) =>
+        IsOfKind(record)
+        && (
+            Id?.Key.AsSpan().SequenceEqual(RecordKey.Create(record.GrainId, record.StateName))
+            ?? Keys.Contains($"{record.GrainId.Key}")
+        );
 
     /// <summary>The one state among those that were found.</summary>
     /// <param name="found">The states under <see cref="Keys"/>.</param>

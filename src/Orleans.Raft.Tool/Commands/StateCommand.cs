@@ -33,6 +33,10 @@ internal sealed class StateCommand : IRemoteCommand
             + "s3://BUCKET/NAME. With --at: where the backups' folders are, unless they are on the silos."
     );
     private readonly MarkOptions _time = new();
+    private readonly Option<string> _since = Text(
+        "--since",
+        $"Skip the backups whose last mark is before {MarkTime.Forms}."
+    );
     private readonly Option<string> _backupId = Text("--backup-id", "The backup's id, if several have the same name.");
     private readonly Option<string> _file = Text("--file", "The file with the JSON. Default: standard input.");
     private readonly Option<string> _to = Text("--to", "A new file that only you can read. Default: standard output.");
@@ -62,6 +66,12 @@ internal sealed class StateCommand : IRemoteCommand
             commands.Make("types", "Lists the grain types that have states.", [_provider], TypesAsync),
             commands.Make("list", "Lists states.", [.. many, _limit], ListAsync),
             commands.Make("get", "Prints a state as JSON.", [.. one, _from, .. _time.All, _backupId], GetAsync),
+            commands.Make(
+                "history",
+                "Lists the versions of a state in the silos' backups.",
+                [.. one, _since],
+                HistoryAsync
+            ),
             commands.Make("export", "Prints states with their values, as JSON Lines.", [.. many, _to], ExportAsync),
             commands.Make("put", "Writes a state from JSON.", [.. one, _etag, _file, commands.Yes], session =>
                 PutAsync(session, commands)
@@ -236,6 +246,30 @@ internal sealed class StateCommand : IRemoteCommand
             ),
             found => Print(session, found)
         );
+
+    private async Task<int> HistoryAsync(Session session)
+    {
+        var job = await session.Client.PostAsync("state/history", [.. Choice(session), ("since", session.Get(_since))]);
+        await new JobWatch(session, job) { IsStep = true }.RunAsync(showResult: null);
+        return session.Show(await session.Client.PostAsync($"jobs/{job.Text("id")}/state"), found =>
+        {
+            session.Note($"State {NameOf(found["state"]!)}, with the first mark that has each version:");
+            session.Rows(
+                found.Items("versions"),
+                "No backup has it.",
+                ("as of", version => MarkTime.Show((DateTimeOffset)version["time"]!)),
+                ("bytes", version => version.Number("bytes") is { } bytes ? Figure.Of(bytes) : "deleted"),
+                ("checksum", version => version.Text("checksum", "-")),
+                ("cluster", version => Lineage.Show((Guid)version["cluster"]!)),
+                ("mark", version => version.Text("mark"))
+            );
+            Array.ForEach(found.Items("unread"), problem => session.Note($"Versions may be missing. {problem}"));
+            session.Note(
+                (found.Is("hasMore") ? "Older versions are not listed. " : "")
+                    + "'state get' shows a version, and 'state restore' puts it back. Give them --from MARK."
+            );
+        });
+    }
 
     private async Task<int> RestoreAsync(Session session)
     {

@@ -32,6 +32,7 @@ public sealed partial class ConsoleTests
         await WaitAsync(browser, "main", "requires a token");
         await browser.TypeAsync("#token", AdminScene.Token + Enter);
         await WaitAsync(browser, "#verdict", "The cluster");
+        await RestoreClearedStateAsync(browser, scene, sink);
         await OpenAsync(browser, "backups", "Times that can be restored");
         await WaitAsync(browser, "main", "With the key 2027");
         Assert.DoesNotContain(key, await browser.TextAsync("main"), StringComparison.Ordinal);
@@ -58,5 +59,22 @@ public sealed partial class ConsoleTests
         const string Overflow = "return document.documentElement.scrollWidth - document.documentElement.clientWidth";
         Assert.Equal(0, (int)(await browser.EvaluateAsync(Overflow))!);
         Assert.All(await browser.ConsoleErrorsAsync(), error => Assert.Matches("40[01]", error));
+    }
+
+    private async Task RestoreClearedStateAsync(Browser browser, AdminScene scene, IRaftBackupSink sink)
+    {
+        await scene.ExpectAsync("state clear basket alice --yes");
+        await Marks.NextAsync(sink);
+        await OpenAsync(browser, "states", "Find in backups");
+        await browser.PressAsync("main button:nth-of-type(2)", Enter);
+        await browser.TypeAsync("dialog input[name=type]", "basket");
+        await browser.TypeAsync("dialog input[name=programKey]", "alice" + Enter);
+        await WaitAsync(browser, "main", "Deleted");
+        await browser.PressAsync("main td button.risky", Enter);
+        await browser.PressAsync("dialog button.primary", Enter);
+        await WaitAsync(browser, "dialog", "tea");
+        await browser.TypeAsync("dialog input", "restore" + Enter);
+        await WaitAsync(browser, "main", "ETag");
+        await scene.ExpectAsync("state get basket alice", 0, "tea");
     }
 }

@@ -161,6 +161,13 @@ public sealed class PointInTimeTests(ITestOutputHelper output) : IDisposable
 
     private async Task RestoreStatesAsync(AdminScene scene, RaftBackup early, RaftBackup late)
     {
+        // Bob's basket was cleared, and Alice's has had three contents.
+        output.WriteLine($"{await scene.ExpectAsync("state history basket bob", 0, "deleted")}");
+        await scene.ExpectAsync("state history basket carol", 1, "has no such state in the");
+        var versions = (await scene.ExpectAsync("state history basket alice --json")).Json.Items("versions");
+        Assert.Equal(3, versions.Length);
+        await scene.ExpectAsync($"state get basket alice --from {versions[0].Text("mark")}", 0, "poison");
+
         var asked = await scene.ExpectAsync($"state restore basket alice {Marks.At(early)}", 1, input: "no\n");
         output.WriteLine($"{asked}");
         Assert.Matches($"(?s)is {early.Name}, as of {MarkTime.Show(early.Time)}.*Type 'yes'", asked.Errors);

@@ -1,14 +1,88 @@
 import { h } from '../dom.js';
-import { get, post } from '../api.js';
-import { bytes, programKey, visible } from '../format.js';
+import { get, post, postBytes } from '../api.js';
+import { bytes, date, programKey, visible } from '../format.js';
 import { action, card, confirm, cursorPager, empty, facts, groupLink, heading, href, search, select, table } from '../parts.js';
 
-async function load({ parameters: { id, type, prefix, programKey, after } }) {
+// A search of backups is a job, which hands out what it has found once.
+async function searchBackups(route, values) {
+  let job = await post(route, values);
+  while (job.state === 'running') {
+    await new Promise(resolve => setTimeout(resolve, 500));
+    job = await get(`jobs/${job.id}`);
+  }
+  if (job.state !== 'succeeded') {
+    throw new Error(job.message);
+  }
+  return post(`jobs/${job.id}/state`);
+}
+
+// The last history that was read. It is not read again with the page, because that reads all backups.
+let history;
+
+const findHistory = (view, state) => confirm(view, {
+  title: 'Find the versions of a state?',
+  text: 'A silo reads the kept backups, which can take as long as a verification of all of them.',
+  fields: [
+    ...state ? [] : [{ name: 'type', label: 'Grain type' }, { name: 'programKey', label: 'Key in the program' }, { name: 'name', label: 'State (optional)' }],
+    { name: 'since', label: 'Since (optional)', placeholder: '2d' },
+  ],
+  verb: 'Search',
+  run: async values => {
+    history = await searchBackups('state/history', { id: state?.id, ...values });
+    return { message: 'The backups have been searched.' };
+  },
+  then: () => view.parameters.history === history.state.id ? view.refresh() : view.go({ id: null, history: history.state.id }),
+});
+
+function restoreVersion(view, { id }, { mark, time }) {
+  let found, plan;
+  const write = more => postBytes('state/restore', { id, serializerId: found.serializerId, ...more }, Uint8Array.from(atob(found.payload), letter => letter.charCodeAt(0)));
+  confirm(view, {
+    title: `Read the version of ${date(time)}?`,
+    text: 'The next step shows it, and asks before it restores.',
+    verb: 'Read',
+    run: async () => {
+      found = await searchBackups(`backups/${encodeURIComponent(mark)}/state`, { stateId: id });
+      plan = await write({ dryRun: true });
+      return { message: `Read from ${mark}.` };
+    },
+    then: () => confirm(view, {
+      title: 'Restore this version?',
+      text: [
+        found.note ?? visible(JSON.stringify(found.value).slice(0, 1000)),
+        `${plan.exists ? 'The present state is overwritten' : 'The state is created'} with these ${bytes(found.state.bytes)}. If the grain is active, it is deactivated, so that it reads them.`,
+      ],
+      phrase: 'restore',
+      verb: 'Restore',
+      isDangerous: true,
+      run: () => write({ etag: plan.state.etag }),
+      then: () => view.go({ id, history: null }),
+    }),
+  });
+}
+
+const renderHistory = ({ state, versions, hasMore, unread }, view) => [
+  heading(h('span.key', visible(state.key)), `The versions of “${visible(state.name)}” in the kept backups, each with the first mark that has it.`),
+  h('div', unread.map(problem => h('p.notice.warn', `Versions may be missing. ${problem}`))),
+  card(null, table(versions, version => version.mark, [
+    { title: 'As of', cell: version => date(version.time) },
+    { title: 'Size', cell: version => version.checksum ? bytes(version.bytes) : 'Deleted', isNumber: true },
+    { title: 'Mark', cell: version => h('div.key', version.mark), isMinor: true },
+    { title: 'Actions', cell: version => h('div.actions', version.checksum && action(view, 'Restore…', () => restoreVersion(view, state, version), 'risky')) },
+  ])),
+  hasMore && h('p.soft', 'Older versions are not listed.'),
+];
+
+async function load({ parameters: { id, history: shown, type, prefix, programKey, after } }) {
+  if (shown && shown === history?.state.id) {
+    return history;
+  }
   return id ? get('state', { id }) : Object.assign(...await Promise.all([get('state-types'), get('states', { type, prefix, programKey, after, limit: 50 })]));
 }
 
 const renderList = ({ types, states, next }, view) => [
-  heading('States', 'The stored states of grains. Reading one here does not activate its grain.', h('button', { type: 'button', onclick: view.refresh }, 'Refresh')),
+  heading('States', 'The stored states of grains. Reading one here does not activate its grain.', h('button', { type: 'button', onclick: view.refresh }, 'Refresh'),
+    action(view, 'Find in backups…', () => findHistory(view))),
   card(null, [
     h('div.filters',
       select('Grain type', view.parameters.type, [['', 'All types'], ...[...new Set(types.map(kind => kind.type))].map(type => [type, visible(type)])],
@@ -49,6 +123,7 @@ function highlight(json) {
 const renderOne = ({ state, serializer, valueType, value, note, payload }, view) => [
   heading(h('span.key', visible(state.key)), visible(programKey(state) ? state.grain : state.type),
     h('button', { type: 'button', onclick: view.refresh }, 'Refresh'),
+    action(view, 'History…', () => findHistory(view, state)),
     action(view, 'Clear…', () => clear(view, state), 'risky')),
   card(null, facts(
     ['State', visible(state.name)],
@@ -68,5 +143,5 @@ export default {
   needsStates: true,
   isManual: true,
   load,
-  render: (data, view) => data.state ? renderOne(data, view) : renderList(data, view),
+  render: (data, view) => data.versions ? renderHistory(data, view) : data.state ? renderOne(data, view) : renderList(data, view),
 };

@@ -1,0 +1,186 @@
+using System.IO.Hashing;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Backup;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>
+/// Lists the versions that one state has in the kept backups of this cluster, and of those that it was restored from.
+/// The files have no index, so it reads each full backup and increment of the providers in question once.
+/// </summary>
+internal sealed class StateHistory(IServiceProvider services, StateChoice choice)
+{
+    private const int MaxVersions = 1000;
+
+    private readonly BackupService _service = services.GetRequiredService<BackupService>();
+    private readonly HashSet<string> _providers =
+    [
+        .. StateStore.Select(services, choice.Provider).Select(store => store.Provider),
+    ];
+
+    // What the links say about each matching state. A full backup that is silent about a state says that it did not
+    // exist.
+    private readonly List<(StateId Id, Version Version)> _found = [];
+    private readonly List<(string Provider, Version Version)> _fulls = [];
+
+    /// <summary>
+    /// The versions, newest first, or an object with the <c>Problem</c> that there is no such state, or several.
+    /// </summary>
+    /// <param name="since">Chains that end before this are not read.</param>
+    /// <param name="progress">Counts full backups.</param>
+    /// <param name="cancellationToken">Ends the search.</param>
+    public async Task<object> FindAsync(
+        DateTimeOffset since,
+        IProgress<RaftBackupProgress> progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var (places, notes) = (await _service.Peers.ListAsync(), _service.Silo.Ledger.Known);
+        var own = OfOwnLineage([.. places.SelectMany(place => place.Backups)], notes)
+            .OrderByDescending(one => one.Chain?.Increments)
+            .DistinctBy(one => one.Id)
+            .Where(one => (one.Chain?.Until ?? one.Time) >= since)
+            .ToArray();
+        List<string> unread =
+        [
+            .. places
+                .Where(place => place.Failure is not null)
+                .Select(place => $"{place.Silo} could not list its backups: {place.Failure}"),
+        ];
+        foreach (var (place, backup) in own.Index())
+        {
+            progress.Report(new(place, own.Length, $"Searching {backup.Name}."));
+            try
+            {
+                await SearchAsync(backup, cancellationToken);
+            }
+            catch (Exception exception)
+                when (exception is InvalidDataException or RaftException || ChainFiles.IsRefusal(exception))
+            {
+                unread.Add(exception.Message);
+            }
+        }
+
+        try
+        {
+            var ids = _found
+                .Where(one => one.Version.Bytes is not null)
+                .Select(one => one.Id)
+                .DistinctBy(id => $"{id}");
+            var id = choice.Single(
+                [.. ids.Select(one => (one, one))],
+                $" in the {Words.Count(own.Length, "backup")} of this cluster"
+            );
+            var versions = VersionsOf(id);
+            return new
+            {
+                State = StateView.Of(id, choice.Forms),
+                Versions = versions.Take(MaxVersions),
+                HasMore = versions.Count > MaxVersions,
+                Unread = unread,
+            };
+        }
+        catch (AdminException exception)
+        {
+            var doubt = unread.Count == 0 ? "" : $" Not all backups could be read. {unread[0]}";
+            return new { Problem = new AdminProblem(exception.Status, exception.Message + doubt) };
+        }
+    }
+
+    private IEnumerable<RaftBackup> OfOwnLineage(RaftBackup[] all, BackupNotes notes)
+    {
+        var (clusters, own) = (new HashSet<Guid>(), _service.Silo.Cluster);
+        var lineages = Lineage.AllOf(all.Select(BackupTrace.Of), DateTimeOffset.MaxValue);
+        for (Guid? next = own; next is { } cluster && clusters.Add(cluster); )
+        {
+            next = (notes.OriginOf(cluster) ?? Array.Find(lineages, one => one.Cluster == cluster)?.Origin)?.Cluster;
+        }
+
+        return all.Where(one => one.Problem is null && clusters.Contains(one.Cluster));
+    }
+
+    // Up to the first link that cannot be read, since no later one could be restored.
+    private async Task SearchAsync(RaftBackup backup, CancellationToken cancellationToken)
+    {
+        var (sink, keys) = (
+            await _service.Peers.FindAsync(backup.Name, backup.Id, cancellationToken),
+            _service.Silo.Keys
+        );
+        var listing = await ChainListing.ReadAsync(sink, backup.Name, cancellationToken);
+        var kept = await new ChainInspector(sink, keys).InspectAsync(
+            backup.Name,
+            listing.Increments[backup.Name],
+            KeptBackup.Of(backup),
+            cancellationToken
+        );
+        var chain = await BackupChain.ReadAsync(
+            sink,
+            kept?.Intact?.Newest ?? backup.Name,
+            keys,
+            progress: null,
+            cancellationToken
+        );
+        var reader = new PartReader(sink, "Searching", 0, progress: null);
+        foreach (var link in chain.Links.Reverse())
+        {
+            foreach (var part in link.Parts.Where(part => _providers.Contains(part.Name)))
+            {
+                var absent = new Version(link.Name, link.Time, link.Cluster, Bytes: null, Checksum: null);
+
+                // The records are known to be the manifest's only at the end of the file.
+                _found.AddRange(
+                    part.Records == 0
+                        ? []
+                        : await reader
+                            .ReadRecordsAsync(link, part, keys, cancellationToken)
+                            .Where(choice.Matches)
+                            .Select(record =>
+                                (
+                                    new StateId(part.Name, RecordKey.Create(record.GrainId, record.StateName)),
+                                    absent.With(record)
+                                )
+                            )
+                            .ToListAsync(cancellationToken)
+                );
+                _fulls.AddRange(link.Increment is null ? [(part.Name, absent)] : []);
+            }
+        }
+
+        if (kept?.Fault is { } fault)
+        {
+            throw new InvalidDataException(fault.Problem);
+        }
+    }
+
+    // Each version with the first mark that has it.
+    private List<Version> VersionsOf(StateId id)
+    {
+        var marks = _found
+            .Where(one => one.Id.Provider == id.Provider && one.Id.Key.AsSpan().SequenceEqual(id.Key))
+            .Select(one => one.Version)
+            .UnionBy(_fulls.Where(one => one.Provider == id.Provider).Select(one => one.Version), one =>
+                (one.Mark, one.Time)
+            );
+        var versions = new List<Version>();
+        foreach (var mark in marks.OrderBy(one => one.Time))
+        {
+            versions.AddRange(mark.Checksum == versions.LastOrDefault()?.Checksum ? [] : [mark]);
+        }
+
+        versions.Reverse();
+        return versions;
+    }
+
+    /// <summary>The state at a mark. Without a length and a checksum, it did not exist.</summary>
+    private sealed record Version(string Mark, DateTimeOffset Time, Guid Cluster, int? Bytes, string? Checksum)
+    {
+        public Version With(RaftStateRecord record) =>
+            record.IsDeleted
+                ? this
+                : this with
+                {
+                    Bytes = record.Payload.Length,
+                    Checksum = Convert.ToHexStringLower(XxHash64.Hash(record.Payload.Span)),
+                };
+    }
+}
