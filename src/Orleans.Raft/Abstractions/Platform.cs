@@ -30,6 +30,12 @@ internal class Platform
     /// <summary>Replicas verify one in so many hints of their leaders. The simulation verifies all.</summary>
     public virtual int HintsPerSample => 64;
 
+    /// <summary>
+    /// The bound of a page or a step, which is a constant in real silos. The simulation lowers it alike for all its silos,
+    /// so that its few rows reach the bound.
+    /// </summary>
+    public virtual int Limit(int constant) => constant;
+
     /// <summary>An identity that nothing else has.</summary>
     public virtual Guid NewGuid() => Guid.NewGuid();
 

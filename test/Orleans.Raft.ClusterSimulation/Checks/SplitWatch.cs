@@ -1,4 +1,3 @@
-using Orleans.Configuration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Rows;
 
@@ -40,14 +39,11 @@ internal sealed class SplitWatch(SimCluster cluster)
 
     private static GroupFacts FactsOf(IStateReader rows) => GroupFacts.Decode(rows.Get(GroupFacts.Key)!);
 
-    private static Dictionary<string, byte[]> RowsOf(RaftGroupId group, IStateReader rows, SplitProgress moved)
+    private Dictionary<string, byte[]> RowsOf(RaftGroupId group, IStateReader rows, SplitProgress moved)
     {
         IRowLayout layout =
             group.Name == SiloServices.Storage
-                ? new GrainRowLayout(
-                    ClusterOptions.DefaultServiceId,
-                    new(group, 0, default, 0) { SlotRule = FactsOf(rows).Rule }
-                )
+                ? new GrainRowLayout(cluster.Mix.ServiceId, new(group, 0, default, 0) { SlotRule = FactsOf(rows).Rule })
                 : RowKeyLayout.Instance;
         return rows.Scan((byte[])[1], (byte[])[byte.MaxValue])
             .Where(row => layout.SlotOf(row.Key) is var slot && slot >= moved.First && slot <= moved.Last)

@@ -33,6 +33,8 @@ internal sealed class SimProcess : Platform
 
     public override int HintsPerSample => 1;
 
+    public override int Limit(int constant) => constant / _world.LimitDivisor;
+
     public override Guid NewGuid() => NewGuid(version: 4);
 
     public override Guid NewGuidVersion7() => NewGuid(version: 7);

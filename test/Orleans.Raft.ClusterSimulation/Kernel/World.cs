@@ -50,6 +50,9 @@ internal sealed class World : IThreadPoolWorkItem
 
     public PeriodicWaits PeriodicWaits { get; } = new();
 
+    /// <summary>Divides the product's constant limits in all processes. Set it before the first silo starts.</summary>
+    public int LimitDivisor { get; set; } = 1;
+
     public long Events { get; private set; }
 
     /// <summary>Covers the time and order of all events, the bytes of all messages, and what the callers saw.</summary>

@@ -5,11 +5,9 @@ internal sealed class SimMachine
 {
     public SimMachine(SimCluster cluster, int number)
     {
-        (Cluster, Number, Name) = (
-            cluster,
-            number,
-            cluster.Prefix + $"{number}".PadLeft($"{cluster.Mix.Silos}".Length, '0')
-        );
+        (Cluster, Number) = (cluster, number);
+        var initial = Mix.HasUnorderedNames ? $"{(char)World.Random.Next('a', 'z')}" : "";
+        Name = initial + cluster.Prefix + $"{number}".PadLeft($"{Mix.Silos}".Length, '0');
         (Disk, FeatureLevel) = (
             new SimDisk(this),
             cluster.Machines.Select(static one => one.FeatureLevel).Append(Mix.FirstLevel).Max()
@@ -29,7 +27,7 @@ internal sealed class SimMachine
 
     public string Name { get; }
 
-    public string? Zone => Mix.Zones == 0 ? null : $"zone-{Number % Mix.Zones}";
+    public string? Zone => Mix.Zones == 0 ? null : $"zone-{Math.Max(0, Number - Mix.ZoneSkew) % Mix.Zones}";
 
     public SimDisk Disk { get; }
 

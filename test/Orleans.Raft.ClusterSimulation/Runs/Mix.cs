@@ -28,9 +28,16 @@ internal enum Work
 /// </summary>
 internal sealed record Mix
 {
+    public string ServiceId { get; init; } = ClusterOptions.DefaultServiceId;
     public int Silos { get; init; } = 3;
     public int Founders { get; init; } = 3;
     public int Zones { get; init; }
+
+    /// <summary>So many silos are in the first zone before the others take the zones in turn.</summary>
+    public int ZoneSkew { get; init; }
+
+    /// <summary>Whether the names of the silos sort in another order than their ages.</summary>
+    public bool HasUnorderedNames { get; init; }
     public int Factor { get; init; } = 3;
     public int Groups { get; init; } = 2;
     public int Queues { get; init; } = 1;
@@ -82,6 +89,8 @@ internal sealed record Mix
             Silos = silos,
             Founders = Math.Min(silos, faults.HasFlag(Fault.LostMajority) ? 5 : random.OneOf(1, 3, 3, 3, 5)),
             Zones = random.OneOf(0, 0, 2, 3),
+            ZoneSkew = random.OneOf(0, 0, 2, 4),
+            HasUnorderedNames = random.Percent(50),
             Factor = random.OneOf(1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5),
             Groups = random.OneOf(1, 2, 3, 5),
             Queues = random.OneOf(1, 1, 2, 3),
@@ -133,7 +142,8 @@ internal sealed record Mix
     /// <summary>The application's configuration of a silo.</summary>
     public void Configure(ISiloBuilder silo, SimMachine machine)
     {
-        silo.AddRaft(raft => Configure(raft, machine));
+        silo.AddRaft(raft => Configure(raft, machine))
+            .Configure<ClusterOptions>(options => options.ServiceId = ServiceId);
         var indexes = Has(Work.Indexes) ? ItemIndex.Deploy(machine) : [];
         silo.AddRaftGrainStorage(SiloServices.Storage, (RaftGrainStorageOptions storage) =>
         {

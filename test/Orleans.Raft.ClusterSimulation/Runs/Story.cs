@@ -17,7 +17,10 @@ internal sealed class Story
 
     public Story(World world, Mix mix)
     {
-        world.Tell(mix.ToString());
+        // The service id is hashed into the slot of each state.
+        mix = mix with { ServiceId = $"service-{world.Random.Next()}" };
+        world.LimitDivisor = world.Random.OneOf(1, 1, 8, 64, 256);
+        world.Tell($"{mix}, with 1/{world.LimitDivisor} of the limits");
         (_world, _cluster) = (world, new SimCluster(world, mix, new SimSink(world)));
         (_rows, _retention) = (new RowWatch(_cluster), new RetentionWatch(_cluster));
         Increments = new IncrementWatch(_cluster);

@@ -8,8 +8,7 @@ namespace Orleans.Raft.ClusterSimulation;
 /// </summary>
 internal sealed class IndexWorkload(SimCluster cluster, Load load, string round, bool isStrict) : IWorkload
 {
-    private const int Keys = 40;
-
+    private readonly string[] _keys = Keys.OfStates(cluster, ItemIndex.State, round, count: 40);
     private readonly World _world = cluster.World;
     private readonly QueryModel _model = new(cluster.World);
     private readonly HashSet<string> _busy = [];
@@ -23,7 +22,7 @@ internal sealed class IndexWorkload(SimCluster cluster, Load load, string round,
     public void Start()
     {
         load.Add(FillAsync);
-        load.Add(() => ChangeAsync(Random.Next(Random.Next(Keys) + 1)));
+        load.Add(() => ChangeAsync(Random.Next(Random.Next(_keys.Length) + 1)));
         load.Add(QueryAsync);
         load.Add(() => Random.Percent(12) ? OperateAsync() : QueryAsync());
     }
@@ -36,12 +35,12 @@ internal sealed class IndexWorkload(SimCluster cluster, Load load, string round,
 
     private Task FillAsync() =>
         _values == 0
-            ? Task.WhenAll(Enumerable.Range(0, Keys).Select(ChangeAsync))
-            : ChangeAsync(Random.Next(Random.Next(Keys) + 1));
+            ? Task.WhenAll(Enumerable.Range(0, _keys.Length).Select(ChangeAsync))
+            : ChangeAsync(Random.Next(Random.Next(_keys.Length) + 1));
 
     private async Task ChangeAsync(int number)
     {
-        var key = $"{round}{number}";
+        var key = _keys[number];
         if (!_busy.Add(key))
         {
             return;

@@ -2,12 +2,19 @@ using System.Buffers;
 using System.Text;
 using Orleans.Journaling;
 using Orleans.Raft.Journaling;
+using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>Appends to, replaces and deletes journals. Like Orleans, a caller reads first, and again after an error.</summary>
 internal sealed class JournalWorkload(SimCluster cluster, Load load, string round)
-    : RegisterWorkload(cluster, load, $"{round}journal", keys: 8, callers: 2)
+    : RegisterWorkload(
+        cluster,
+        load,
+        $"{round}journal",
+        Keys.Choose(cluster, round, count: 8, (cluster.Mix.Groups + 1) / 2, SlotOf),
+        callers: 2
+    )
 {
     protected override Func<string, Task> NewCaller(SimSilo silo) => key => UseAsync(silo, key);
 
@@ -22,6 +29,8 @@ internal sealed class JournalWorkload(SimCluster cluster, Load load, string roun
 
         return all;
     }
+
+    private static int SlotOf(string key) => RowKeyLayout.Instance.SlotOf(JournalKeys.HeadOf(key));
 
     private static RaftJournalStorage StorageOf(SimSilo silo) =>
         silo.Services.GetRequiredKeyedService<RaftJournalStorage>(RaftJournalingHostingExtensions.DefaultName);

@@ -4,11 +4,13 @@ namespace Orleans.Raft.ClusterSimulation;
 /// Callers that treat the records of a feature as registers. Each value is written only once, so a read tells which
 /// write it has seen. A listing counts as a read of every key, also of those that it lacks.
 /// </summary>
-internal abstract class RegisterWorkload(SimCluster cluster, Load load, string name, int keys, int callers) : IWorkload
+internal abstract class RegisterWorkload(SimCluster cluster, Load load, string name, string[] keys, int callers)
+    : IWorkload
 {
-    private readonly Dictionary<string, List<RegisterOperation>> _history = Enumerable
-        .Range(0, keys)
-        .ToDictionary(key => $"{name}-{key}", static _ => new List<RegisterOperation>());
+    private readonly Dictionary<string, List<RegisterOperation>> _history = keys.ToDictionary(
+        static key => key,
+        static _ => new List<RegisterOperation>()
+    );
     private int _values;
 
     protected World World { get; } = cluster.World;
@@ -30,7 +32,7 @@ internal abstract class RegisterWorkload(SimCluster cluster, Load load, string n
                 }
 
                 // Callers meet on the first keys, and the last ones stay unchanged for long.
-                var key = $"{name}-{Random.Next(Random.Next(keys) + 1)}";
+                var key = keys[Random.Next(Random.Next(keys.Length) + 1)];
                 await (cluster.Mix.Has(Work.Listings) && Random.Percent(4) ? ListAsync(silo) : call!(key));
             });
         }
@@ -45,7 +47,9 @@ internal abstract class RegisterWorkload(SimCluster cluster, Load load, string n
         {
             if (Linearizability.Check(operations, Seconds(100)) is { Verdict: not HistoryVerdict.Linearizable } result)
             {
-                throw new ViolationException($"the history of {key} is not linearizable: {result.Explanation}");
+                throw new ViolationException(
+                    $"the history of the {name} {key} is not linearizable: {result.Explanation}"
+                );
             }
         }
     }
@@ -81,7 +85,10 @@ internal abstract class RegisterWorkload(SimCluster cluster, Load load, string n
     /// <summary>Adds an operation that has ended now to the history, unless it says nothing about the register.</summary>
     protected void End(string key, RegisterOperation operation, Outcome outcome)
     {
-        World.Tell($"{key} on {operation.Client}: {operation.Action} {operation.Value}: {outcome}", isDetail: true);
+        World.Tell(
+            $"{name} {key} on {operation.Client}: {operation.Action} {operation.Value}: {outcome}",
+            isDetail: true
+        );
         World.Count($"calls: {outcome}");
         if (
             outcome is Outcome.Done or Outcome.Conflict

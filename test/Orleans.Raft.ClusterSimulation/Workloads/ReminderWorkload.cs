@@ -1,8 +1,16 @@
+using Orleans.Raft.Storage.Rows;
+
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>Registers, reads and removes reminders. A reminder's value is its period.</summary>
 internal sealed class ReminderWorkload(SimCluster cluster, Load load, string round)
-    : RegisterWorkload(cluster, load, $"{round}reminder", keys: 16, callers: 2)
+    : RegisterWorkload(
+        cluster,
+        load,
+        $"{round}reminder",
+        Keys.Choose(cluster, round, count: 16, (cluster.Mix.Groups + 1) / 2, SlotOf),
+        callers: 2
+    )
 {
     private const string Name = "alarm";
 
@@ -16,6 +24,8 @@ internal sealed class ReminderWorkload(SimCluster cluster, Load load, string rou
         var all = await TableOf(silo).ReadRows(point, point, Load.NextToken());
         return [.. all.Reminders.Select(static one => ($"{one.GrainId.Key}", ValueOf(one)!))];
     }
+
+    private static int SlotOf(string key) => (int)(GrainId.Create(Name, key).GetUniformHashCode() >> RowKey.SlotShift);
 
     private static IReminderTable TableOf(SimSilo silo) => silo.Services.GetRequiredService<IReminderTable>();
 

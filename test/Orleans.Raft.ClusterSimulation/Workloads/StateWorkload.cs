@@ -11,7 +11,7 @@ internal sealed class Note
 
 /// <summary>Reads, writes and clears grain states. Several callers have the same state, like duplicate activations.</summary>
 internal sealed class StateWorkload(SimCluster cluster, Load load, string round, bool isStrict)
-    : RegisterWorkload(cluster, load, $"{round}note", keys: 24, callers: 4)
+    : RegisterWorkload(cluster, load, $"{round}note", Keys.OfStates(cluster, Name, round, count: 24), callers: 4)
 {
     public const string Name = "note";
 

@@ -13,12 +13,13 @@ namespace Orleans.Raft.Storage.Backup;
 internal sealed class SeenKeys(string? directory, long maxMemoryBytes = 64 << 20) : IDisposable
 {
     private const int EntryBytes = 16;
-    private const int FirstSlots = 1024;
     private const int Growth = 4;
 
     private Stream _table = new MemoryStream(new byte[FirstSlots * EntryBytes]);
     private long _slots = FirstSlots;
     private long _count;
+
+    private static int FirstSlots => Platform.Current.Limit(1024);
 
     /// <summary>Adds a record's key; false if it was there.</summary>
     public bool Add(RaftStateRecord record)

@@ -29,7 +29,6 @@ internal readonly record struct BuilderStep(IndexPage Page, bool HasMore = false
 /// </summary>
 internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, LocalIndex index, IRaftGroup group)
 {
-    private const int StepStates = IndexBuild.MaxWalked / 2;
     private const int StepBytes = 128 << 10;
 
     // The group's other indexes get their turn after so many steps.
@@ -253,7 +252,11 @@ internal sealed class GroupBuilder(IndexGroups groups, LocalIndexes indexes, Loc
     private Task<IndexPage> ReadAsync(IndexReadKind kind, KeyRange range, CancellationToken stopping)
     {
         var flags = index.Stored.IsOfWriteTime ? IndexReadFlags.None : IndexReadFlags.Payloads;
-        return IndexGroups.ReadAsync(group, new IndexRead(kind, index.Id, range, StepStates, Flags: flags), stopping);
+        return IndexGroups.ReadAsync(
+            group,
+            new IndexRead(kind, index.Id, range, IndexBuild.MaxWalked / 2, Flags: flags),
+            stopping
+        );
     }
 
     private Task<IndexPage> ProposeAsync(IndexCommand command, CancellationToken stopping) =>

@@ -20,10 +20,10 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed class IndexBuild(IndexRows indexes, IRowLayout layout)
 {
     /// <summary>The most states that one command walks through. Replicas must agree on it, so it must never change.</summary>
-    public const int MaxWalked = 512;
+    public static int MaxWalked => Platform.Current.Limit(512);
 
     // The most entries that one command clears, which must never change either.
-    private const int MaxCleared = 1024;
+    private static int MaxCleared => Platform.Current.Limit(1024);
 
     /// <summary>Applies a command.</summary>
     /// <exception cref="NotSupportedException">Only a later release knows it.</exception>

@@ -44,7 +44,11 @@ internal sealed class RaftStorageCatalog(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        var listing = GrainPage.ListingOf(await router.OwnersAsync(cancellationToken), PageBytes, options);
+        var listing = GrainPage.ListingOf(
+            await router.OwnersAsync(cancellationToken),
+            Platform.Current.Limit(PageBytes),
+            options
+        );
         await foreach (var (group, item) in listing.ReadAsync(SlotMap.All, default, cancellationToken))
         {
             if (await _records.ToRecordAsync(group, item, options, cancellationToken) is { } record)
@@ -203,7 +207,11 @@ internal sealed class RaftStorageCatalog(
 
         async IAsyncEnumerable<MarkedPage> PagesAsync(IReplicaReads group)
         {
-            await foreach (var page in GroupExport.ReadAsync(group, PageBytes, cancellationToken).OneAheadAsync())
+            await foreach (
+                var page in GroupExport
+                    .ReadAsync(group, Platform.Current.Limit(PageBytes), cancellationToken)
+                    .OneAheadAsync()
+            )
             {
                 var records = await ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
                 yield return new MarkedPage(records, page.Index, page.Page.IsLast);

@@ -24,7 +24,7 @@ namespace Orleans.Raft.Storage.Rows;
 internal sealed class ChangeNotes(ISlotMachine machine)
 {
     // Bounds the time for which one command keeps the replica busy.
-    private const int SweptNotes = 2048;
+    private static int SweptNotes => Platform.Current.Limit(2048);
 
     // The rounds as of the commands so far. Queries read them from the rows.
     private (long Generation, ChangeRounds? Rounds) _applied;

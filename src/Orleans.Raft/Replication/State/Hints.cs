@@ -12,7 +12,7 @@ namespace Orleans.Raft.Replication;
 internal sealed class Hints(IKeyedStateMachine machine)
 {
     /// <summary>A longer excerpt costs more than the reads that it saves, and an entry must stay near its size.</summary>
-    public const int MaxExcerptBytes = 256;
+    public static int MaxExcerptBytes => Platform.Current.Limit(256);
 
     /// <summary>The replica's state machine.</summary>
     public IKeyedStateMachine Machine => machine;
@@ -26,7 +26,8 @@ internal sealed class Hints(IKeyedStateMachine machine)
     /// <summary>The hint that a command deserves if this is its row.</summary>
     public RowHint For(ReadOnlyMemory<byte> command, byte[]? row) =>
         machine.Accepts(command, row)
-        && (row is null ? [] : machine.ExcerptOf(row)) is { Length: <= MaxExcerptBytes } excerpt
+        && (row is null ? [] : machine.ExcerptOf(row)) is var excerpt
+        && excerpt.Length <= MaxExcerptBytes
             ? RowHint.Of(row, excerpt)
             : default;
 
