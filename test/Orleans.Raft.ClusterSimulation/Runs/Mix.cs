@@ -205,10 +205,7 @@ internal sealed record Mix
         (raft.ReadMode, raft.Hibernation) = (ReadsByLease ? RaftReadMode.Lease : RaftReadMode.Safe, Hibernates);
         (raft.RequestTimeout, raft.AuditInterval) = (RequestTimeout, AuditInterval);
         (raft.DeadAfter, raft.SettleTime, raft.ReplacementDelay) = (DeadAfter, SettleTime, SettleTime);
-
-        // A single journal can exceed this size, and its group would then split until it has one slot.
-        raft.MaxGroupBytes =
-            Has(Work.LargeValues) && Has(Fault.Split) && !Has(Work.Journals) ? 400 << 10 : raft.MaxGroupBytes;
+        raft.MaxGroupBytes = Has(Work.LargeValues) && Has(Fault.Split) ? 400 << 10 : raft.MaxGroupBytes;
         if (HasTinyLogs)
         {
             (raft.CompactionEntries, raft.CompactionTailEntries, raft.MaxConcurrentSnapshots) = (10, 2, 1);

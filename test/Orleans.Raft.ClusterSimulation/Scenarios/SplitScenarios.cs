@@ -15,6 +15,30 @@ internal static class SplitScenarios
     private const int States = 200;
 
     [Scenario(Seeds = 1)]
+    public static async Task A_group_is_not_split_for_the_size_of_one_slot(World world)
+    {
+        using var silos = new Scene(world, 3, static orleans =>
+            orleans
+                .AddNotes(1)
+                .Configure<RaftOptions>(static raft =>
+                    (raft.SettleTime, raft.MaxGroupBytes) = (TimeSpan.Zero, 64 << 10)
+                )
+        );
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync(Provider);
+        await silos.WriteAsync(0, States, new string('x', 200_000));
+        await silos.WriteAllAsync(0, 20, new string('x', 400));
+        await world.WaitAsync(Seconds(120));
+        Assert.Equal(1, FamilyOf(silos, 0).Count);
+
+        // The other slots grow to 50 KB, which a split halves.
+        await silos.WriteAllAsync(0, 100, new string('x', 400));
+        await silos.UntilAsync(() => FamilyOf(silos, 0).Count > 1);
+        await world.WaitAsync(Seconds(120));
+        Assert.Equal(2, FamilyOf(silos, 0).Count);
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task Settings_alone_split_groups_under_a_writer_and_each_backup_meanwhile_has_each_state_once(
         World world
     )

@@ -93,6 +93,9 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         SplitCodec.IsMessage(command) || ChangeCodec.IsMessage(command) ? null : machine.RowOf(command);
 
     /// <inheritdoc/>
+    public int SlotOf(ReadOnlySpan<byte> key) => _layout.SlotOf(key);
+
+    /// <inheritdoc/>
     public bool TakesHints => machine.TakesHints;
 
     /// <inheritdoc/>

@@ -9,6 +9,10 @@ namespace Orleans.Raft.Cluster;
 /// decide that: it includes overwritten rows and those that the last split has deleted, and splits can't be undone. So
 /// a group that may be too large is read, up to the limit, which takes a tenth of one thread's time at most.
 /// </summary>
+/// <remarks>
+/// No split divides a slot. If one slot has most of a group's bytes, as with one large journal, each split would only
+/// halve the small rest, until the group had that slot alone. So the largest slot counts for no more than all others.
+/// </remarks>
 /// <param name="settings">This silo.</param>
 /// <param name="states">Its state store.</param>
 /// <param name="groups">Its groups.</param>
@@ -97,7 +101,7 @@ internal sealed class GroupSizes(
             var began = settings.Clock.Now;
             var (bytes, index) = await Platform.Current.RunOnOwnThread(() => Measure(replica, limit, stopping));
             var took = settings.Clock.Now - began;
-            var rest = bytes == 0 ? EmptyRest : GroupRestFactor * took;
+            var rest = GroupRestFactor * took + (bytes == 0 ? EmptyRest : TimeSpan.Zero);
             _sizes[replica.Group] = new(bytes, slots, limit, index, began + rest);
             await Task.Delay(RestFactor * took, settings.Time, stopping)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -109,10 +113,16 @@ internal sealed class GroupSizes(
         try
         {
             using var view = states.OpenView(replica.Generation);
-            var bytes = 0L;
+            var (slots, total, largest, bytes) = (new long[SlotMap.Count], 0L, 0L, 0L);
             foreach (var row in GenerationRows.Scan(view, default, default))
             {
-                bytes += row.Key.Length + row.Value.Length;
+                if (replica.SlotOf(row.Key) is var slot and >= 0)
+                {
+                    var size = row.Key.Length + row.Value.Length;
+                    (total, largest) = (total + size, Math.Max(largest, slots[slot] += size));
+                    bytes = Math.Min(total, 2 * (total - largest));
+                }
+
                 if (bytes > limit || stopping.IsCancellationRequested)
                 {
                     break;

@@ -32,6 +32,9 @@ internal sealed partial class Replica
     /// </summary>
     public IStateReader? Rows => _fault is null && !IsQuarantined ? (_state as StoredReplicaState)?.Rows : null;
 
+    /// <inheritdoc cref="IKeyedStateMachine.SlotOf"/>
+    public int SlotOf(ReadOnlySpan<byte> key) => (_state as StoredReplicaState)?.Keyed?.SlotOf(key) ?? -1;
+
     /// <summary>Completes when further commands have become visible in <see cref="Rows"/>, but not for a snapshot.</summary>
     public Task? NextChange => (_state as StoredReplicaState)?.NextChange;
 

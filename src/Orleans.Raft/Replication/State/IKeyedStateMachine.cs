@@ -27,6 +27,9 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// <summary>A copy of what a command needs of a row that it accepts. At most <see cref="Hints.MaxExcerptBytes"/> are sent.</summary>
     byte[] ExcerptOf(byte[] row) => [];
 
+    /// <summary>The slot of a row; negative if a split does not move the row to another group.</summary>
+    int SlotOf(ReadOnlySpan<byte> key) => -1;
+
     /// <summary>How much a query reads.</summary>
     QueryReach ReachOf(ReadOnlyMemory<byte> query);
 

@@ -72,6 +72,9 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <summary>The rows as they are applied, for any thread; null once the replica has stopped.</summary>
     public GenerationRows? Rows => _isStopped ? null : _place.Rows;
 
+    /// <summary>The state machine, if it can tell about its rows.</summary>
+    public IKeyedStateMachine? Keyed => _machine as IKeyedStateMachine;
+
     /// <summary>Completes when further commands have become visible in <see cref="Rows"/>; from any thread.</summary>
     public Task NextChange
     {
