@@ -24,6 +24,7 @@ internal static class RarePaths
     public const string SplitOutrun = "callers outrun a split";
     public const string LateUndo = "a failed call undoes its change late";
     public const string EventsDiscarded = "a call discards its events";
+    public const string FeedCompared = "the change feed is compared with the writes";
     public const string QueryJudged = "all pages of a query are judged";
     public const string StateExpired = "a state expires";
     public const string ExpiryResumed = "expiry is resumed after a restore";
@@ -54,6 +55,7 @@ internal static class RarePaths
             EventsDiscarded,
             StateExpired,
             ExpiryResumed,
+            FeedCompared,
             QueryJudged,
             "IndexBuilder.LogStateFailed",
             Of(StepKind.Death),

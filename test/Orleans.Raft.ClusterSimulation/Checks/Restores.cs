@@ -8,7 +8,9 @@ internal sealed class Restores
     private readonly SimCluster _source;
     private readonly World _world;
     private readonly Dictionary<string, (TimeSpan Time, int Level, SimProcess Writer)> _begun = [];
-    private readonly HashSet<string> _overtaken = [];
+
+    // The other processes that have deleted files of a backup.
+    private readonly Dictionary<string, HashSet<SimProcess>> _deleters = [];
     private readonly List<(string Name, SimSink Files, Moment Moment)> _complete = [];
 
     public Restores(SimCluster source)
@@ -87,12 +89,33 @@ internal sealed class Restores
         }
     }
 
+    /// <summary>
+    /// Requires that a backup that a deletion has overtaken does not stay listed as complete. Either its writer or the
+    /// deleting silo removes the manifest, unless one of them ends first or the object store fails.
+    /// </summary>
+    public Task CheckOvertakenAsync() =>
+        _world.UntilAsync("a backup without its parts does not leave the list", Seconds(60), () =>
+            _deleters.Keys.FirstOrDefault(name =>
+                !_source.Injected.HasFlag(Fault.FailingSink)
+                && _source.Sink.Has(name, BackupManifest.Complete)
+                && _begun.TryGetValue(name, out var began)
+                && _deleters[name].Append(began.Writer).All(static process => process.IsAlive)
+                && LacksPart(name)
+            )
+        );
+
+    private bool LacksPart(string backup) =>
+        _source
+            .Sink.ManifestOf(backup, BackupManifest.Complete)
+            .Parts.Any(part => !_source.Sink.Has(backup, part.File));
+
     // RetentionWatch judges whether another silo may delete a backup. Its writer may still store the manifest then.
     private void OnDeleted(string backup, string file)
     {
         if (_begun.GetValueOrDefault(backup).Writer != _world.Running)
         {
-            _overtaken.Add(backup);
+            _deleters.TryAdd(backup, []);
+            _deleters[backup].Add(_world.Running);
         }
     }
 
@@ -108,7 +131,7 @@ internal sealed class Restores
         else if (
             file == BackupManifest.Complete
             && _begun.TryGetValue(backup, out var began)
-            && !_overtaken.Contains(backup)
+            && !(_deleters.ContainsKey(backup) && LacksPart(backup))
         )
         {
             _complete.Add((backup, _source.Sink.CopyOf(backup), new Moment(backup, began.Time, _world.Now)));

@@ -56,6 +56,7 @@ internal sealed class RetentionWatch
         {
             written.IsFinished = file == BackupManifest.Incomplete && IsComplete(name) && IsMember(written.Writer);
             written.IsPromised = written.IsFinished && (!written.Plan.IsScheduled || HasTurn(written));
+            written.TurnAtEnd = Notes.Turn?.Run;
             return;
         }
 
@@ -70,8 +71,10 @@ internal sealed class RetentionWatch
                 "the current increments need it",
             { IsFinished: true } when file == BackupManifest.Complete && FindPromised(name) is { } mark =>
                 $"the mark {mark} needs it, and is within KeepIncrements",
-            { IsPromised: true } when file == BackupManifest.Complete && !_backups.Keys.Any(IsComplete) =>
-                "it is the only complete one",
+            { IsFinished: true }
+                when file == BackupManifest.Complete
+                    && !_backups.Keys.Any(IsComplete)
+                    && (written.IsPromised || HasLaterTurn(written)) => "it is the only complete one",
             _ => null,
         };
         if (objection is not null)
@@ -93,6 +96,12 @@ internal sealed class RetentionWatch
         && written.Runs(turn.Run)
         && (written.Plan.Increment is null || written.Plan.Increment.Base == Notes.Chain?.Last?.Base);
 
+    // The deleting silo got its turn after the backup was finished, so it cannot have listed it as incomplete.
+    private bool HasLaterTurn(Written written) =>
+        Notes.Turn is { } turn
+        && turn.Run != written.TurnAtEnd
+        && _cluster[_world.Running.Name].Silo!.Services.GetRequiredService<BackupSilo>().Runs.ContainsKey(turn.Run);
+
     // A mark of the same chain that is recent by the clock of the deleting silo.
     private string? FindPromised(string name) =>
         _backups.Keys.FirstOrDefault(mark =>
@@ -112,6 +121,9 @@ internal sealed class RetentionWatch
 
         /// <summary>Whether it also had its turn then. Otherwise the successor may have listed it as incomplete.</summary>
         public bool IsPromised { get; set; }
+
+        /// <summary>The run that had the schedule's turn when it was finished.</summary>
+        public Guid? TurnAtEnd { get; set; }
 
         public bool IsUnderWay => Writer.Process.IsAlive && Runs(Plan.Id);
 

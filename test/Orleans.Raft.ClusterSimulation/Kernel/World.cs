@@ -53,6 +53,9 @@ internal sealed class World : IThreadPoolWorkItem
     /// <summary>Divides the product's constant limits in all processes. Set it before the first silo starts.</summary>
     public int LimitDivisor { get; set; } = 1;
 
+    /// <summary>Set by a scenario whose own code has a bug on purpose (<see cref="Outcomes.IsSlip"/>).</summary>
+    public bool ExpectsSlips { get; set; }
+
     public long Events { get; private set; }
 
     /// <summary>Covers the time and order of all events, the bytes of all messages, and what the callers saw.</summary>

@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -17,6 +18,8 @@ internal static class SiloServices
     // Finding the codecs takes longer than a whole run, and they have no state.
     private static readonly ServiceProvider Serialization = new ServiceCollection()
         .AddSerializer(static serializer => serializer.AddAssembly(typeof(SiloServices).Assembly))
+        // Its constructor needs Orleans' runtime, for services that no simulated event uses.
+        .AddSingleton((OnDeserializedCallbacks)RuntimeHelpers.GetUninitializedObject(typeof(OnDeserializedCallbacks)))
         .BuildServiceProvider();
 
     public static Serializer Serializer { get; } = Serialization.GetRequiredService<Serializer>();

@@ -15,6 +15,9 @@ internal enum Work
     Listings = 16,
     ScheduledBackups = 32,
     Expiry = 64,
+
+    /// <summary>See <see cref="Mix.HasChangeFeed"/>.</summary>
+    ChangeFeed = 128,
     Indexes = 1 << 10,
 
     /// <summary>Has an effect only with <see cref="ScheduledBackups"/>.</summary>
@@ -72,6 +75,13 @@ internal sealed record Mix
 
     public bool HasIncrements => Has(Work.ScheduledBackups | Work.Increments);
 
+    /// <summary>The feed uses the bank's queues, which must have room for each state and be of this release.</summary>
+    public bool HasChangeFeed =>
+        Has(Work.ChangeFeed | Work.Bank)
+        && !Has(Work.LargeValues)
+        && !HasTinyReserves
+        && FirstLevel == FeatureLevels.Known;
+
     /// <summary>What a scenario adds to the configuration, at each start of a silo.</summary>
     public Action<ISiloBuilder>? ConfigureMore { get; init; }
 
@@ -98,7 +108,9 @@ internal sealed record Mix
                 ? random.Next(FeatureLevels.Autopilot, FeatureLevels.Known)
                 : FeatureLevels.Known,
             Work = Enum.GetValues<Work>()
-                .Where(one => random.Percent(one is Work.Bank or Work.Listings or Work.Increments ? 60 : 25))
+                .Where(one =>
+                    random.Percent(one is Work.Bank or Work.ChangeFeed or Work.Listings or Work.Increments ? 60 : 25)
+                )
                 .Aggregate(Work.None, static (all, one) => all | one),
             Faults = faults,
             Duration = Seconds(random.OneOf(20, 40, 40, 90)),
@@ -150,6 +162,8 @@ internal sealed record Mix
             (storage.Groups, storage.ReplicationFactor, storage.DeleteStateOnClear) = (Groups, Factor, DeletesOnClear);
             storage.MaxOutboxBytes = HasTinyQueues ? 4 << 10 : storage.MaxOutboxBytes;
             storage.MaxStateSize = HasTinyReserves ? 6 << 10 : storage.MaxStateSize;
+            storage.ChangeFeedProvider = HasChangeFeed ? SiloServices.Streams : null;
+            storage.ChangeFeedStream = HasChangeFeed ? FeedCheck.StreamOf : null;
             ExpiringGrain.Declare(Has(Work.Expiry) ? storage.Indexes : []);
             Array.ForEach(indexes, index => storage.Indexes.Add(index.Declaration));
         });

@@ -20,6 +20,13 @@ internal sealed class SeedRunner
             );
         }
 
+        AppDomain.CurrentDomain.FirstChanceException += (_, thrown) =>
+        {
+            if (_world is { ExpectsSlips: false } && Outcomes.IsSlip(thrown.Exception))
+            {
+                _world.Fail($"{_world.Running.Name} has thrown {thrown.Exception}, at {Environment.StackTrace}");
+            }
+        };
         ExceptionHandling.SetUnhandledExceptionHandler(exception =>
         {
             _world?.Fail($"an exception would have ended the process of {_world.Running.Name}: {exception}");

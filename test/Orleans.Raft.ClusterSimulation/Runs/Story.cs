@@ -12,6 +12,7 @@ internal sealed class Story
     private readonly SimCluster _cluster;
     private readonly RowWatch _rows;
     private readonly RetentionWatch _retention;
+    private readonly ServiceWatch _service;
     private Load? _load;
     private TimeSpan? _faultsEnded;
 
@@ -23,7 +24,7 @@ internal sealed class Story
         world.Tell($"{mix}, with 1/{world.LimitDivisor} of the limits");
         (_world, _cluster) = (world, new SimCluster(world, mix, new SimSink(world)));
         (_rows, _retention) = (new RowWatch(_cluster), new RetentionWatch(_cluster));
-        Increments = new IncrementWatch(_cluster);
+        (Increments, _service) = (new IncrementWatch(_cluster), new ServiceWatch(_cluster));
         _rows.SplitStep += OnSplitStep;
         _cluster.Asked += request => (request.Barrier is null ? null : _load)?.OnStep();
     }
@@ -51,6 +52,7 @@ internal sealed class Story
                 : "it has no groups"
         );
         _world.Spawn(new PlanWatch(_cluster).RunAsync);
+        _world.Spawn(_service.RunAsync);
         await (_cluster.Mix.Has(Work.ScheduledBackups) ? _retention.AddForeignBackupAsync() : Task.CompletedTask);
         if (_cluster.Mix is { Founders: >= 5, FirstLevel: FeatureLevels.Known } && _cluster.Mix.Has(Fault.LostMajority))
         {
@@ -70,6 +72,7 @@ internal sealed class Story
         _world.Tell("the faults have ended");
         _faultsEnded = _world.Now;
         await Health.AwaitAsync(_cluster);
+        await ZoneCheck.AwaitAsync(_cluster);
         _world.Tell("the cluster is healthy");
         if (_cluster.Mix.Has(Fault.Backup))
         {
@@ -86,8 +89,18 @@ internal sealed class Story
             await workload.CheckAsync();
         }
 
+        if (_cluster.Mix.HasChangeFeed)
+        {
+            FeedCheck.Run(
+                _world,
+                workloads.OfType<StateWorkload>().Single(),
+                workloads.OfType<Bank>().Single().Changes
+            );
+        }
+
         await _rows.CheckOwnersAsync();
         await Health.CompareReplicasAsync(_cluster);
+        await restores.CheckOvertakenAsync();
         _cluster.Destroy();
         await Increments.CompareAsync();
         await restores.CheckAsync(workloads);
@@ -156,7 +169,7 @@ internal sealed class Story
         var (mix, load) = (_cluster.Mix, _load = new Load(_cluster));
         IWorkload?[] chosen =
         [
-            new StateWorkload(_cluster, load, round, isStrict),
+            new StateWorkload(_cluster, load, round, isStrict) { Service = _service },
             mix.Has(Work.Reminders) ? new ReminderWorkload(_cluster, load, round) : null,
             mix.Has(Work.Journals) ? new JournalWorkload(_cluster, load, round) : null,
             mix.Has(Work.Indexes) ? new IndexWorkload(_cluster, load, round, isStrict) : null,

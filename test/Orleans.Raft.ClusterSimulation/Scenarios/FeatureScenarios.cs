@@ -91,6 +91,49 @@ internal static class FeatureScenarios
             }
         ).RunAsync();
 
+    /// <summary>Writes and clears enter the change feed, while their groups split and their outcomes are lost.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task BusyChangeFeed(World world) =>
+        new Story(
+            world,
+            Short with
+            {
+                Groups = 1,
+                Faults = Fault.Split | Fault.CancelledCalls | world.Random.OneOf(Fault.LostMessages, Fault.Crash),
+                Work = Work.Bank | Work.ChangeFeed,
+                RequestTimeout = Seconds(1),
+                DeletesOnClear = world.Random.Percent(50),
+            }
+        ).RunAsync();
+
+    /// <summary>The silo that leads the states is down for longer than callers may keep failing.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task Callers_are_served_while_one_silo_of_three_is_down(World world)
+    {
+        var story = new Story(
+            world,
+            new Mix
+            {
+                Groups = 1,
+                RequestTimeout = Seconds(1),
+                DeadAfter = Seconds(600),
+            }
+        );
+        return story.RunAsync(async _ =>
+        {
+            await Health.AwaitAsync(story.Cluster);
+            var leader = story.Cluster.LeaderOf(new RaftGroupId(SiloServices.Storage, 0))!.Machine;
+            leader.Kill();
+            await world.WaitAsync(Seconds(40));
+            leader.Start();
+        });
+    }
+
+    /// <summary>The cluster begins in one zone, and the other two have one silo each.</summary>
+    [Scenario(Seeds = 1)]
+    public static Task Replicas_spread_over_unequal_zones(World world) =>
+        new Story(world, Short with { Silos = 6, Zones = 3, ZoneSkew = 4, CallPause = Seconds(16) }).RunAsync();
+
     /// <summary>Queries and builds of indexes, while groups split and silos come back with other declarations.</summary>
     [Scenario(Seeds = 1)]
     public static Task BusyIndexes(World world) =>

@@ -25,7 +25,7 @@ internal static class SkippingScenarios
 
         // One lags behind the command; the others stop on it, one after the other.
         await silos.StopAsync(2);
-        silos.ExpectsFaults = true;
+        (silos.ExpectsFaults, world.ExpectsSlips) = (true, true);
         await Assert.ThrowsAnyAsync<OrleansException>(() => silos.Group(0).ProposeAsync(Poison, default).AsTask());
         var stopped = await silos.UntilAsync(
             () => silos.Group(0).GetStatusAsync(default),

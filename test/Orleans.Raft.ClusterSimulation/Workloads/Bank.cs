@@ -17,6 +17,9 @@ internal sealed class Bank(SimCluster cluster, Load load, string round, Ledger l
     private readonly World _world = cluster.World;
     private readonly Dictionary<string, AccountGrain> _directory = [];
 
+    /// <summary>What the change feed has delivered, in its order. It shares the queues with the payments.</summary>
+    public IEnumerable<RaftStateChange> Changes => Agents.Changes.Values;
+
     private QueueAgents Agents => field ??= new QueueAgents(cluster, DeliverAsync);
 
     public void Start()

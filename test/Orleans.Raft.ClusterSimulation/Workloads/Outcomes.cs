@@ -29,10 +29,33 @@ internal static class Outcomes
                 ?? throw new ViolationException($"a call has thrown {call.Exception.InnerException}");
     }
 
+    /// <summary>Whether only a bug throws an exception. The product may well catch it, and pass on only its text.</summary>
+    public static bool IsSlip(Exception exception) =>
+        exception
+            is NullReferenceException
+                or IndexOutOfRangeException
+                or InvalidCastException
+                or KeyNotFoundException
+                or DivideByZeroException
+                or OverflowException
+                or ArgumentNullException
+                or ArgumentOutOfRangeException;
+
+    // A caller cannot tell these from an outage. The selector of one index throws FormatException on purpose.
+    private static bool ReportsInnerError(Exception exception) =>
+        exception.Message.Contains("the state machine failed", StringComparison.Ordinal)
+        || (
+            exception.InnerException
+                is { } inner
+                    and not (TimeoutException or IOException or InvalidDataException or FormatException)
+            && !IsExpected(inner)
+        );
+
     private static Outcome? Of(Exception exception) =>
         exception switch
         {
             InconsistentStateException => Outcome.Conflict,
+            RaftException or OutcomeUnknownException when ReportsInnerError(exception) => null,
             RaftException => Outcome.Failed,
             OutcomeUnknownException or OperationCanceledException or ProcessKilledException or SinkException =>
                 Outcome.Unknown,

@@ -16,6 +16,9 @@ internal sealed class QueueAgents(SimCluster cluster, Func<string, long, Payment
     /// <summary>Whether subscribers sometimes fall behind, so that queues and outboxes fill up.</summary>
     public bool MayRest { get; set; } = cluster.Mix.HasTinyQueues;
 
+    /// <summary>The events of the change feed, which has one stream, by their numbers.</summary>
+    public SortedDictionary<long, RaftStateChange> Changes { get; } = [];
+
     public void Start()
     {
         foreach (var index in Enumerable.Range(0, cluster.Mix.Queues))
@@ -49,7 +52,12 @@ internal sealed class QueueAgents(SimCluster cluster, Func<string, long, Payment
             foreach (var (number, entry) in ReadFrom(leader, index, position)!)
             {
                 var events = SiloServices.Serializer.Deserialize<object[]>(EventPayload.Decode(entry.Payload).Events)!;
-                while (!await deliver(entry.StreamId.GetKeyAsString(), number, (Payment)events.Single()))
+                if (events.Single() is RaftStateChange change)
+                {
+                    Changes[number] = change;
+                }
+
+                while (events[0] is Payment payment && !await deliver(entry.StreamId.GetKeyAsString(), number, payment))
                 {
                     await _world.WaitAsync(Millis(300));
                 }

@@ -13,6 +13,8 @@ internal abstract class RegisterWorkload(SimCluster cluster, Load load, string n
     );
     private int _values;
 
+    public IReadOnlyDictionary<string, List<RegisterOperation>> History => _history;
+
     protected World World { get; } = cluster.World;
 
     protected Random Random => World.Random;

@@ -17,6 +17,9 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round,
 
     private readonly Dictionary<(string Key, string Version), string> _versions = [];
 
+    /// <summary>Is told of each read and change.</summary>
+    public required ServiceWatch Service { get; init; }
+
     /// <summary>The value of a record from a backup's file.</summary>
     public static string ValueOf(RaftStateRecord note) =>
         SiloServices.Serializer.Deserialize<Note>(note.Payload)!.Text.TrimEnd();
@@ -60,8 +63,8 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round,
     private async Task ReadAsync(Copy copy)
     {
         var read = Begin(RegisterAction.Read, copy.Silo);
-        var outcome = await Outcomes.OfAsync(
-            copy.Silo.Process.CallAsync(() => copy.Storage.ReadStateAsync(Name, copy.Id, copy.State, Load.NextToken()))
+        var outcome = await CallAsync(copy, () =>
+            copy.Storage.ReadStateAsync(Name, copy.Id, copy.State, Load.NextToken())
         );
         if (outcome is Outcome.Done)
         {
@@ -82,12 +85,10 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round,
             Expected = copy.Seen,
         };
         copy.State.State = new Note { Text = value + NextPadding(200_000) };
-        var outcome = await Outcomes.OfAsync(
-            copy.Silo.Process.CallAsync(() =>
-                value is null
-                    ? copy.Storage.ClearStateAsync(Name, copy.Id, copy.State, Load.NextToken())
-                    : copy.Storage.WriteStateAsync(Name, copy.Id, copy.State, Load.NextToken())
-            )
+        var outcome = await CallAsync(copy, () =>
+            value is null
+                ? copy.Storage.ClearStateAsync(Name, copy.Id, copy.State, Load.NextToken())
+                : copy.Storage.WriteStateAsync(Name, copy.Id, copy.State, Load.NextToken())
         );
 
         // A change may also follow the caller's own lost ones. A conflict proves only that the value it saw is gone.
@@ -105,6 +106,14 @@ internal sealed class StateWorkload(SimCluster cluster, Load load, string round,
             copy.Lost.Add(value);
         }
 
+        return outcome;
+    }
+
+    private async Task<Outcome> CallAsync(Copy copy, Func<Task> code)
+    {
+        var (began, call) = (World.Now, copy.Silo.Process.CallAsync(code));
+        var outcome = await Outcomes.OfAsync(call);
+        Service.OnEnded(copy.Key, copy.Silo, began, call);
         return outcome;
     }
 
