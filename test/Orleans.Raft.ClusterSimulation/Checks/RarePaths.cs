@@ -8,6 +8,7 @@ internal static class RarePaths
 {
     public const string UnsyncedWriteLost = "a crash loses a write";
     public const string DrainedSiloRemoved = "a drained silo is removed";
+    public const string MembershipCut = "a silo cannot read the membership table";
     public const string OutboxFull = "an outbox is full";
     public const string BackupRestored = "a backup is restored";
     public const string RestoreResumed = "an interrupted restore is resumed";
@@ -36,6 +37,7 @@ internal static class RarePaths
         [
             UnsyncedWriteLost,
             DrainedSiloRemoved,
+            MembershipCut,
             OutboxFull,
             BackupRestored,
             RestoreResumed,

@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>Orleans' membership table. Each silo learns of a change some time later.</summary>
+/// <summary>
+/// Orleans' membership table. Each silo learns of a change some time later. As with voters among the silos, one that is
+/// cut off from most others may be unable to read it.
+/// </summary>
 internal sealed class SimMembership(SimCluster cluster)
 {
     // The hash of an IP address differs between processes, and with it the order of the members.
@@ -33,7 +36,7 @@ internal sealed class SimMembership(SimCluster cluster)
 
         foreach (var reader in cluster.Living)
         {
-            reader.Process.After(cluster.World.Random.Between(Millis(2), latest), () => reader.Membership.Take(table));
+            reader.Process.After(cluster.World.Random.Between(Millis(2), latest), () => reader.Membership.Offer(table));
         }
     }
 
@@ -44,8 +47,24 @@ internal sealed class SimMembership(SimCluster cluster)
 
         public IAsyncEnumerable<ClusterMembershipSnapshot> MembershipUpdates => throw new NotSupportedException();
 
-        public void Take(ClusterMembershipSnapshot table)
+        private bool IsCutOff =>
+            cluster.Mix.CutsMembership
+            && 2
+                * cluster.Present.Count(other =>
+                    cluster.Network.IsCut(silo.Machine, other) || cluster.Network.IsCut(other, silo.Machine)
+                )
+                > cluster.Present.Count();
+
+        /// <summary>Lets the silo learn of a table, as soon as it can.</summary>
+        public void Offer(ClusterMembershipSnapshot table)
         {
+            if (IsCutOff)
+            {
+                cluster.World.Count(RarePaths.MembershipCut);
+                silo.Process.After(Seconds(1), () => Offer(table));
+                return;
+            }
+
             CurrentSnapshot = table.Version > CurrentSnapshot.Version ? table : CurrentSnapshot;
             if (CurrentSnapshot.Members.GetValueOrDefault(silo.SiloAddress)?.Status is SiloStatus.Dead)
             {
@@ -53,12 +72,30 @@ internal sealed class SimMembership(SimCluster cluster)
             }
         }
 
+        /// <summary>Reads the table, and waits for that as a silo's lifecycle does.</summary>
+        public async Task AwaitTableAsync()
+        {
+            do
+            {
+                await cluster.World.WaitAsync(IsCutOff ? Seconds(1) : cluster.Network.NextLatency());
+            } while (IsCutOff);
+
+            Offer(cluster.Membership.Table);
+        }
+
         public ValueTask Refresh(MembershipVersion minimumVersion = default) => Refresh(minimumVersion, default);
 
         public async ValueTask Refresh(MembershipVersion minimumVersion, CancellationToken cancellationToken)
         {
             await cluster.World.WaitAsync(cluster.Network.NextLatency());
-            Take(cluster.Membership.Table);
+            if (IsCutOff)
+            {
+                cluster.World.Count(RarePaths.MembershipCut);
+                await cluster.World.WaitAsync(Seconds(5)).WaitAsync(cancellationToken);
+                throw new TimeoutException("The membership table does not answer.");
+            }
+
+            Offer(cluster.Membership.Table);
         }
 
         public Task<bool> TryKill(SiloAddress siloAddress) => throw new NotSupportedException();

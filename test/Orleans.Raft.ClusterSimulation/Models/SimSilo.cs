@@ -122,7 +122,7 @@ internal sealed class SimSilo : ILocalSiloDetails, ISiloLifecycle
                 Machine.Cluster.Membership.Set(former, SiloStatus.Dead);
             }
 
-            await Membership.Refresh();
+            await Membership.AwaitTableAsync();
         });
         this.Subscribe("joining", ServiceLifecycleStage.AfterRuntimeGrainServices, _ =>
             BecomeAsync(SiloStatus.Joining)
@@ -138,6 +138,6 @@ internal sealed class SimSilo : ILocalSiloDetails, ISiloLifecycle
     private async Task BecomeAsync(SiloStatus status)
     {
         Machine.Cluster.Membership.Set(this, status);
-        await Membership.Refresh();
+        await Membership.AwaitTableAsync();
     }
 }

@@ -63,6 +63,9 @@ internal sealed record Mix
     public bool HasTinyWindows { get; init; }
     public bool HasTinyReserves { get; init; }
     public bool HasLongHolds { get; init; }
+
+    /// <summary>Whether a silo that is cut off from most others cannot read the membership table.</summary>
+    public bool CutsMembership { get; init; }
     public bool HasSteadyClocks { get; init; }
     public int AimedPercent { get; init; }
     public int SplitPageBytes { get; init; } = 4 << 20;
@@ -133,6 +136,7 @@ internal sealed record Mix
             SettleTime = Seconds(random.OneOf(0, 2, 8)),
             AuditInterval = faults.HasFlag(Fault.WrongRow) || random.Percent(30) ? Seconds(20) : TimeSpan.FromDays(1),
             HasLongHolds = random.Percent(50),
+            CutsMembership = random.Percent(70),
             AimedPercent = random.OneOf(0, 20, 50),
             KeepIncrements = random.Percent(50) ? Seconds(20) : null,
         };
