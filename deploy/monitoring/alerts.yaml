@@ -72,6 +72,17 @@ groups:
             If the missing silos still have their data directories, restart them with those, and nothing is lost. If
             not, run 'orleans-raft group recover --all'. That can lose the latest writes.
 
+      - alert: RaftProblem
+        # The kinds of problem that have no alert of their own.
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"calls-fail|link-cut|worker-silent"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          runbook: troubleshooting.html#in-the-status
+          summary: The status reports a problem of the kind {{ $labels.kind }}.
+          remedy: >-
+            'orleans-raft status' names the cause and its remedy.
+
       - alert: RaftCopiesLacking
         expr: max by (job) (orleans_raft_under_replicated) > 0
         # Longer than a rolling restart, and than RaftOptions.DeadAfter, after which the autopilot repairs.
@@ -96,7 +107,8 @@ groups:
             on the page of targets in Prometheus.
 
       - alert: RaftPeerUnreachable
-        expr: min by (job, peer) (orleans_raft_lane_up) == 0
+        # Both ends of a cut link run, so RaftProblem reports that.
+        expr: min by (job, peer) (orleans_raft_lane_up) == 0 unless on (job) orleans_raft_problems{kind="link-cut"}
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Provider;
 
 namespace Orleans.Raft.Admin;

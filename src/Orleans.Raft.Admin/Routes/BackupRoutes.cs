@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Admin;

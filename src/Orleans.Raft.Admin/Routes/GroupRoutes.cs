@@ -1,3 +1,5 @@
+using Orleans.Raft.Cluster;
+
 namespace Orleans.Raft.Admin;
 
 /// <summary>Lists and splits groups, and moves their leaders and replicas.</summary>

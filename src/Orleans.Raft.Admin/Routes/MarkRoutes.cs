@@ -1,3 +1,4 @@
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Admin;

@@ -1,3 +1,5 @@
+using Orleans.Raft.Cluster;
+
 namespace Orleans.Raft.Admin;
 
 /// <summary>Compares the replicas of groups, and revives groups that have stopped.</summary>

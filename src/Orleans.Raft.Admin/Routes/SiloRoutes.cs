@@ -11,6 +11,7 @@ internal sealed class SiloRoutes : IAdminRoutes
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("silos", async call => new { (await call.Silo.Status.ReadStatusAsync(call.Aborted)).Silos }),
+            AdminRoute.Get("links", async call => new { Links = await call.Silo.Status.ReadLinksAsync() }),
             AdminRoute.Get("silos/{silo}", async call => await ReadAsync(call)),
             AdminRoute.Get("silos/{silo}/checks", CheckAsync),
             AdminRoute.Get("silos/{silo}/removal", PreviewRemovalAsync),
@@ -85,7 +86,7 @@ internal sealed class SiloRoutes : IAdminRoutes
             throw new AdminException(
                 409,
                 $"The replicas of {silo.Name} cannot move while there is no majority in {Words.List(lost)}. Nothing was "
-                    + $"changed. {Outages.Of(raft.Survey.Judge(), call.Silo.Local.GetHealth().Voters).FirstOrDefault()}"
+                    + $"changed. {call.Silo.Local.Judge(raft.Survey.Judge()).Problems.Select(one => one.Remedy).FirstOrDefault()}"
             );
         }
     }

@@ -1,3 +1,4 @@
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
 
 namespace Orleans.Raft.Admin;
@@ -112,7 +113,9 @@ internal sealed class VoterRoutes : IAdminRoutes
         var remedy =
             spares.Length > 0 ? $"The spares are {string.Join(", ", spares)}."
             : silos.Any(silo => silo.Name == voter && silo.State is SiloState.Dead or SiloState.Suspect)
-                ? Diagnosis.AdviseSpare(voter, silos.OrderBy(silo => silo.Name != successor)).Text
+                ? Diagnosis
+                    .AdviseSpare(voter, silos.OrderBy(silo => silo.Name != successor).Select(silo => silo.Judged))
+                    .Text
             : "Start a silo whose Voters setting also lists itself, or lower VoterCount. To move only the replicas, drain the silo.";
         return new(409, $"{cause} Nothing was changed. {remedy}");
     }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
 
@@ -73,6 +74,31 @@ internal sealed class ClusterReader(AdminSilo silo)
             );
     }
 
+    /// <summary>The links of each silo that answers.</summary>
+    public async Task<LinkView[]> ReadLinksAsync()
+    {
+        var raft = silo.Local.Opened;
+        var answers = await Task.WhenAll(
+            (raft.Catalog.Current?.Silos ?? []).Select(one =>
+                raft.Peers.AskAsync(
+                    one.Silo,
+                    new PeerRequest
+                    {
+                        Report = CatalogGroups.MetaId.ToString(),
+                        IsBrief = true,
+                        WantsLinks = true,
+                    }
+                )
+            )
+        );
+        return
+        [
+            .. from report in answers.Select(answer => answer?.Report).OfType<SiloReport>()
+            from link in report.Links
+            select LinkView.Of(report.Silo, link),
+        ];
+    }
+
     /// <summary>The voters; null if the membership table does not answer, and empty without Raft clustering.</summary>
     public async Task<IReadOnlyList<RaftClusteringVoter>?> TryReadVotersAsync()
     {
@@ -121,6 +147,20 @@ internal sealed class ClusterReader(AdminSilo silo)
                 $"The silo {silo.Local.Silo} does not know the cluster's groups yet. Try again, or ask another silo."
             )
             : silo.Local.Opened.Groups.All.Select(group => group.Descriptor.Id);
+
+    /// <summary>Takes the groups' own reports, which are newer and say more than those of the survey.</summary>
+    public static Situation WithGroups(Situation situation, GroupView[] groups)
+    {
+        return situation with
+        {
+            Lost = IdsOf(group => group.Health is GroupHealth.Unavailable),
+            Lacking = IdsOf(group => group.Health is GroupHealth.UnderReplicated),
+            Leaderless = IdsOf(group => group is { Leader: null, Health: not GroupHealth.Unavailable }),
+        };
+
+        RaftGroupId[] IdsOf(Func<GroupView, bool> isChosen) =>
+            [.. groups.Where(isChosen).Select(group => new RaftGroupId(group.Family, group.Index))];
+    }
 
     private AdminException NotFound(string what)
     {
@@ -220,7 +260,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             .Select(one => SiloView.Of(one, voting.Contains(one.Silo), figures.GetValueOrDefault(one.Silo)))
             .Select(one => Complete(one, groups, survey))
             .ToArray();
-        var situation = new Situation(groups, silos, copies)
+        var situation = new Situation(copies, [.. silos.Select(one => one.Judged)])
         {
             Voters = survey,
             IsTableSilent = voters is null,
@@ -228,36 +268,41 @@ internal sealed class ClusterReader(AdminSilo silo)
                 voters is not null
                 && silos.Any(one => one is { IsVoter: true, State: SiloState.Dead or SiloState.Suspect })
                 && (await TryReadSparesAsync())?.Any(spare => spare.IsRunning) is false,
+            FewCopies = health.FewCopies,
+            Others = [.. FindOthers(copies, figures, silos.IntersectBy(silent, one => one.Name))],
         };
-        Finding[] findings =
-        [
-            .. Diagnosis.OfMajorities(situation),
-            .. Diagnosis.OfDamage(groups, copies),
-            .. silos.SelectMany(one => Diagnosis.OfSilo(one, situation)),
-            .. Diagnosis.OfGroups(groups, copies),
-            .. Diagnosis.OfUnreported(silos.IntersectBy(silent, one => one.Name)),
-            .. StreamFindings.Of(figures.Values.SelectMany(one => one.StuckDeliveries)),
-            .. Diagnosis.OfFullQueues([.. figures.Values.SelectMany(one => one.FullQueues).Distinct()]),
-            .. BackupRoutes.Diagnose(silo),
-            .. ExpiryRoutes.Diagnose(silo),
-            .. figures.SelectMany(one => one.Value.Diagnose(one.Key)),
-            .. silos
-                .IntersectBy(copies.NonHolders.Intersect(copies.Answering), one => one.Name)
-                .Select(one => copies.HasNoHolder ? Diagnosis.OfNoHolder(one) : Diagnosis.OfNonHolder(one)),
-            .. health.FewCopies is var (few, free) && situation.Precondition is null
-                ? free.Select(name => Finding.Degraded($"{few}.", Remedies.FewCopies(name)))
-                : [],
-        ];
         return new ClusterStatus(
             serviceId,
             silo.Local.Silo,
             silo.Time.GetUtcNow(),
-            [.. findings.OrderByDescending(finding => finding.Severity)],
+            Diagnosis.Of(WithGroups(situation, groups)),
             GroupCounts.Of(groups),
             [.. groups.GroupBy(group => group.Family).Select(FamilyView.Of)],
             Forecast(silos, groups, await askComings)
         );
     }
+
+    // A silo of release 0.3.0 has its own faults only in its figures. Later ones also report them to the survey.
+    private IEnumerable<Finding> FindOthers(
+        CopyFindings copies,
+        Dictionary<string, SiloFigures> figures,
+        IEnumerable<SiloView> silent
+    ) =>
+        [
+            .. from one in silent
+            where one.State is SiloState.Live && silo.Local.Opened.Links.WitnessesOf(one.Name) is []
+            select Finding.Degraded(
+                $"The silo {one.Name} did not report its condition in time, so it may have faults that are not shown.",
+                Remedies.SiloSlow(one.Name)
+            ),
+            .. StreamFindings.Of(figures.Values.SelectMany(one => one.StuckDeliveries)),
+            .. StreamFindings.OfFullQueues([.. figures.Values.SelectMany(one => one.FullQueues).Distinct()]),
+            .. BackupRoutes.Diagnose(silo),
+            .. ExpiryRoutes.Diagnose(silo),
+            .. figures
+                .SelectMany(one => one.Value.Diagnose(one.Key))
+                .Where(own => !copies.Problems.Any(known => (known.Kind, known.Silo) == (own.Kind, own.Silo))),
+        ];
 
     private SiloView[] Forecast(SiloView[] silos, GroupView[] groups, SiloComings comings)
     {

@@ -1,3 +1,5 @@
+using Orleans.Raft.Cluster;
+
 namespace Orleans.Raft.Admin;
 
 /// <summary>Says what draining a silo would do.</summary>

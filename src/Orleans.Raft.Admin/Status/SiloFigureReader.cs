@@ -49,13 +49,9 @@ internal sealed class SiloFigureReader(IServiceProvider services, LocalRaft raft
     /// <summary>Does not walk the data directory, so that a silo whose volume hangs still reports its faults.</summary>
     public SiloFigures Read()
     {
-        var health = raft.GetHealth() with { FewCopies = null, Closure = null };
-
         Finding?[] troubles =
         [
-            (health.IsBroken || health.Rejection is not null) && health.OwnRemedy is { } remedy
-                ? Finding.Degraded(health.Describe(), remedy)
-                : null,
+            raft.GetHealth().OwnProblem,
             services.GetService<ClusteringNode>()?.Voter is { Trouble: { Length: > 0 } trouble }
                 ? Finding.Degraded($"The voter {raft.Silo} does not vote: {trouble}", Remedies.VoterIdle(raft.Silo))
                 : null,

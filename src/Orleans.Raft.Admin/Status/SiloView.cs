@@ -1,22 +1,6 @@
+using Orleans.Raft.Cluster;
+
 namespace Orleans.Raft.Admin;
-
-internal enum SiloState
-{
-    /// <summary>It is active and answers.</summary>
-    Live,
-
-    /// <summary>It answers, and is not active yet.</summary>
-    Joining,
-
-    /// <summary>It is shutting down.</summary>
-    Stopping,
-
-    /// <summary>It does not answer, and Orleans has not declared it dead.</summary>
-    Suspect,
-
-    /// <summary>It has stopped, or has been declared dead.</summary>
-    Dead,
-}
 
 /// <summary>The space of a data directory, in bytes.</summary>
 /// <param name="DataBytes">The files in the directory; null if the silo does not have this package.</param>
@@ -56,6 +40,16 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
 
     /// <summary>What draining the silo would do, to show before asking for confirmation.</summary>
     public string DrainEffect { get; init; } = "";
+
+    /// <summary>What the verdict needs to know of it.</summary>
+    internal JudgedSilo Judged =>
+        new(Name, State)
+        {
+            Waits = Waits,
+            HasReplicas = Replicas > 0,
+            IsHolder = IsHolder,
+            IsVoter = IsVoter,
+        };
 
     public static SiloView Of(RaftSiloStatus silo, bool isVoter, SiloFigures? figures)
     {

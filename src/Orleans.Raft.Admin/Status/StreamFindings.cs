@@ -30,4 +30,16 @@ internal static class StreamFindings
             yield return Finding.Degraded("Further deliveries are stuck.", Remedies.DeliveriesStuck());
         }
     }
+
+    /// <summary>Reports queues that reject producers or drop events, or soon will.</summary>
+    public static IEnumerable<Finding> OfFullQueues(string[] queues)
+    {
+        if (queues.Length > 0)
+        {
+            yield return Finding.Degraded(
+                $"Subscribers are so far behind that there is little or no room in {Words.Count(queues.Length, "queue")}: {Words.List(queues)}.",
+                Remedies.QueuesFull()
+            );
+        }
+    }
 }

@@ -25,6 +25,7 @@ internal sealed partial class RaftSilo
     private readonly UnstartedScheduler _unstarted = new();
     private readonly ReplicaRequests _requests;
     private readonly SiloGauge _gauge;
+    private readonly FailingCalls _calls;
     private readonly ReplicaKeeper _keeper;
     private readonly RestoredDirectory _restored;
     private readonly MarkKeeper _marks;
@@ -55,6 +56,8 @@ internal sealed partial class RaftSilo
         Peers = new PeerClient(settings, members, peers, AnswerItselfAsync);
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
+        Links = new LinkWatch(settings, members, Channels, Peers, groups, Successors);
+        Troubles = new SiloTroubles(groups, _calls = new FailingCalls(settings.Clock), Links);
         Load = new LoadWatch(settings, states, groups, Channels, Successors);
         Admission = new Admission(Load.DebtOf);
         Shared = ShareSettings();
@@ -96,7 +99,7 @@ internal sealed partial class RaftSilo
         Splits = new SiloSplits(settings, this, _gauge.Rows);
         _follower = NewFollower();
         Audit = new SiloAudit(settings, this, members);
-        _requests = new ReplicaRequests(settings, groups, Channels, progress, _gauge, Audit);
+        _requests = new ReplicaRequests(settings, groups, Channels, progress, _gauge, Audit, Troubles);
         Backups = new BackupRequests(settings, groups);
         Compactor = new LogCompactor(settings, Shared, groups);
         _placement = new PlacementController(settings, Catalog, groups, Control, Peers, progress);
@@ -115,6 +118,12 @@ internal sealed partial class RaftSilo
 
     /// <summary>Sends requests to other silos.</summary>
     public PeerClient Peers { get; }
+
+    /// <summary>Finds links that are cut.</summary>
+    public LinkWatch Links { get; }
+
+    /// <summary>Reports what only this silo can see.</summary>
+    public SiloTroubles Troubles { get; }
 
     /// <summary>What is decided, as known here.</summary>
     public CatalogView Catalog { get; }
@@ -279,6 +288,7 @@ internal sealed partial class RaftSilo
             _settings.Compacts ? Compactor.RunAsync(_stopping.Token) : Task.CompletedTask,
             _placement.RunAsync(_stopping.Token),
             Audit.RunAsync(_stopping.Token),
+            Links.RunAsync(() => Survey.Unanswered, _stopping.Token),
             _settings.HasFixedSilos ? Task.CompletedTask : Survey.RunAsync(_stopping.Token),
             _settings.HasFixedSilos ? Task.CompletedTask : Autopilot.RunAsync(_stopping.Token),
             _balancer is null ? Task.CompletedTask : BalanceAsync(_balancer)
@@ -371,17 +381,22 @@ internal sealed partial class RaftSilo
             {
                 Catalog = Catalog.Answer(request.Catalog, request.TakesDelta, request.WantsVersion),
             },
+            PeerRequest.QuestionOneofCase.Forward => await Peers.ForwardAsync(request.Forward),
             PeerRequest.QuestionOneofCase.Findings => await Survey.ShareAsync(),
             PeerRequest.QuestionOneofCase.Barrier => await Backups.AnswerAsync(request),
             _ => await _requests.AnswerAsync(request),
         };
-        answer.Claim = (uint)Roster.OwnClaim;
-        answer.Zone = _settings.Placement().Zone;
+        if (request.Forward is null)
+        {
+            (answer.Claim, answer.Zone) = ((uint)Roster.OwnClaim, _settings.Placement().Zone);
+        }
+
         return answer;
     }
 
     private void Subscribe()
     {
+        Peers.WitnessesOf = Links.WitnessesOf;
         Channels.Dropped += Router.Forget;
         Channels.Dropped += _members.Forget;
         Router.ProcessChanged += (peer, source) => _members.Heard(peer, source.Address);
@@ -570,7 +585,11 @@ internal sealed partial class RaftSilo
     private LeaderBalancer NewBalancer(TimeSpan interval)
     {
         var preferred = new PreferredGroups(_settings, Catalog, Groups, Channels, Peers, () =>
-            IsInService && Progress is { Refusal: null, Damage: null } && !Disk.IsStalled && !Load.IsBehind
+            IsInService
+            && Progress is { Refusal: null, Damage: null }
+            && !Disk.IsStalled
+            && !Load.IsBehind
+            && !Links.HasCuts
         );
         return new LeaderBalancer(preferred, _settings.Clock, interval);
     }
@@ -605,6 +624,7 @@ internal sealed partial class RaftSilo
             MaxRequestBytes = _settings.MaxRequestBytes,
             MaxWaiting = _settings.MaxWaiting,
             Admission = family == CatalogGroups.MetaId.Name ? null : Admission,
+            Calls = family == CatalogGroups.MetaId.Name ? null : _calls,
             EntryFormatOf = family == CatalogGroups.MetaId.Name ? MetaCodec.EntryFormatOf : null,
             FirstRequest = ReplicaFactory.RandomNumber() >> 1,
             Metrics = _settings.Metrics,

@@ -121,7 +121,19 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         var cluster = _parts is { } parts
             ? await parts.Opened.Survey.JudgeAnewAsync(cancellationToken)
             : CopyFindings.None;
-        return GetHealth() with { Cluster = cluster };
+        return Judge(cluster);
+    }
+
+    /// <summary>What is wrong in this silo, and the verdict on the cluster by the findings of a survey.</summary>
+    public RaftHealth Judge(CopyFindings cluster)
+    {
+        var health = GetHealth();
+        var situation = Situation.Of(cluster, health.Voters, _silos.IsGone) with
+        {
+            FewCopies = health.FewCopies,
+            Others = health.Closure is var (reason, remedy) ? [Finding.Unavailable(reason, remedy)] : [],
+        };
+        return health with { Cluster = cluster, Problems = Diagnosis.Of(situation) };
     }
 
     /// <summary>The endpoint answers from now on. The replicas run beside it, and have no channels yet.</summary>
@@ -242,6 +254,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
 
         var (endpoints, groups, progress, former) = (NewPeers(), _lookup.Groups, _lookup.Progress, _parts);
         var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, groups, Finder, progress);
+        raft.Troubles.FindOwn = () => GetHealth().OwnProblem is { } problem ? [problem] : [];
         Opening?.Invoke(raft);
         _parts = new Parts(
             raft,
@@ -265,6 +278,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         if (former is null)
         {
             RaftFigures.Show(_settings.Metrics, () => Opened);
+            RaftFigures.ShowProblems(_settings.Metrics, () => Judge(Opened.Survey.Judge()).Problems);
             RaftFigures.ShowOutages(_settings.Metrics, () => Opened, _settings.Vote);
             _settings.Vote?.Describe(_settings.FullDirectory, () => Opened.Record.Genesis is not null);
         }

@@ -29,34 +29,30 @@ public sealed class JudgementTests
         var status = new RaftGroupStatus("g", 0, roles[0] == 'l' ? "s0" : null, 1, 0, 0, [.. replicas]);
         var group = GroupView.Of(status, [roles.IndexOf('x', StringComparison.Ordinal)], lacksMajority);
         Assert.Equal(health, $"{group.Health}");
-        Assert.Equal(
-            health is "Healthy" or "Moving",
-            !Diagnosis
-                .OfGroups([group], CopyFindings.None)
-                .Concat(Diagnosis.OfMajorities(new([group], [], CopyFindings.None)))
-                .Any()
-        );
+        var situation = ClusterReader.WithGroups(new(CopyFindings.None, []), [group]);
+        Assert.Equal(health is "Healthy" or "Moving", Diagnosis.Of(situation) is []);
     }
 
     [Fact]
     public void A_dead_silo_is_a_problem_only_while_it_has_replicas_or_a_vote()
     {
         var dead = new SiloView("s1", SiloState.Dead, null, 0, 0, "");
-        var situation = new Situation([], [], CopyFindings.None);
-        Assert.Empty(Diagnosis.OfSilo(dead, situation));
-        Assert.Single(Diagnosis.OfSilo(dead with { Replicas = 1 }, situation));
-        Assert.Single(Diagnosis.OfSilo(dead with { IsVoter = true }, situation));
+        Assert.Empty(Judge(dead));
+        Assert.Single(Judge(dead with { Replicas = 1 }));
+        Assert.Single(Judge(dead with { IsVoter = true }));
+
+        static Finding[] Judge(SiloView silo) => Diagnosis.Of(new(CopyFindings.None, [silo.Judged]));
     }
 
     [Fact]
     public void A_silo_that_is_being_drained_is_not_advised_to_be_added()
     {
-        var status = new RaftSiloStatus("s4", null, "Active", true, 0, 5, "");
-        Assert.Contains("silo add s4", RemedyFor(status), StringComparison.Ordinal);
-        Assert.DoesNotContain("silo add", RemedyFor(status with { IsDraining = true }), StringComparison.Ordinal);
-        Assert.Contains("autopilot plan", RemedyFor(status with { IsDraining = true }), StringComparison.Ordinal);
+        var copies = CopyFindings.None with { NonHolders = ["s4"], Answering = ["s4"] };
+        Assert.Contains("silo add s4", RemedyFor(copies), StringComparison.Ordinal);
+        Assert.DoesNotContain("silo add", RemedyFor(copies with { Draining = ["s4"] }), StringComparison.Ordinal);
+        Assert.Contains("autopilot plan", RemedyFor(copies with { Draining = ["s4"] }), StringComparison.Ordinal);
 
-        static string RemedyFor(RaftSiloStatus silo) => Diagnosis.OfNonHolder(SiloView.Of(silo, false, null)).Remedy;
+        static string RemedyFor(CopyFindings copies) => Assert.Single(Diagnosis.Of(new(copies, []))).Remedy;
     }
 
     [Fact]

@@ -52,7 +52,13 @@ internal sealed partial class Queries
     [.. All.Where(one => Selector().Match(one.Query).Value.Split('_') is [_, _, "stream" or "outbox", ..])];
 
     /// <summary>What a query or its text names, and the silos do not have.</summary>
-    public IEnumerable<string> FindUnknown(string query, string text)
+    public IEnumerable<string> FindUnknown(string query, string text) =>
+        query.Split(" unless on ") is [var shown, var excepted]
+            // What is excepted needs only the labels that it is matched on.
+            ? FindUnknownIn(shown, text).Concat(FindUnknownIn($"on {excepted}", ""))
+            : FindUnknownIn(query, text);
+
+    private IEnumerable<string> FindUnknownIn(string query, string text)
     {
         var grouped = Grouping()
             .Matches(query)

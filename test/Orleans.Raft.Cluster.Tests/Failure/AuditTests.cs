@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Orleans.Raft.Admin;
 using Orleans.Raft.Wire;
 using Xunit;
 
@@ -57,12 +56,9 @@ public sealed class AuditTests
         );
         var health = await scene.CheckHealthAsync(2);
         Assert.Equal(HealthStatus.Degraded, health.Status);
-        Assert.Contains($"no majority agrees: {Group}", health.Description);
+        Assert.Contains($"no majority agrees, in 1 group: {Group}", health.Description);
         Assert.Equal(RaftPlanStepKind.Dispute, Assert.Single((await management.GetEventsAsync()).Skip(3)).Kind);
-        var finding = Assert.Single(
-            Diagnosis.OfDamage([GroupView.Of(disputed, [], lacksMajority: false)], CopyFindings.None)
-        );
-        Assert.Equal((Verdict.Degraded, true), (finding.Severity, disputed.IsWhole));
+        Assert.True(disputed.IsWhole);
     }
 
     [Fact]

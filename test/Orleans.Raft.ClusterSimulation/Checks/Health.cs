@@ -117,13 +117,16 @@ internal static class Health
             )
         );
         var level = cluster.Present.Min(static one => one.FeatureLevel);
-        return !(
-                health.Cluster with
-                {
-                    Disputed = health.Cluster.Disputed.RemoveAll(group => IsDisputed(cluster, group)),
-                }
-            ).IsWell
-                ? health.Describe()
+
+        // A cluster that waits for its restore is whole all the same.
+        var problems = health.Problems.Where(one =>
+            one.Kind != Remedies.Restore("").Kind
+            && !(
+                one.Kind == Remedies.Disputed("").Kind
+                && health.Cluster.Disputed.All(group => IsDisputed(cluster, group))
+            )
+        );
+        return problems.Any() ? health.Advise()
             : plan.UnderWay.Length + plan.Advised.Length > 0 ? $"the autopilot is not done: {plan}"
             : cluster.Catalog!.FeatureLevel < level ? $"the feature level has not risen to {level}"
             : null;

@@ -27,6 +27,9 @@ internal static class RarePaths
     public const string EventsDiscarded = "a call discards its events";
     public const string FeedCompared = "the change feed is compared with the writes";
     public const string QueryJudged = "all pages of a query are judged";
+    public const string HealthyJudged = "a verdict of healthy is judged";
+    public const string ProblemJudged = "a verdict with problems is judged";
+    public const string StopJudged = "a permission to stop is judged";
     public const string StateExpired = "a state expires";
     public const string ExpiryResumed = "expiry is resumed after a restore";
 
@@ -59,6 +62,9 @@ internal static class RarePaths
             ExpiryResumed,
             FeedCompared,
             QueryJudged,
+            HealthyJudged,
+            ProblemJudged,
+            StopJudged,
             "IndexBuilder.LogStateFailed",
             Of(StepKind.Death),
             Of(StepKind.Repair),

@@ -15,6 +15,11 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
         var target = _cluster.Processes[
             silos.Find(peer) ?? throw new RaftUnavailableException($"No address of the silo {peer} is known yet.")
         ];
+        if (_cluster.Network.WithoutBatches.Contains(own.Machine))
+        {
+            return;
+        }
+
         batch = _cluster.Network.Lagging.Count > 0 ? WithoutEntriesForLagging(batch, target.Machine) : batch;
         _cluster.Network.Traffic?.Add("Channels", own, target, batch.Length);
         _cluster.Network.Send(own, target, batch, mayRepeat: true, () =>

@@ -11,6 +11,9 @@ internal sealed class SimNetwork(World world, Mix mix)
     /// <summary>Replicas that hear their leaders, and get no entries. A silo whose catalog lags can't fetch it either.</summary>
     public HashSet<(SimMachine Machine, RaftGroupId Group)> Lagging { get; } = [];
 
+    /// <summary>Silos whose batches are lost, while their requests and answers arrive.</summary>
+    public HashSet<SimMachine> WithoutBatches { get; } = [];
+
     /// <summary>Null unless a scenario measures it.</summary>
     public Traffic? Traffic { get; set; }
 

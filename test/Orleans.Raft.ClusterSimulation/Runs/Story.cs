@@ -53,6 +53,7 @@ internal sealed class Story
         );
         _world.Spawn(new PlanWatch(_cluster).RunAsync);
         _world.Spawn(_service.RunAsync);
+        _world.Spawn(new VerdictWatch(_cluster).RunAsync);
         await (_cluster.Mix.Has(Work.ScheduledBackups) ? _retention.AddForeignBackupAsync() : Task.CompletedTask);
         if (_cluster.Mix is { Founders: >= 5, FirstLevel: FeatureLevels.Known } && _cluster.Mix.Has(Fault.LostMajority))
         {

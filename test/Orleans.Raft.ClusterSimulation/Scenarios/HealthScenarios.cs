@@ -63,7 +63,7 @@ internal static class HealthScenarios
         );
         await silos.UntilAsync(silos.Management(0).GetSilosAsync, static found => found[2].Replicas == 0);
         await silos.StopAsync(2);
-        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "replicas are on s4, which are not holders");
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "s4 has replicas and is not a holder");
 
         await silos.Management(0).AddSiloAsync("s4");
         await silos.UntilCheckAsync(0, "raft", HealthStatus.Healthy);
@@ -106,7 +106,7 @@ internal static class HealthScenarios
             {
                 var reports = await Task.WhenAll(silos.Running.Select(silo => silos.CheckAsync(silo, "raft")));
                 Assert.All(reports, report =>
-                    Assert.DoesNotContain("no majority", report.Description, StringComparison.Ordinal)
+                    Assert.DoesNotContain("no majority", report.Description, StringComparison.OrdinalIgnoreCase)
                 );
                 return whole.IsCompleted;
             },
@@ -180,15 +180,15 @@ internal static class HealthScenarios
                 silo,
                 "raft",
                 HealthStatus.Degraded,
-                "5 groups of the cluster lack a working copy: $meta/0, pairs/0"
+                "A working copy is missing in 5 groups: $meta/0, pairs/0"
             );
             Assert.Equal(0, found.Data["withoutMajority"]);
-            Assert.Contains("the silo s2 is unavailable", found.Description, StringComparison.Ordinal);
+            Assert.Contains("The silo s2 is down", found.Description, StringComparison.Ordinal);
             await silos.UntilCheckAsync(silo, "raft-ready", HealthStatus.Healthy);
         }
 
         await silos.StopAsync(2);
-        await silos.UntilCheckAsync(5, "raft", HealthStatus.Degraded, "5 groups of the cluster have no majority");
+        await silos.UntilCheckAsync(5, "raft", HealthStatus.Degraded, "Reads and writes fail in 5 groups");
         Assert.Equal([5], await silos.ObserveAsync(5, "orleans-raft-under-replicated"));
         Assert.Equal([5], await silos.ObserveAsync(5, "orleans-raft-without-majority"));
 

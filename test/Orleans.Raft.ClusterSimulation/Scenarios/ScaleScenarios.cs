@@ -36,7 +36,11 @@ internal static class ScaleScenarios
         var (resting, failing) = (others[^1], Array.ConvertAll(others[..^1], static silo => silo.Machine));
         cluster.Asked += request => asked += request.IsBrief && request.Silo == resting.Name ? 1 : 0;
 
-        Assert.Empty((await CheckAsync(static (_, _) => false)).Describe());
+        // No silo passes requests on, so that each sees only the silos that it reaches itself.
+        var isForward = false;
+        cluster.Asked += request => isForward = request.Forward is not null;
+
+        Assert.Empty(Diagnosis.Of(Situation.Of(await CheckAsync(static (_, _) => false), null, static _ => false)));
         Assert.Equal(0, asked);
 
         // Membership declares no silo dead.
@@ -61,7 +65,7 @@ internal static class ScaleScenarios
             await world.WaitAsync(Seconds(2));
             await SurveyAsync(resting);
             asked = 0;
-            cluster.Network.Cuts.Add(cut);
+            cluster.Network.Cuts.AddRange([(_, _) => Interlocked.Exchange(ref isForward, false), cut]);
             await world.WaitAsync(Millis(200));
             await Task.WhenAll(surveyors.Select(SurveyAsync));
             await world.WaitAsync(Seconds(1));

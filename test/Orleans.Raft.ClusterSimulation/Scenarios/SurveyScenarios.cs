@@ -42,7 +42,7 @@ internal static class SurveyScenarios
         };
         await silos.InAsync(3, one => one.Local.Opened.Catalog.Take(later));
 
-        Assert.Empty(FindingsCodec.Read((await ShareAsync(silo)).Findings).Describe());
+        Assert.Empty(FindingsCodec.Read((await ShareAsync(silo)).Findings).UnderReplicated);
         Assert.Equal([after.Group], silo.Local.Opened.Survey.Judge().UnderReplicated.AsEnumerable());
     }
 

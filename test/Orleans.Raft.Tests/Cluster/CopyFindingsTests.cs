@@ -19,13 +19,10 @@ public sealed class CopyFindingsTests
     [Fact]
     public void Dead_silos_are_named_with_the_groups_that_lack_a_copy_or_a_majority()
     {
-        Assert.True(Judge().IsWell);
+        Assert.Empty(Messages(Judge()));
         Assert.Equal(
-            [
-                "3 groups of the cluster lack a working copy: orders/2, orders/3, orders/4",
-                "the silo db-4 is unavailable: dead",
-            ],
-            Judge(dead: "db-4").Describe()
+            ["The silo db-4 is down.", "A working copy is missing in 3 groups: orders/2, orders/3, orders/4."],
+            Messages(Judge(dead: "db-4"))
         );
         var two = Judge(dead: "db-3 db-4");
         Assert.Equal("orders/2 orders/3", string.Join(' ', two.WithoutMajority));
@@ -48,7 +45,7 @@ public sealed class CopyFindingsTests
     public void A_replica_that_moves_is_no_lack_and_further_copies_that_still_learn_are_no_lost_majority()
     {
         _scene.Do(new CatalogStep.Move(new PlacementChange(Orders, ["db-3"], ["db-2"])));
-        Assert.True(Judge().IsWell);
+        Assert.Empty(Messages(Judge()));
 
         _scene.Create("carts", 1, 1, "db-0");
         _scene.Do(new CatalogStep.Move(new PlacementChange(new RaftGroupId("carts", 0), ["db-1", "db-2"], [])));
@@ -62,9 +59,9 @@ public sealed class CopyFindingsTests
         _scene.Start("web-a");
         _scene.Start("web-b");
         _scene.Create("carts", 1, 3, "db-0 db-1 web-a");
-        Assert.StartsWith("replicas are on web-a, which", Assert.Single(Judge().Describe()), StringComparison.Ordinal);
+        Assert.Equal(["The silo web-a has replicas and is not a holder."], Messages(Judge()));
         _scene.Do(new CatalogStep.Admit("web-a"));
-        Assert.True(Judge().IsWell);
+        Assert.Empty(Messages(Judge()));
     }
 
     [Fact]
@@ -76,6 +73,9 @@ public sealed class CopyFindingsTests
 
         static PeerAnswer Silent(string silo) => new() { Failure = "it has not answered yet" };
     }
+
+    private static IEnumerable<string> Messages(CopyFindings findings) =>
+        Diagnosis.Of(Situation.Of(findings, null, static _ => true)).Select(static finding => finding.Message);
 
     // The first replicas of each group vote. The report of db-0 on orders/0 may be changed.
     private CopyFindings Judge(string dead = "", Action<ReplicaReport>? change = null) =>

@@ -24,6 +24,9 @@ public sealed class SurveyPaceTests
         HasVanishedGroups = true,
         Thrown = [new(new("orders", 1), 70, 2)],
         Faulted = [(new("carts", 3), "s2", true)],
+        Damaged = [(new("carts", 4), "s3")],
+        Waiting = [("s2", "it has no catalog")],
+        Problems = [Finding.Unavailable("Writes fail.", Remedies.CallsFail("s4") with { Group = "carts/0" })],
         Draining = ["s3"],
         HasNoHolder = true,
     };
@@ -34,6 +37,13 @@ public sealed class SurveyPaceTests
     [InlineData(1_000_000, 1000)]
     public void The_rest_grows_with_the_replicas(int replicas, int seconds) =>
         Assert.Equal(TimeSpan.FromSeconds(seconds), SurveyPace.RestAfter(replicas));
+
+    [Fact]
+    public void Many_workers_make_a_silo_rest_too() =>
+        Assert.Equal(
+            (TimeSpan.Zero, TimeSpan.FromSeconds(21)),
+            (SurveyPace.RestAfter(1000, workers: 40), SurveyPace.RestAfter(1000, workers: 200))
+        );
 
     [Fact]
     public void The_next_silos_survey_in_place_of_those_of_the_control_group_that_are_gone()
@@ -102,7 +112,9 @@ public sealed class SurveyPaceTests
         var read = FindingsCodec.Read(FindingsCodec.Encode(Lack));
 
         Assert.Equal<string>(["s2", "s3"], read.Answering);
-        Assert.Equal(Lack.Describe(), read.Describe());
-        Assert.Equal(string.Join(' ', Outages.Of(Lack, null)), string.Join(' ', Outages.Of(read, null)));
+        Assert.Equal(Advise(Lack), Advise(read));
+
+        static IEnumerable<string> Advise(CopyFindings findings) =>
+            Diagnosis.Of(Situation.Of(findings, null, static _ => true)).Select(static one => $"{one}");
     }
 }

@@ -8,8 +8,8 @@ import { diskUse, recentJobs, roles, siloState, siloTable } from '../tables.js';
 async function load({ parameters: { name } }) {
   // The list of silos must also appear while the membership table does not answer.
   const details = name ? get(`${siloRoute(name)}/checks`) : get('voters').catch(error => ({ problem: error.message }));
-  const [jobs, more, history] = await Promise.all([get('jobs'), details, name && loadHistory(name)]);
-  return { jobs, history, ...more };
+  const [jobs, more, history, { links }] = await Promise.all([get('jobs'), details, name && loadHistory(name), get('links')]);
+  return { jobs, history, links, ...more };
 }
 
 const successorFields = choices => [
@@ -64,7 +64,32 @@ function voterState(view, voter) {
   return silo ? siloState(silo, view.status) : badge('dead');
 }
 
-const renderList = ({ jobs, voters, spares, problem }, view) => [
+const linkState = link => !link ? '–'
+  : link.error ? h('span.badge.bad', { title: link.error }, link.reachedBy ? 'Cut' : 'No answer')
+  : `${link.roundTripMs.toFixed(1)} ms`;
+
+const linkTable = links => table(links, link => `${link.from} ${link.to}`, [
+  { title: 'From', cell: link => siloLink(link.from) },
+  { title: 'To', cell: link => siloLink(link.to) },
+  { title: 'Round trip', cell: linkState, isNumber: true },
+  { title: 'Last error', cell: link => link.error ? h('div.wrap', h('p.soft', link.error)) : '–', isMinor: true },
+]);
+
+// A matrix of many silos would not fit. The page of each silo has all its links.
+const mostInMatrix = 10;
+
+function linkCard(links) {
+  const names = [...new Set(links.flatMap(link => [link.from, link.to]))].sort();
+  const broken = links.filter(link => link.error);
+  return names.length > mostInMatrix
+    ? broken.length > 0 && card('Links that do not work', linkTable(broken))
+    : names.length > 0 && card('Round trips between silos', table(names, name => name, [
+      { title: 'From', cell: name => h('b', siloLink(name)) },
+      ...names.map(to => ({ title: `To ${to}`, cell: from => linkState(links.find(link => link.from === from && link.to === to)), isNumber: true })),
+    ]));
+}
+
+const renderList = ({ jobs, links, voters, spares, problem }, view) => [
   heading('Silos', 'Holders store replicas, workers only run grains, and voters store the membership table.'),
   recentJobs(view, jobs),
   card(null, siloTable(view.status)),
@@ -80,9 +105,11 @@ const renderList = ({ jobs, voters, spares, problem }, view) => [
     { title: 'Address', cell: spare => spare.address },
     { title: 'Can take a vote', cell: spare => h(`span.badge.${spare.isRunning ? 'good' : 'warn'}`, spare.isRunning ? 'Yes' : 'No, it is down') },
   ])),
+  linkCard(links),
 ];
 
-function renderOne({ jobs, history, canStop, canRemove }, view, silo) {
+function renderOne({ jobs, history, links, canStop, canRemove }, view, silo) {
+  const own = links.filter(link => link.from === silo.name);
   const check = ({ isSafe, description }) => [h(`span.badge.${isSafe ? 'good' : 'warn'}`, isSafe ? 'Yes' : 'No'), h('p.soft', description)];
   return [
     heading(silo.name, silo.address,
@@ -105,6 +132,7 @@ function renderOne({ jobs, history, canStop, canRemove }, view, silo) {
       silo.waits && ['Waits for', silo.waits])),
     h('div', silo.replacement && card('Its replicas', h('p.padded', silo.replacement))),
     card('Safety', h('div.wide', facts(['Can it be stopped now?', check(canStop)], ['Can it be shut down for good?', check(canRemove)]))),
+    h('div', own.length > 0 && card('Its links', linkTable(own))),
     lastHour(view, history, siloCharts),
   ];
 }

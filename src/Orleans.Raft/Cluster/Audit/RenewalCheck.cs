@@ -52,7 +52,7 @@ internal sealed class RenewalCheck(RaftSiloSettings settings, IClusterMembers me
         }
 
         return new(
-            $"without this silo, {CopyFindings.List([.. needing.Select(static group => group.Id)])} would have no "
+            $"without this silo, {Words.List(needing.Select(static group => group.Id))} would have no "
                 + "majority of working replicas that agree",
             IsLasting: needing.Any(group => group.Replicas.Count(one => one.Silo != own) <= group.Staying.Length / 2)
         );

@@ -16,8 +16,6 @@ internal sealed record CopyFindings(
     ImmutableArray<string> NonHolders
 )
 {
-    private const int MostNamed = 5;
-
     /// <summary>Nothing is lacking.</summary>
     public static CopyFindings None { get; } = new([], [], ImmutableSortedDictionary<string, string>.Empty, []);
 
@@ -48,19 +46,20 @@ internal sealed record CopyFindings(
     /// <summary>Replicas that have stopped or are damaged, on silos that are otherwise well and in groups that have a majority.</summary>
     public ImmutableArray<(RaftGroupId Group, string Silo, bool Hangs)> Faulted { get; init; } = [];
 
+    /// <summary>Replicas that an audit has found to differ from a majority.</summary>
+    public ImmutableArray<(RaftGroupId Group, string Silo)> Damaged { get; init; } = [];
+
+    /// <summary>The silos that have replicas and are not ready, each with what it waits for.</summary>
+    public ImmutableArray<(string Silo, string Reason)> Waiting { get; init; } = [];
+
+    /// <summary>What the reports say beyond the replicas (<see cref="ReportedProblems"/>).</summary>
+    public ImmutableArray<Finding> Problems { get; init; } = [];
+
     /// <summary>The silos that are to give all their replicas away.</summary>
     public ImmutableArray<string> Draining { get; init; } = [];
 
     /// <summary>No silo is a holder, so draining could move nothing.</summary>
     public bool HasNoHolder { get; init; }
-
-    /// <summary>True when there is nothing to report.</summary>
-    public bool IsWell =>
-        UnderReplicated.IsEmpty
-        && WithoutMajority.IsEmpty
-        && NonHolders.IsEmpty
-        && Disputed.IsEmpty
-        && Directories.IsEmpty;
 
     /// <summary>Compares what silos report with the catalog.</summary>
     /// <param name="catalog">Says where replicas should be.</param>
@@ -68,12 +67,14 @@ internal sealed record CopyFindings(
     /// <param name="asked">The catalog when the silos were asked, if that was an earlier one.</param>
     /// <param name="unlisted">Groups that the silo knows although its catalog lacks them.</param>
     /// <param name="isEarly">Whether it is too early to conclude from missing reports that a group has no majority.</param>
+    /// <param name="isSilent">Whether a silo is active in membership, and was asked in vain.</param>
     public static CopyFindings Of(
         Catalog catalog,
         Func<string, PeerAnswer> answerOf,
         Catalog? asked = null,
         IEnumerable<GroupPlacement>? unlisted = null,
-        Func<GroupPlacement, bool>? isEarly = null
+        Func<GroupPlacement, bool>? isEarly = null,
+        Func<string, bool>? isSilent = null
     )
     {
         GroupPlacement[] placements = [.. CatalogGroups.Placements(catalog), .. unlisted ?? []];
@@ -107,20 +108,24 @@ internal sealed record CopyFindings(
             }
         }
 
-        var answering = answers
-            .Where(static one => one.Value.Report is not null)
-            .OrderBy(static one => one.Key, StringComparer.Ordinal);
-        return new(IdsOf(lacking), IdsOf(stopped), silos.ToImmutable(), FindNonHolders(catalog, placements))
+        var reports = new SortedDictionary<string, SiloReport>(StringComparer.Ordinal);
+        foreach (var silo in catalog.Silos.Select(static one => one.Silo).Union(answers.Keys))
         {
-            Disputed = FindDisputed(catalog),
-            Directories = FindDamagedDirectories(answers),
-            Answering = [.. answering.Select(static one => one.Key)],
-            Survivors =
-            [
-                .. answering
-                    .Where(static one => one.Value.Report.Replicas.Count > 0)
-                    .Select(static one => (one.Key, one.Value.Report.Facts?.Directory ?? "")),
-            ],
+            if ((answers.GetValueOrDefault(silo) ?? answerOf(silo)).Report is { } report)
+            {
+                reports[silo] = report;
+            }
+        }
+
+        var silent = catalog
+            .Silos.Where(one => !one.IsRetired && !answers.ContainsKey(one.Silo) && isSilent?.Invoke(one.Silo) is true)
+            .Select(static one => ReportedProblems.OfSilentWorker(one.Silo));
+        return OfSilos(catalog, placements, [.. reports.Where(one => answers.ContainsKey(one.Key))]) with
+        {
+            UnderReplicated = IdsOf(lacking),
+            WithoutMajority = IdsOf(stopped),
+            Silos = silos.ToImmutable(),
+            Problems = [.. ReportedProblems.Of(reports, IdsOf(stopped)), .. silent],
             CatalogCopies =
             [
                 .. groups
@@ -130,8 +135,6 @@ internal sealed record CopyFindings(
             HasVanishedGroups = stopped.Any(static group => !group.Reports.Any()),
             Thrown = [.. stopped.SelectMany(FindThrown)],
             Faulted = FindFaulted(lacking.Except(stopped), answers),
-            Draining = [.. catalog.Silos.Where(Holders.IsDrained).Select(static silo => silo.Silo)],
-            HasNoHolder = !Holders.Of(catalog).Any(),
         };
     }
 
@@ -146,48 +149,41 @@ internal sealed record CopyFindings(
             && running.Count(report => voters.Contains(report.Replica)) > voters.Count / 2;
     }
 
-    /// <summary>One sentence for each kind of finding.</summary>
-    public IEnumerable<string> Describe()
-    {
-        if (!WithoutMajority.IsEmpty)
-        {
-            yield return $"{WithoutMajority.Length} groups of the cluster have no majority: {List(WithoutMajority)}";
-        }
-
-        if (!UnderReplicated.IsEmpty)
-        {
-            yield return $"{UnderReplicated.Length} groups of the cluster lack a working copy: {List(UnderReplicated)}";
-        }
-
-        if (!Disputed.IsEmpty)
-        {
-            yield return $"the replicas of {Disputed.Length} groups differ, and no majority agrees: {List(Disputed)}";
-        }
-
-        foreach (var (silo, damage) in Directories)
-        {
-            yield return $"the data directory of {silo} is damaged: {damage}";
-        }
-
-        foreach (var (silo, trouble) in Silos)
-        {
-            yield return $"the silo {silo} {trouble}";
-        }
-
-        if (!NonHolders.IsEmpty)
-        {
-            yield return $"replicas are on {string.Join(", ", NonHolders)}, which are not holders";
-        }
-    }
-
-    /// <summary>The first of some groups, and the number of the others.</summary>
-    public static string List<T>(ImmutableArray<T> groups) =>
-        string.Join(", ", groups.Take(MostNamed))
-        + (groups.Length > MostNamed ? $" and {groups.Length - MostNamed} more" : "");
-
     /// <summary>Whether a report is that of a working copy.</summary>
     public static bool Works(ReplicaReport? report) =>
         report is { Fault.Length: 0, HeldUp.Length: 0 } && report.Voters.Contains(report.Replica);
+
+    // What follows from the catalog, and from the reports of the silos that have replicas, without a look at groups.
+    private static CopyFindings OfSilos(
+        Catalog catalog,
+        GroupPlacement[] placements,
+        KeyValuePair<string, SiloReport>[] reports
+    )
+    {
+        return None with
+        {
+            NonHolders = FindNonHolders(catalog, placements),
+            Disputed = FindDisputed(catalog),
+            Damaged =
+            [
+                .. from placement in placements
+                let audit = catalog.Audits.GetValueOrDefault(placement.Group)
+                where audit is not null
+                from replica in placement.Replicas
+                where audit.Marks(replica.Replica, placement)
+                select (placement.Group, replica.Silo),
+            ],
+            Answering = [.. reports.Select(static one => one.Key)],
+            Directories = Texts(static report => report.Facts is { Damage.Length: > 0 } ? report.Facts.Damage : null),
+            Waiting = Texts(static report => report.Waits.Length > 0 ? report.Waits : null),
+            Survivors = Texts(static report => report.Replicas.Count > 0 ? report.Facts?.Directory ?? "" : null),
+            Draining = [.. catalog.Silos.Where(Holders.IsDrained).Select(static silo => silo.Silo)],
+            HasNoHolder = !Holders.Of(catalog).Any(),
+        };
+
+        ImmutableArray<(string, string)> Texts(Func<SiloReport, string?> textOf) =>
+            [.. from one in reports let text = textOf(one.Value) where text is not null select (one.Key, text)];
+    }
 
     private static IEnumerable<ReportedGroup> Join(GroupPlacement[] placements, Dictionary<string, PeerAnswer> answers)
     {
@@ -239,13 +235,6 @@ internal sealed record CopyFindings(
                 .Audits.Values.Where(static audit => audit.Outcome is AuditOutcome.Disputed)
                 .Select(static audit => audit.Group)
                 .Order(RaftGroupId.Order),
-        ];
-
-    private static ImmutableArray<(string, string)> FindDamagedDirectories(Dictionary<string, PeerAnswer> answers) =>
-        [
-            .. answers
-                .Where(static answer => answer.Value.Report?.Facts is { Damage.Length: > 0 })
-                .Select(static answer => (answer.Key, answer.Value.Report.Facts.Damage)),
         ];
 
     private static string Explain(string group, PeerAnswer answer, ReplicaReport? report) =>

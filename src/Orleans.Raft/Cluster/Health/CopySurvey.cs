@@ -8,10 +8,10 @@ namespace Orleans.Raft.Cluster;
 /// Keeps track of which replicas of the whole cluster work, for this silo's health check and gauges, and for the planner.
 /// <para>
 /// A silo's own replicas say little about the cluster: a follower does not know that another follower is dead, and a
-/// worker has no replica at all. So each silo asks every holder and every silo with replicas for a brief report, every
-/// few seconds and when its health is checked, and compares the answers with the catalog. No leader or majority is
-/// involved, so the survey also works during the outages that it is to show. In a large cluster, most silos ask less
-/// often, and take another silo's findings in between (<see cref="SurveyPace"/>).
+/// worker has no replica at all. So each silo asks all silos for a brief report, every few seconds and when its health
+/// is checked, and compares the answers with the catalog. Workers are asked too, since their calls may fail. No leader or
+/// majority is involved, so the survey also works during the outages that it is to show. In a large cluster, most silos
+/// ask less often, and take another silo's findings in between (<see cref="SurveyPace"/>).
 /// </para>
 /// </summary>
 /// <param name="settings">This silo.</param>
@@ -29,6 +29,8 @@ internal sealed class CopySurvey(
     PeerClient peers
 )
 {
+    private const string WithoutRaft = "it runs without Raft";
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
     // A health check waits this long for new answers, and then uses the last ones. Liveness probes often allow a second.
@@ -64,6 +66,12 @@ internal sealed class CopySurvey(
 
     /// <summary>The silos as the last round has found them.</summary>
     public Observations Seen => _seen;
+
+    /// <summary>The silos that have not answered when they were last asked.</summary>
+    public IEnumerable<string> Unanswered =>
+        _answers
+            .Where(static one => one.Value is { Report: null, Failure: not WithoutRaft })
+            .Select(static one => one.Key);
 
     /// <summary>Surveys until the silo stops.</summary>
     public Task RunAsync(CancellationToken stopping) =>
@@ -123,7 +131,9 @@ internal sealed class CopySurvey(
             silo => AnswerOf(silo, answers),
             asked,
             FindUnlisted(known),
-            placement => IsEarly(placement, answers)
+            placement => IsEarly(placement, answers),
+            silo =>
+                answers.GetValueOrDefault(silo) is { Report: null, Failure: not WithoutRaft } && members.IsActive(silo)
         );
 
     // A replica of the control group that has no leader after a restart may not have applied the entries that created
@@ -240,6 +250,7 @@ internal sealed class CopySurvey(
         var watched = occupied.Union(Holders.Of(known)).ToArray();
         var unlisted = FindUnlisted(known).ToArray();
         var asked = watched
+            .Union(known.Silos.Select(static one => one.Silo))
             .Union(unlisted.SelectMany(static placement => placement.Replicas.Select(static one => one.Silo)))
             .Where(silo => silo == settings.Silo || !members.IsGone(silo))
             .ToArray();
@@ -251,7 +262,7 @@ internal sealed class CopySurvey(
         await Task.WhenAll(
             asked.Select(async silo =>
                 _answers[silo] = await peers.AskAsync(silo, new PeerRequest { Report = "", IsBrief = true })
-                    ?? new PeerAnswer { Failure = "it runs without Raft" }
+                    ?? new PeerAnswer { Failure = WithoutRaft }
             )
         );
         var found = watched.ToDictionary(
@@ -279,7 +290,10 @@ internal sealed class CopySurvey(
         var (known, answers) = (catalog.Current!, new Dictionary<string, PeerAnswer>(_answers, StringComparer.Ordinal));
         CopyFindings Find() => Compare(known, answers, round.Asked);
 
-        var rest = SurveyPace.RestAfter(CatalogGroups.Placements(round.Asked).Sum(static one => one.Replicas.Length));
+        var rest = SurveyPace.RestAfter(
+            CatalogGroups.Placements(round.Asked).Sum(static one => one.Replicas.Length),
+            workers: answers.Keys.Except(_seen.Silos.Keys).Count()
+        );
         return rest > TimeSpan.Zero && !IsSurveyor(round.Asked) ? round with { Rest = new(rest, gone, Find()) }
             : mayShare ? round with { Shared = new(() => FindingsCodec.Encode(Find())) }
             : round;

@@ -17,15 +17,17 @@ internal static class Departures
         Func<string, bool> runsWithoutRaft
     )
     {
+        var isAnyCut = seen.Silos.Values.Any(static one => ReportedProblems.CutsOf(one.Report).Any());
         RaftGroupId[] needing =
         [
             .. new ClusterPicture(catalog, seen)
-                .Groups.Where(group => Needs(group, silo))
+                .Groups.Where(group => Needs(group, silo, CountConnected))
                 .Select(static group => group.Id),
         ];
         if (needing.Length > 0)
         {
-            yield return $"without it, {CopyFindings.List([.. needing.Order(RaftGroupId.Order)])} would have no majority of working replicas";
+            yield return $"without it, {Words.List(needing.Order(RaftGroupId.Order))} would have no majority of working replicas"
+                + (isAnyCut ? " that reach each other" : "");
         }
 
         var (known, own) = FindVoters(seen, silo);
@@ -44,13 +46,21 @@ internal static class Departures
         // While votes move, the voters after the move need their majority too.
         foreach (var voters in new[] { known.Voters, known.Staying })
         {
-            var left = working.Intersect(voters, StringComparer.OrdinalIgnoreCase).Count();
+            var left = CountConnected([.. working.Intersect(voters, StringComparer.OrdinalIgnoreCase)]);
             if (voters.Contains(own, StringComparer.OrdinalIgnoreCase) && left <= voters.Count / 2)
             {
                 yield return $"without it, only {left} of the {voters.Count} voters of the membership table would work";
                 yield break;
             }
         }
+
+        // The most of some silos that one of them could lead.
+        int CountConnected(string[] silos) =>
+            !isAnyCut || silos.Length == 0
+                ? silos.Length
+                : silos.Max(leader =>
+                    silos.Count(one => !ReportedProblems.IsCut(leader, one, name => seen[name].Report))
+                );
     }
 
     /// <summary>Why the cluster still needs a silo, or may soon.</summary>
@@ -95,7 +105,7 @@ internal static class Departures
     // A replica that is being copied may get its vote at any moment, so the configuration after the move counts too. A
     // silo that is stopping still answers, and is not counted on. Neither is a damaged silo or replica, which
     // may be emptied at any moment.
-    private static bool Needs(PlannedGroup group, string silo)
+    private static bool Needs(PlannedGroup group, string silo, Func<string[], int> countConnected)
     {
         if (group.Replicas.LastOrDefault(one => one.Silo.Name == silo) is not { } own)
         {
@@ -107,11 +117,14 @@ internal static class Departures
             .Where(static one => one.Silo.Facts is null or { IsInService: true, Damage.Length: 0 })
             .ToArray();
         var coming = group.Replicas.Count(one => one.IsComing && one.Silo != own.Silo && one.Silo.IsRunning);
-        return (own.IsVoter && others.Length <= group.Voters / 2)
+        return (own.IsVoter && Count(others) <= group.Voters / 2)
             || (
                 !own.Placed.IsLeaving
-                && others.Count(static one => !one.Placed.IsLeaving) + coming <= group.Staying.Length / 2
+                && Count(others.Where(static one => !one.Placed.IsLeaving)) + coming <= group.Staying.Length / 2
             );
+
+        int Count(IEnumerable<PlannedReplica> replicas) =>
+            countConnected([.. replicas.Select(static one => one.Silo.Name)]);
     }
 
     // Older binaries don't report on their voter, and a rolling upgrade must be able to go on.

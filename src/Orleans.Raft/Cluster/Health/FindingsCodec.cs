@@ -14,7 +14,10 @@ internal static class FindingsCodec
     public static FindingsAnswer Encode(CopyFindings findings)
     {
         bool IsListed(string silo) =>
-            findings.IsCatalogStopped || findings.Silos.ContainsKey(silo) || findings.NonHolders.Contains(silo);
+            findings.IsCatalogStopped
+            || findings.Silos.ContainsKey(silo)
+            || findings.NonHolders.Contains(silo)
+            || findings.Waiting.Any(one => one.Silo == silo);
         return new()
         {
             UnderReplicated = { Encode(findings.UnderReplicated) },
@@ -34,16 +37,10 @@ internal static class FindingsCodec
                     IsRunning = one.IsRunning,
                 }),
             },
-            Faulted =
-            {
-                findings.Faulted.Select(static one => new FoundReplica
-                {
-                    Family = one.Group.Name,
-                    Index = one.Group.Index,
-                    Silo = one.Silo,
-                    Hangs = one.Hangs,
-                }),
-            },
+            Faulted = { findings.Faulted.Select(static one => Encode(one.Group, one.Silo, one.Hangs)) },
+            Damaged = { findings.Damaged.Select(static one => Encode(one.Group, one.Silo, hangs: false)) },
+            Waiting = { Encode(findings.Waiting) },
+            Problems = { findings.Problems.Select(Encode) },
             Thrown =
             {
                 findings.Thrown.Select(static one => new FoundCommand
@@ -82,6 +79,9 @@ internal static class FindingsCodec
             [
                 .. answer.Faulted.Select(static one => (new RaftGroupId(one.Family, one.Index), one.Silo, one.Hangs)),
             ],
+            Damaged = [.. answer.Damaged.Select(static one => (new RaftGroupId(one.Family, one.Index), one.Silo))],
+            Waiting = [.. answer.Waiting.Select(static one => (one.Silo, one.Text))],
+            Problems = [.. answer.Problems.Select(Read)],
             Thrown =
             [
                 .. answer.Thrown.Select(static one => new SkippedCommand(
@@ -92,6 +92,38 @@ internal static class FindingsCodec
             ],
             HasVanishedGroups = answer.HasVanishedGroups,
             HasNoHolder = answer.HasNoHolder,
+        };
+
+    /// <summary>One finding as a message.</summary>
+    public static FoundProblem Encode(Finding finding) =>
+        new()
+        {
+            IsUnavailable = finding.Severity is Verdict.Unavailable,
+            Message = finding.Message,
+            Kind = finding.Kind ?? "",
+            Remedy = finding.Remedy,
+            Silo = finding.Silo ?? "",
+            Group = finding.Group ?? "",
+        };
+
+    /// <summary>The finding in a message.</summary>
+    public static Finding Read(FoundProblem found)
+    {
+        Remedy remedy = new(found.Kind, found.Remedy, NullIfEmpty(found.Silo), NullIfEmpty(found.Group));
+        return found.IsUnavailable
+            ? Finding.Unavailable(found.Message, remedy)
+            : Finding.Degraded(found.Message, remedy);
+
+        static string? NullIfEmpty(string text) => text.Length == 0 ? null : text;
+    }
+
+    private static FoundReplica Encode(RaftGroupId group, string silo, bool hangs) =>
+        new()
+        {
+            Family = group.Name,
+            Index = group.Index,
+            Silo = silo,
+            Hangs = hangs,
         };
 
     private static IEnumerable<FoundGroups> Encode(ImmutableArray<RaftGroupId> groups) =>

@@ -1,5 +1,3 @@
-using Orleans.Raft.Wire;
-
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
@@ -67,43 +65,6 @@ internal static class Outages
                 Name(survivors) + (survivors.Length == 1 && findings.HasVanishedGroups ? " --allow-missing-groups" : "")
             );
     }
-
-    /// <summary>The remedies for all findings, the most urgent first.</summary>
-    public static IEnumerable<Remedy> Of(CopyFindings findings, VoterSurvey? voters)
-    {
-        if (OfControl(findings, voters) is { } control)
-        {
-            return [control];
-        }
-
-        var isLost = findings.WithoutMajority.Length > findings.Thrown.Length;
-        return
-        [
-            .. isLost ? [Remedies.MajorityLost()] : Array.Empty<Remedy>(),
-            .. findings.Thrown.Select(OfThrown),
-            .. findings.Disputed.Take(1).Select(static group => Remedies.Disputed(group.ToString())),
-            .. findings
-                .Faulted.Take(1)
-                .Select(static one =>
-                    one.Hangs ? Remedies.Faulted(one.Silo) : Remedies.ReplicaDamaged(one.Group.ToString(), one.Silo)
-                ),
-            .. findings.Directories.Select(static one => Remedies.DirectoryDamaged(one.Silo)),
-            .. findings
-                .Silos.Keys.Where(silo => !isLost && !findings.Answering.Contains(silo))
-                .Select(Remedies.SiloDown),
-            .. findings
-                .NonHolders.Intersect(findings.Answering)
-                .Select(silo =>
-                    findings.HasNoHolder ? Remedies.NoHolder()
-                    : findings.Draining.Contains(silo) ? Remedies.Draining(silo)
-                    : Remedies.NotHolder(silo)
-                ),
-        ];
-    }
-
-    /// <summary>The remedy for a group that has stopped on a command.</summary>
-    public static Remedy OfThrown(SkippedCommand command) =>
-        Remedies.CommandThrows(command.Group.ToString(), $"{command.Index}", $"{command.Offset}");
 
     private static bool IsSame(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);
 

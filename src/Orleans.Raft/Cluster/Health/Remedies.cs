@@ -157,6 +157,24 @@ internal static class Remedies
             silo
         );
 
+    /// <summary>A silo runs, and some of the others don't reach it.</summary>
+    public static Remedy LinkCut(string silo) =>
+        new(
+            "link-cut",
+            "Repair the network between them. Storage recovers by itself, because the leaders move to silos that reach "
+                + $"both sides. To end the failures of Orleans' calls sooner, stop {silo} and no other silo, as soon as "
+                + $"'orleans-raft silo can-stop {silo}' succeeds. Keep its data directory.",
+            silo
+        );
+
+    /// <summary>A silo without replicas is active in membership, and no silo reaches it.</summary>
+    public static Remedy WorkerSilent(string silo) =>
+        new(
+            "worker-silent",
+            $"If {silo} runs, check the network. If it has crashed, Orleans declares it dead, and nothing else is needed.",
+            silo
+        );
+
     /// <summary>A silo's own voter takes no part.</summary>
     public static Remedy VoterIdle(string silo) =>
         new("voter-idle", "Do not stop another voter until this one votes again.", silo);
@@ -290,6 +308,18 @@ internal static class Remedies
             "Look for a processor limit, blocked thread pool threads, long garbage collections or packet loss. If the "
                 + "pauses cannot be avoided, raise RaftOptions.ElectionTicks."
         );
+
+    /// <summary>The calls of a silo keep failing, in groups that seem to have a majority.</summary>
+    public static Remedy CallsFail(string silo) =>
+        new(
+            "calls-fail",
+            $"Solve the other problems first, if there are any. Otherwise follow the error, and read the log of {silo}. "
+                + "A write with an unknown outcome may have been stored.",
+            silo
+        );
+
+    /// <summary>An alert reports a finding that has no alert of its own.</summary>
+    public static Remedy SeeStatus() => new("see-status", "'orleans-raft status' names the cause and its remedy.");
 
     /// <summary>Reads or writes have failed.</summary>
     public static Remedy RequestsFail() =>

@@ -17,9 +17,14 @@ internal static class SurveyPace
     private const double ReplicasPerSecond = 1000;
     private const int SurveyorCount = 3;
 
-    /// <summary>How long a silo rests in a cluster with so many replicas.</summary>
-    public static TimeSpan RestAfter(int replicas) =>
-        replicas <= MostReplicasWithoutRest ? TimeSpan.Zero : TimeSpan.FromSeconds(replicas / ReplicasPerSecond);
+    // A worker's report has no replicas, and still costs a request.
+    private const int ReplicasPerWorker = 100;
+
+    /// <summary>How long a silo rests in a cluster with so many replicas and workers.</summary>
+    public static TimeSpan RestAfter(int replicas, int workers = 0) =>
+        replicas + (workers * ReplicasPerWorker) is > MostReplicasWithoutRest and var size
+            ? TimeSpan.FromSeconds(size / ReplicasPerSecond)
+            : TimeSpan.Zero;
 
     /// <summary>
     /// The silos of the control group, which survey for the planner anyway. The next silos of the catalog take the

@@ -106,7 +106,7 @@ internal sealed partial class DiskWatch(
     private void HandOver(Func<SiloLoad, bool> isBetter, TimeSpan now)
     {
         var reason = _fullSince is null ? "its silo's disk hangs" : "its silo's disk is full";
-        if (successors.HandOverAll(groups, isBetter, reason) > 0)
+        if (successors.HandOverByLoad(groups, isBetter, reason) > 0)
         {
             _policy.HandedOver(now);
         }

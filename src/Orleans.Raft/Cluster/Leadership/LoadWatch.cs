@@ -103,7 +103,7 @@ internal sealed partial class LoadWatch(
     {
         // A store that has stopped answering is worse than any that is merely in debt.
         var most = SiloLoad.MostDebt - (_wait >= 2 * settings.ElectionTimeout ? 1 : SuccessorsLead);
-        var count = successors.HandOverAll(groups, load => load.Debt <= most, "its silo's state store stalls");
+        var count = successors.HandOverByLoad(groups, load => load.Debt <= most, "its silo's state store stalls");
         if (count == 0)
         {
             _policy.Postpone(now);

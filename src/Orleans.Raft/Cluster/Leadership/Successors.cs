@@ -32,7 +32,11 @@ internal sealed class Successors(RaftSiloSettings settings, IClusterMembers memb
     /// <summary>
     /// Makes this silo's leaders hand over to silos with a better load. Returns how many have such a successor.
     /// </summary>
-    public int HandOverAll(GroupRegistry groups, Func<SiloLoad, bool> isBetter, string reason)
+    public int HandOverByLoad(GroupRegistry groups, Func<SiloLoad, bool> isBetter, string reason) =>
+        HandOverAll(groups, peer => channels.Find(peer)?.PeerLoad is { } load && isBetter(load), reason);
+
+    /// <summary>Makes this silo's leaders hand over to some silos. Returns how many have such a successor.</summary>
+    public int HandOverAll(GroupRegistry groups, Func<string, bool> isChosen, string reason)
     {
         var leaders = groups
             .All.Where(group => group.Descriptor.Members.Any(member => IsEligible(member.Silo)))
@@ -43,6 +47,6 @@ internal sealed class Successors(RaftSiloSettings settings, IClusterMembers memb
         leaders.ForEach(replica => replica.PostHandOver(IsEligible, reason));
         return leaders.Count;
 
-        bool IsEligible(string peer) => CanLead(peer) && channels.Find(peer)?.PeerLoad is { } load && isBetter(load);
+        bool IsEligible(string peer) => CanLead(peer) && isChosen(peer);
     }
 }

@@ -20,18 +20,37 @@ internal sealed class PeerClient(
     /// <summary>Default timeout of a request.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Sends a request to a silo; null where it runs without Raft.</summary>
+    /// <inheritdoc cref="LinkWatch.WitnessesOf"/>
+    public Func<string, string[]> WitnessesOf { get; set; } = static _ => [];
+
+    /// <summary>
+    /// Sends a request to a silo; null where it runs without Raft. The report of a silent silo is also requested through
+    /// others, so that a cut link does not make a running silo look down.
+    /// </summary>
     public Task<PeerAnswer?> AskAsync(string peer, PeerRequest request, TimeSpan? timeout = null)
     {
-        if (peer == settings.Silo)
-        {
-            return WithinAsync(own(request)!, timeout ?? Timeout);
-        }
-
-        return members.Find(peer) is { } found
-            ? AskAtAsync(found, request, timeout)
-            : Task.FromResult<PeerAnswer?>(Failed($"no address of the silo {peer} is known yet"));
+        var direct = AskDirectlyAsync(peer, request, timeout);
+        return request.HasReport && WitnessesOf(peer) is [_, ..] witnesses
+            ? FirstReportAsync(direct, [.. witnesses.Select(witness => AskThroughAsync(witness, peer, request))])
+            : direct;
     }
+
+    /// <summary>Has a witness pass a request on. A witness of release 0.3.0 answers with a failure.</summary>
+    public Task<PeerAnswer?> AskThroughAsync(string witness, string peer, PeerRequest request) =>
+        AskDirectlyAsync(
+            witness,
+            new PeerRequest
+            {
+                Forward = new() { Silo = peer, Request = request.Clone() },
+            },
+            null
+        );
+
+    /// <summary>Passes another silo's request on, unless it could change something.</summary>
+    public async Task<PeerAnswer> ForwardAsync(ForwardedRequest forwarded) =>
+        forwarded.Request is { HasReport: true } or { HasClock: true }
+            ? await AskDirectlyAsync(forwarded.Silo, forwarded.Request, null) ?? Failed("it runs without Raft")
+            : Failed($"{settings.Silo} does not pass requests of this kind on");
 
     /// <summary>Sends a request to the silo at an address; null where it runs without Raft.</summary>
     public Task<PeerAnswer?> AskAtAsync(string peerAddress, PeerRequest request, TimeSpan? timeout = null)
@@ -63,6 +82,35 @@ internal sealed class PeerClient(
     {
         var answer = await AskAsync(leader, request);
         return answer?.Outcome ?? ReplicaRequests.Refused(answer?.Failure ?? $"{leader} runs without Raft");
+    }
+
+    private static async Task<PeerAnswer?> FirstReportAsync(Task<PeerAnswer?> direct, List<Task<PeerAnswer?>> forwarded)
+    {
+        List<Task<PeerAnswer?>> open = [direct, .. forwarded];
+        while (open.Count > 0)
+        {
+            var done = await Task.WhenAny(open).ConfigureAwait(false);
+            if (await done.ConfigureAwait(false) is { Report: not null } answer)
+            {
+                return answer;
+            }
+
+            open.Remove(done);
+        }
+
+        return await direct.ConfigureAwait(false);
+    }
+
+    private Task<PeerAnswer?> AskDirectlyAsync(string peer, PeerRequest request, TimeSpan? timeout)
+    {
+        if (peer == settings.Silo)
+        {
+            return WithinAsync(own(request)!, timeout ?? Timeout);
+        }
+
+        return members.Find(peer) is { } found
+            ? AskAtAsync(found, request, timeout)
+            : Task.FromResult<PeerAnswer?>(Failed($"no address of the silo {peer} is known yet"));
     }
 
     private async Task<PeerAnswer?> WithinAsync(Task<PeerAnswer?> answer, TimeSpan timeout)

@@ -14,13 +14,15 @@ namespace Orleans.Raft.Cluster;
 /// <param name="progress">Holds what this silo waits for.</param>
 /// <param name="gauge">Knows this silo's condition, and its replicas' sizes.</param>
 /// <param name="audit">Knows what is damaged, and what was checked.</param>
+/// <param name="troubles">Knows what else is wrong here.</param>
 internal sealed class ReplicaRequests(
     RaftSiloSettings settings,
     GroupRegistry groups,
     ChannelHub channels,
     SiloProgress progress,
     SiloGauge gauge,
-    SiloAudit audit
+    SiloAudit audit,
+    SiloTroubles troubles
 )
 {
     /// <summary>Answers a request; a failure is returned as an answer, too.</summary>
@@ -70,13 +72,15 @@ internal sealed class ReplicaRequests(
         );
         var facts = gauge.Read();
         audit.Scrubs.Complete(request, facts);
-        return new SiloReport
+        var whole = new SiloReport
         {
             Silo = settings.Silo,
             Waits = progress.Waiting ?? "",
             Replicas = { reports },
             Facts = facts,
         };
+        troubles.Complete(request, whole);
+        return whole;
     }
 
     private static async Task<ReplicaReport> ReportAsync(Replica replica)

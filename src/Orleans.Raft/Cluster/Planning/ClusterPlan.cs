@@ -18,7 +18,7 @@ internal sealed record PlannedStep(PlanEvent Event, ImmutableArray<CatalogStep> 
 internal sealed record PlanObstacle(string Reason, ImmutableArray<RaftGroupId> Groups)
 {
     /// <inheritdoc/>
-    public override string ToString() => Groups.IsEmpty ? Reason : $"{CopyFindings.List(Groups)}: {Reason}";
+    public override string ToString() => Groups.IsEmpty ? Reason : $"{Words.List(Groups)}: {Reason}";
 }
 
 /// <summary>What the planner makes of a cluster at one moment.</summary>

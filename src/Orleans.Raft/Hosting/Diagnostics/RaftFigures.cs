@@ -39,13 +39,14 @@ internal static class RaftFigures
             silo().Groups.All.Sum(group => group.Client.WaitingCount)
         );
         ShowStores(metrics, silo);
-        metrics.ShowByPeer(
+        metrics.ShowByTag(
             "orleans-raft-lane-window",
             "By",
             "Bytes of entries waiting for a silo or on their way to it.",
+            "peer",
             () => OfChannels(channel => channel.WindowBytes)
         );
-        metrics.ShowByPeer("orleans-raft-lane-up", "1", "1 while the silo answers on its channel.", () =>
+        metrics.ShowByTag("orleans-raft-lane-up", "1", "1 while the silo answers on its channel.", "peer", () =>
             OfChannels(channel => channel.PeerIncarnation.IsDefault ? 0 : 1)
         );
 
@@ -73,6 +74,20 @@ internal static class RaftFigures
                 )
                 .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
     }
+
+    /// <summary>Shows the findings of the <see cref="Diagnosis"/>.</summary>
+    public static void ShowProblems(RaftMetrics metrics, Func<IEnumerable<Finding>> find) =>
+        metrics.ShowByTag(
+            "orleans-raft-problems",
+            "{problem}",
+            "Problems of the whole cluster, as the status lists them.",
+            "kind",
+            () =>
+                find()
+                    .CountBy(static one => one.Kind ?? "")
+                    .Select(static one => KeyValuePair.Create(one.Key, (double)one.Value))
+                    .DefaultIfEmpty(new("none", 0))
+        );
 
     /// <summary>Shows the outages that need another remedy than the recovery of single groups.</summary>
     public static void ShowOutages(RaftMetrics metrics, Func<RaftSilo> silo, IClusteringVote? vote)

@@ -62,6 +62,15 @@ internal sealed record RaftHealth
     /// <summary>What the groups of the whole cluster lack. It does not concern this silo's readiness.</summary>
     public CopyFindings Cluster { get; init; } = CopyFindings.None;
 
+    /// <summary>The <see cref="Diagnosis"/> of the whole cluster; empty if only this silo was looked at.</summary>
+    public IReadOnlyList<Finding> Problems { get; init; } = [];
+
+    /// <summary>This silo's own faults, as it reports them to the others; null if it has none.</summary>
+    public Finding? OwnProblem =>
+        (IsBroken || Rejection is not null) && OwnRemedy is { } remedy
+            ? Finding.Degraded((this with { FewCopies = null, Closure = null }).Describe(), remedy)
+            : null;
+
     /// <summary>True when a restart or a human is needed.</summary>
     public bool IsBroken => StoreFailure is not null || Shortage is not null || IsStalled || Faulted.Count > 0;
 
@@ -82,20 +91,30 @@ internal sealed record RaftHealth
         : Faulted.Count > 0 ? (Waits is null ? Remedies.FaultedForGood(Silo) : Remedies.NotReady(Silo))
         : null;
 
-    /// <summary>One line with what is wrong and what to do.</summary>
+    private string Subject => $"Raft on {Silo}";
+
+    /// <summary>One line with what is wrong, here and in the cluster, and what to do.</summary>
     public string Advise()
     {
-        Remedy?[] remedies =
+        var own = Describe();
+        Remedy?[] remedies = [OwnRemedy, Closure?.Remedy, .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies)];
+        string[] texts =
         [
-            OwnRemedy,
-            .. Cluster.IsWell ? [] : Outages.Of(Cluster, Voters),
-            Closure?.Remedy,
-            .. (FewCopies?.Silos ?? []).Select(Remedies.FewCopies),
+            .. Problems.Count == 0 || own.StartsWith($"{Subject}:", StringComparison.Ordinal)
+                ? [own]
+                : Array.Empty<string>(),
+            .. remedies.OfType<Remedy>().Select(static one => one.Text),
+            .. Problems
+                .Where(one =>
+                    !one.Message.StartsWith($"{Subject}:", StringComparison.Ordinal)
+                    && !own.Contains(one.Message.TrimEnd('.'), StringComparison.Ordinal)
+                )
+                .SelectMany(static one => (string[])[one.Message, one.Remedy]),
         ];
-        return string.Join(' ', [Describe(), .. remedies.OfType<Remedy>().Select(static one => one.Text).Distinct()]);
+        return string.Join(' ', texts.Distinct());
     }
 
-    /// <summary>One line with what is wrong.</summary>
+    /// <summary>One line with what is wrong in this silo.</summary>
     public string Describe()
     {
         var faulted = string.Join(", ", Faulted.Keys.Take(5));
@@ -110,11 +129,10 @@ internal sealed record RaftHealth
             Faulted.Count == 0 ? null : $"{Faulted.Count} replicas have faulted: {faulted}",
             Waits is null ? null : $"it waits: {Waits}",
             NotReady.Count == 0 ? null : $"{NotReady.Count} replicas are not caught up: {behind}",
-            .. Cluster.Describe(),
             Closure?.Reason.TrimEnd('.'),
             FewCopies?.Text,
         ];
         var wrongs = findings.OfType<string>().ToArray();
-        return wrongs.Length == 0 ? $"Raft on {Silo} is well." : $"Raft on {Silo}: {string.Join("; ", wrongs)}.";
+        return wrongs.Length == 0 ? $"{Subject} is well." : $"{Subject}: {string.Join("; ", wrongs)}.";
     }
 }

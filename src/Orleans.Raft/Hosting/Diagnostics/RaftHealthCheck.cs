@@ -47,8 +47,7 @@ internal sealed class RaftHealthCheck(LocalRaft raft, bool asksReadiness) : IHea
         var status =
             isWell
                 ? (
-                    asksReadiness
-                    || health is { FewCopies: null, Rejection: null, IsDamaged: false, Cluster.IsWell: true }
+                    asksReadiness || health is { Rejection: null, IsDamaged: false, Problems.Count: 0 }
                         ? HealthStatus.Healthy
                         : HealthStatus.Degraded
                 )

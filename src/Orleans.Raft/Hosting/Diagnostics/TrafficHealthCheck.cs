@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Orleans.Raft.Cluster;
 
 namespace Orleans.Raft.Hosting;
 
@@ -49,7 +48,7 @@ internal sealed class TrafficHealthCheck(LocalRaft raft) : IHealthCheck
             || health.Faulted.Keys.Except(lost).Any()
             || (health.Waits is not null && !health.Cluster.IsCatalogStopped)
             || (!hasCaughtUp && health.NotReady.Keys.Except(lost).Any());
-        return isUnfit ? (health with { Cluster = CopyFindings.None, FewCopies = null }).Advise()
+        return isUnfit ? (health with { Problems = [], FewCopies = null }).Advise()
             : !hasCaughtUp && lacksVote && health.Voters is not { HasMajority: false }
                 ? "it does not vote in the membership table yet."
             : null;

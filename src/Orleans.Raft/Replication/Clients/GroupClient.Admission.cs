@@ -57,7 +57,7 @@ internal sealed partial class GroupClient
         }
 
         _settings.Metrics.Proposed(_group.Name, "busy", TimeSpan.Zero);
-        return Busy(reason);
+        return Failed_NeedsGate(isWrite: true, TimeSpan.Zero, Busy(reason));
     }
 
     private Exception? RejectRead_NeedsGate(bool mayYield, bool precedesWrite = false)
@@ -77,7 +77,7 @@ internal sealed partial class GroupClient
         }
 
         _settings.Metrics.Read(_group.Name, "busy", TimeSpan.Zero);
-        return Busy(reason);
+        return Failed_NeedsGate(isWrite: false, TimeSpan.Zero, Busy(reason));
     }
 
     private void MeasureCommands_NeedsGate(TimeSpan now) =>

@@ -278,7 +278,9 @@ internal sealed partial class GroupClient
             }
 
             Abandon_NeedsGate(command, command.OpenAttempts == 0 ? "unavailable" : "unknown");
-            command.Answer.TrySetException(Expired_NeedsGate(command, now));
+            command.Answer.TrySetException(
+                Failed_NeedsGate(isWrite: true, _settings.Budget, Expired_NeedsGate(command, now))
+            );
         }
     }
 
@@ -345,6 +347,7 @@ internal sealed partial class GroupClient
             }
 
             Abandon_NeedsGate(command, "cancelled");
+            OnCancelled_NeedsGate(isWrite: true, command.Deadline);
         }
 
         // Like any cancelled write: if it was sent already it may be done all the same.

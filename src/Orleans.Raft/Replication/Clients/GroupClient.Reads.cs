@@ -89,6 +89,11 @@ internal sealed partial class GroupClient
         {
             lock (_gate)
             {
+                if (!read.Answer.Task.IsCompleted)
+                {
+                    OnCancelled_NeedsGate(isWrite: false, read.Deadline);
+                }
+
                 Remove_NeedsGate(read);
             }
         }
@@ -139,6 +144,7 @@ internal sealed partial class GroupClient
             {
                 case RefusalKind.None:
                     End_NeedsGate(read, "done");
+                    _settings.Calls?.OnDone(_group, isWrite: false);
                     Tasks.ReadBacklog.OnAnswer();
                     _localAnswerAt = by == _routes.Local ? _clock.Now : _localAnswerAt;
                     read.By = by;
@@ -273,13 +279,12 @@ internal sealed partial class GroupClient
             if (now >= read.Deadline)
             {
                 End_NeedsGate(read, "unavailable");
-                read.Answer.TrySetException(
-                    _settings.Errors.Unavailable(
-                        $"{_group}: no replica could answer the read within {_settings.Budget}. "
-                            + $"{read.Cause ?? "Is a majority of the group's silos running? See Troubleshooting in the manual."} "
-                            + DescribeTarget_NeedsGate()
-                    )
+                var error = _settings.Errors.Unavailable(
+                    $"{_group}: no replica could answer the read within {_settings.Budget}. "
+                        + $"{read.Cause ?? "Is a majority of the group's silos running? See Troubleshooting in the manual."} "
+                        + DescribeTarget_NeedsGate()
                 );
+                read.Answer.TrySetException(Failed_NeedsGate(isWrite: false, _settings.Budget, error));
             }
             else if ((read.To.IsNone || read.To == stalled ? now : now - grace) >= read.SendAgainAt)
             {

@@ -123,6 +123,18 @@ internal sealed partial class GroupClient : IGroupClientPort
             : pending.Answer.Task;
     }
 
+    /// <summary>How long the oldest command, or the oldest read, has waited for its answer; zero if none waits.</summary>
+    public TimeSpan LongestWait(bool isWrite)
+    {
+        lock (_gate)
+        {
+            var deadline = isWrite
+                ? _tasks?.ByDeadline.FirstOrDefault(static command => !command.IsFinished)?.Deadline
+                : _tasks?.Reads.Values.Min(static read => (TimeSpan?)read.Deadline);
+            return deadline is { } end ? AgeOf(end, _clock.Now) : TimeSpan.Zero;
+        }
+    }
+
     /// <summary>Time passes: deadlines, repeats, retries.</summary>
     public void OnTick()
     {
@@ -191,6 +203,7 @@ internal sealed partial class GroupClient : IGroupClientPort
             {
                 Finish_NeedsGate(command, "done");
                 _done.Writes++;
+                _settings.Calls?.OnDone(_group, isWrite: true);
                 Tasks.CommandBacklog.OnAnswer();
                 command.Answer.TrySetResult(answer);
                 while (Tasks.ByDeadline.TryPeek(out var oldest) && oldest.IsFinished)
@@ -491,6 +504,22 @@ internal sealed partial class GroupClient : IGroupClientPort
         if (_givenUpReason is { } reason)
         {
             throw GivenUp(reason);
+        }
+    }
+
+    private Exception Failed_NeedsGate(bool isWrite, TimeSpan waited, Exception error)
+    {
+        _settings.Calls?.OnFailed(_group, isWrite, waited, error.Message);
+        return error;
+    }
+
+    // A caller whose own time limit is shorter than the budget sees no other failure.
+    private void OnCancelled_NeedsGate(bool isWrite, TimeSpan deadline)
+    {
+        if (AgeOf(deadline, _clock.Now) is var waited && waited >= _settings.ResendAfter / 2)
+        {
+            var error = $"{_group}: the caller cancelled it after {waited.TotalMilliseconds:0} ms without an answer.";
+            _settings.Calls?.OnFailed(_group, isWrite, waited, error);
         }
     }
 

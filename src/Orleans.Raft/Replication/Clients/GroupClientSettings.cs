@@ -59,6 +59,9 @@ internal sealed record GroupClientSettings
     /// <summary>Holds commands back and rejects requests in an overload; null for a group that is exempt.</summary>
     public Admission? Admission { get; init; }
 
+    /// <summary>Is told how calls end; null for a group that has no callers in the application.</summary>
+    public FailingCalls? Calls { get; init; }
+
     /// <summary>Where latencies are counted.</summary>
     public RaftMetrics Metrics { get; init; } = RaftMetrics.Unobserved;
 }

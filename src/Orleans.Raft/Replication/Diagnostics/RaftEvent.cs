@@ -237,6 +237,9 @@ internal enum RaftEvent
     /// <summary>A damaged data directory was emptied.</summary>
     DirectorySetAside = 181445,
 
+    /// <summary>A silo runs, and only other silos reach it.</summary>
+    LinkCut = 181810,
+
     /// <summary>A split is complete.</summary>
     GroupSplit = 181700,
 

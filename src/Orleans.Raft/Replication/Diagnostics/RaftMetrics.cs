@@ -156,11 +156,12 @@ internal sealed class RaftMetrics
         IEnumerable<Measurement<double>> Observe() => figure() is { } value ? [new Measurement<double>(value)] : [];
     }
 
-    /// <summary>Registers a figure of each peer, read at each observation.</summary>
-    public void ShowByPeer(
+    /// <summary>Registers a figure for each value of a tag, read at each observation.</summary>
+    public void ShowByTag(
         string name,
         string unit,
         string description,
+        string tag,
         Func<IEnumerable<KeyValuePair<string, double>>> figures
     ) =>
         _meter.CreateObservableGauge(
@@ -169,7 +170,7 @@ internal sealed class RaftMetrics
                 figures()
                     .Select(figure => new Measurement<double>(
                         figure.Value,
-                        new KeyValuePair<string, object?>("peer", figure.Key)
+                        new KeyValuePair<string, object?>(tag, figure.Key)
                     )),
             unit,
             description

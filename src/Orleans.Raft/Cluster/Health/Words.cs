@@ -1,4 +1,4 @@
-namespace Orleans.Raft.Admin;
+namespace Orleans.Raft.Cluster;
 
 /// <summary>Parts of messages.</summary>
 internal static class Words
@@ -7,7 +7,7 @@ internal static class Words
 
     public static string Count(long count, string noun) => count == 1 ? $"1 {noun}" : $"{count} {noun}s";
 
-    public static string List(IEnumerable<string> names) =>
+    public static string List<T>(IEnumerable<T> names) =>
         string.Join(", ", names.Take(MostNamed))
         + (names.Count() - MostNamed is > 0 and var more ? $" and {more} more" : "");
 }

@@ -1,0 +1,185 @@
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// The verdict on a cluster, as a pure function of what its silos have reported (docs/internals/safety.md#health). A
+/// cluster without findings is healthy.
+/// <para>
+/// Each silo reports its replicas, and through <see cref="SiloTroubles"/> what only it can see: calls that keep failing,
+/// links that are cut, and its own faults. The <see cref="CopySurvey"/> collects the reports, and
+/// <see cref="CopyFindings"/> reduces them to what is wrong. This class turns that into sentences and remedies, for the
+/// status, the console, the health check <c>raft</c> and the gauge behind the alerts. Whether a silo is restarted or gets
+/// traffic does not depend on it, so that one fault can't take all silos out.
+/// </para>
+/// </summary>
+internal static class Diagnosis
+{
+    /// <summary>All that is wrong, the worst first. Among equals, what callers can't do comes before its causes.</summary>
+    public static Finding[] Of(Situation situation)
+    {
+        var copies = situation.Copies;
+        Finding[] findings =
+        [
+            .. OfMajorities(situation),
+            .. copies.Problems,
+            .. OfDamage(copies),
+            .. situation.Silos.Select(silo => OfSilo(silo, situation)).OfType<Finding>(),
+            .. OfGroups(situation),
+            .. situation.Others,
+            .. copies.NonHolders.Intersect(copies.Answering).Select(silo => OfNonHolder(silo, copies)),
+            .. situation.FewCopies is var (few, free) && situation.Precondition is null
+                ? free.Select(name => Finding.Degraded($"{few}.", Remedies.FewCopies(name)))
+                : [],
+        ];
+        return [.. findings.OrderByDescending(static finding => finding.Severity)];
+    }
+
+    /// <summary>What gives the vote of a silo that is gone a successor, while no spare runs.</summary>
+    public static Remedy AdviseSpare(string voter, IEnumerable<JudgedSilo> silos) =>
+        silos.FirstOrDefault(static silo => silo is { State: SiloState.Live, IsHolder: true, IsVoter: false })
+            is { } holder
+            ? Remedies.VoterNeedsSpare(voter, holder.Name)
+            : Remedies.VoterNeedsNewSilo(voter);
+
+    private static IEnumerable<Finding> OfMajorities(Situation situation)
+    {
+        var (copies, precondition) = (situation.Copies, situation.Precondition);
+        var thrown = precondition is null ? copies.Thrown : [];
+        var lost = situation.Lost.Except(thrown.Select(static command => command.Group)).ToArray();
+        if (lost.Length > 0)
+        {
+            yield return Finding.Unavailable(
+                $"{Describe("Reads and writes fail in", lost)} No majority is running in {(lost is [_] ? "it" : "them")}."
+                    + (copies.IsCatalogStopped ? " That includes the catalog, so the cluster can repair nothing." : ""),
+                precondition ?? Remedies.MajorityLost() with { Group = lost is [var only] ? $"{only}" : null }
+            );
+        }
+
+        if (situation.IsTableSilent)
+        {
+            const string Effect = "so no silo can join, leave or be declared dead.";
+            yield return situation.IsTableLost
+                ? Finding.Unavailable(
+                    situation.Voters is { IsFirstStart: true }
+                        ? $"The membership table has not been created yet, {Effect}"
+                        : $"The membership table has no majority, {Effect}",
+                    precondition!
+                )
+                : Finding.Degraded($"The membership table does not answer, {Effect}", Remedies.Electing());
+        }
+
+        foreach (var command in thrown)
+        {
+            yield return Finding.Unavailable(
+                $"{command.Group} has stopped, because its state machine threw on command {command.Offset} of entry {command.Index}.",
+                Remedies.CommandThrows($"{command.Group}", $"{command.Index}", $"{command.Offset}")
+            );
+        }
+    }
+
+    private static IEnumerable<Finding> OfGroups(Situation situation)
+    {
+        if (situation.Leaderless.Count > 0)
+        {
+            yield return Finding.Degraded(Describe("There is no leader in", situation.Leaderless), Remedies.Electing());
+        }
+
+        if (situation.Lacking.Count > 0)
+        {
+            // Silos that are down have findings of their own.
+            var causes = situation.Copies.Silos.IntersectBy(situation.Copies.Answering, static one => one.Key).Take(1);
+            yield return Finding.Degraded(
+                Describe("A working copy is missing in", situation.Lacking)
+                    + string.Concat(
+                        causes.Select(static cause => $" The silo {cause.Key} {cause.Value.TrimEnd('.')}.")
+                    ),
+                Remedies.CopiesLacking()
+            );
+        }
+    }
+
+    // Replicas that have stopped, and what audits and the silos' checks of their files have found.
+    private static IEnumerable<Finding> OfDamage(CopyFindings copies)
+    {
+        if (copies.Disputed is [var first, ..])
+        {
+            yield return Finding.Degraded(
+                Describe("The replicas differ, and no majority agrees, in", copies.Disputed),
+                Remedies.Disputed($"{first}")
+            );
+        }
+
+        var faulted = copies
+            .Faulted.Where(static one => !one.Hangs)
+            .Select(static one => (one.Group, one.Silo))
+            .Except(copies.Damaged);
+        foreach (var (kind, replicas) in new[] { ("damaged", copies.Damaged.AsEnumerable()), ("faulted", faulted) })
+        {
+            foreach (var silo in replicas.GroupBy(static one => one.Silo, static one => one.Group))
+            {
+                yield return Finding.Degraded(
+                    $"The silo {silo.Key} has a {kind} replica of {Words.List(silo)}.",
+                    Remedies.ReplicaDamaged($"{silo.First()}", silo.Key)
+                );
+            }
+        }
+
+        var hanging = copies.Faulted.Where(static one => one.Hangs);
+        foreach (var silo in hanging.GroupBy(static one => one.Silo, static one => one.Group))
+        {
+            yield return Finding.Degraded(
+                $"The silo {silo.Key} has a replica of {Words.List(silo)} that hangs.",
+                Remedies.Faulted(silo.Key)
+            );
+        }
+
+        foreach (var (silo, damage) in copies.Directories)
+        {
+            yield return Finding.Degraded(
+                $"The data directory of {silo} is damaged: {damage}.",
+                Remedies.DirectoryDamaged(silo)
+            );
+        }
+    }
+
+    private static Finding OfNonHolder(string silo, CopyFindings copies) =>
+        copies.HasNoHolder
+            ? Finding.Degraded($"The silo {silo} has replicas, and no silo is a holder.", Remedies.NoHolder())
+        : copies.Draining.Contains(silo)
+            ? Finding.Degraded($"The silo {silo} is being drained, and still has replicas.", Remedies.Draining(silo))
+        : Finding.Degraded($"The silo {silo} has replicas and is not a holder.", Remedies.NotHolder(silo));
+
+    private static Finding? OfSilo(JudgedSilo silo, Situation situation)
+    {
+        // The cluster does not depend on a silo without replicas and without a vote.
+        if (silo is { HasReplicas: false, IsVoter: false })
+        {
+            return null;
+        }
+
+        // Neither an empty directory nor a removal helps while a majority is missing.
+        var (name, copies) = (silo.Name, situation.Copies);
+        var isIrreplaceable = situation.Precondition is not null || situation.Lost.Count > 0;
+        var isEmpty =
+            situation.Voters?.Find(name) is { IsEmpty: true }
+            || (copies.Answering.Contains(name) && !copies.Survivors.Any(one => one.Silo == name));
+        return silo.State switch
+        {
+            SiloState.Live
+            or SiloState.Joining when isEmpty && isIrreplaceable && situation.Voters is not { IsFirstStart: true } =>
+                Finding.Degraded($"The silo {name} runs with an empty data directory.", Remedies.DirectoryLost(name)),
+            SiloState.Live when silo.Waits.Length == 0 => null,
+            SiloState.Live => Finding.Degraded($"The silo {name} is not ready: {silo.Waits}", Remedies.NotReady(name)),
+            SiloState.Joining => Finding.Degraded($"The silo {name} is starting.", Remedies.SiloStarting(name)),
+            SiloState.Stopping => Finding.Degraded($"The silo {name} is stopping.", Remedies.StartAgain(name)),
+            _ => Finding.Degraded(
+                $"The silo {name} {(silo.State is SiloState.Dead ? "is down" : "does not answer")}.",
+                isIrreplaceable ? Remedies.StartAgain(name)
+                    : silo.IsVoter && situation.LacksSpare ? AdviseSpare(name, situation.Silos)
+                    : Remedies.SiloDown(name)
+            ),
+        };
+    }
+
+    private static string Describe(string start, IReadOnlyList<RaftGroupId> groups) =>
+        $"{start} {Words.Count(groups.Count, "group")}: {Words.List(groups)}.";
+}

@@ -1,0 +1,111 @@
+using System.Collections.Immutable;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// The findings that follow from what silos say of their callers, their links and themselves. A silo of an earlier release
+/// says none of that, which is not held against it.
+/// </summary>
+internal static class ReportedProblems
+{
+    // The limit in bytes keeps a large volume from being reported while it still has plenty of room.
+    private const double LowDiskShare = 0.1;
+    private const long LowDiskBytes = 10L << 30;
+
+    /// <summary>The findings.</summary>
+    /// <param name="reports">The reports of all silos that have answered, in the order of their names.</param>
+    /// <param name="explained">Groups of which another finding says that their calls fail.</param>
+    public static ImmutableArray<Finding> Of(
+        IReadOnlyDictionary<string, SiloReport> reports,
+        IEnumerable<RaftGroupId> explained
+    ) =>
+        [
+            .. OfCalls(reports, [.. explained]),
+            .. OfCuts(reports),
+            .. reports.Values.SelectMany(static report => report.Problems).Select(FindingsCodec.Read),
+            .. from one in reports
+            where
+                one.Value.Facts is { FreeBytes: < LowDiskBytes } disk && disk.FreeBytes < disk.DiskBytes * LowDiskShare
+            select Finding.Degraded(
+                $"The volume of {one.Key} is nearly full: {one.Value.Facts.FreeBytes >> 20} MiB are free.",
+                Remedies.DiskFull(one.Key)
+            ),
+        ];
+
+    /// <summary>The finding for a silo without replicas that should run, and has sent no report.</summary>
+    public static Finding OfSilentWorker(string silo) =>
+        Finding.Degraded(
+            $"The silo {silo} does not answer, so calls to its grains fail, and its storage calls may fail too.",
+            Remedies.WorkerSilent(silo)
+        );
+
+    /// <summary>Whether one of two silos reports that the link between them is cut.</summary>
+    public static bool IsCut(string one, string other, Func<string, SiloReport?> reportOf) =>
+        CutsOf(reportOf(one)).Any(link => link.Peer == other) || CutsOf(reportOf(other)).Any(link => link.Peer == one);
+
+    /// <summary>The links that a silo reports as cut.</summary>
+    public static IEnumerable<LinkReport> CutsOf(SiloReport? report) =>
+        report?.Links.Where(static link => link.Witness.Length > 0) ?? [];
+
+    // A silo that stops fails its own calls on purpose.
+    private static IEnumerable<Finding> OfCalls(
+        IReadOnlyDictionary<string, SiloReport> reports,
+        HashSet<RaftGroupId> explained
+    )
+    {
+        var failing =
+            from one in reports
+            where one.Value.Facts is { IsInService: true }
+            from calls in one.Value.FailedCalls
+            let groups = calls.Indexes.Select(index => new RaftGroupId(calls.Family, index)).Except(explained).ToArray()
+            where groups.Length > 0
+            select (Silo: one.Key, Calls: calls, Groups: groups);
+        foreach (var same in failing.GroupBy(static one => one.Calls.IsWrite).OrderByDescending(static one => one.Key))
+        {
+            var silos = same.Select(static one => one.Silo).Distinct().ToArray();
+            var groups = same.SelectMany(static one => one.Groups).Distinct().Order(RaftGroupId.Order);
+            var worst = same.MinBy(static one => one.Calls.HasSuccesses);
+            var message =
+                $"{(same.Key ? "Writes to" : "Reads from")} {Words.List(groups)} keep failing on {Words.List(silos)}"
+                + $"{(worst.Calls.HasSuccesses ? ", although some succeed" : "")}. "
+                + $"The last error on {worst.Silo}: {worst.Calls.Error}";
+            yield return worst.Calls.HasSuccesses
+                ? Finding.Degraded(message, Remedies.CallsFail(worst.Silo))
+                : Finding.Unavailable(message, Remedies.CallsFail(worst.Silo));
+        }
+    }
+
+    // Every silo must give the same advice, or operators would stop both ends of a link. So the silo with the most cut
+    // links is chosen, and of equal ones the last by name.
+    private static IEnumerable<Finding> OfCuts(IReadOnlyDictionary<string, SiloReport> reports)
+    {
+        var cuts = reports
+            .SelectMany(static one => CutsOf(one.Value).Select(link => (From: one.Key, Link: link)))
+            .Where(cut => reports.ContainsKey(cut.Link.Peer))
+            .Select(static cut =>
+                (Ends: new[] { cut.From, cut.Link.Peer }.Order(StringComparer.Ordinal).ToArray(), cut.From, cut.Link)
+            )
+            .DistinctBy(static cut => (cut.Ends[0], cut.Ends[1]))
+            .ToList();
+        while (cuts.Count > 0)
+        {
+            var silo = cuts.SelectMany(static cut => cut.Ends)
+                .CountBy(static name => name)
+                .OrderBy(static count => count.Value)
+                .ThenBy(static count => count.Key, StringComparer.Ordinal)
+                .Last()
+                .Key;
+            var own = cuts.FindAll(cut => cut.Ends.Contains(silo));
+            var others = own.SelectMany(static cut => cut.Ends).Except([silo]).Order(StringComparer.Ordinal).ToArray();
+            var (_, from, link) = own[0];
+            yield return Finding.Degraded(
+                $"{Words.List(others)} and {silo} can't reach each other, so Orleans' own calls between them fail, such "
+                    + $"as those to grains and to the grain directory. They all run: {link.Witness} reaches {from} and "
+                    + $"{link.Peer}. The last error of {from}: {link.Error.TrimEnd('.')}.",
+                Remedies.LinkCut(silo)
+            );
+            cuts.RemoveAll(cut => cut.Ends.Contains(silo));
+        }
+    }
+}

@@ -1,0 +1,212 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Wire;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Tells a link that is cut from a silo that is down, and keeps storage working meanwhile.
+/// <para>
+/// To this silo both look the same: the peer is silent. So each second it sends the peer one request directly, and at the
+/// same time through other silos, the <em>witnesses</em>. If twice in a row only a witness brings the answer, the link
+/// is <em>cut</em>. A peer that was paused or has restarted answers on both ways at once.
+/// </para>
+/// <para>
+/// Raft alone does not help callers then. A leader at one end keeps its majority, and the other end can't reach it. So a
+/// silo with a cut link hands its groups to silos that have fewer, and asks for no leadership. Each such move lowers
+/// the number of its leader's cut links, so leadership can't circle. Nothing needs to be undone: the cut ends when the
+/// peer answers, and leader balancing resumes.
+/// </para>
+/// </summary>
+/// <param name="settings">This silo.</param>
+/// <param name="members">Knows which silos are gone.</param>
+/// <param name="channels">Know which silos are silent.</param>
+/// <param name="peers">Sends the requests.</param>
+/// <param name="groups">The silo's groups.</param>
+/// <param name="successors">Take leadership over.</param>
+internal sealed partial class LinkWatch(
+    RaftSiloSettings settings,
+    IClusterMembers members,
+    ChannelHub channels,
+    PeerClient peers,
+    GroupRegistry groups,
+    Successors successors
+)
+{
+    private const int MostWitnesses = 4;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    // The result of the last probe of each peer that has not answered it directly.
+    private readonly ConcurrentDictionary<string, Probe> _failed = new(StringComparer.Ordinal);
+
+    /// <summary>Whether the link to some silo that runs is cut.</summary>
+    public bool HasCuts => _failed.Keys.Any(IsCut);
+
+    /// <summary>Whether a silo runs, and only others reach it.</summary>
+    public bool IsCut(string peer) => _failed.GetValueOrDefault(peer) is { IsCut: true } && !IsOpen(peer);
+
+    /// <summary>Watches until the silo stops.</summary>
+    /// <param name="unanswered">Silos that have not answered a request. There may be no channel to them.</param>
+    /// <param name="stopping">Ends the watch.</param>
+    public Task RunAsync(Func<IEnumerable<string>> unanswered, CancellationToken stopping) =>
+        RoundLoop.RunAsync(
+            Interval,
+            settings.Time,
+            token => RunOnceAsync(unanswered()).WaitAsync(token),
+            exception => RoundLoop.LogFailed(settings.Logger, settings.Silo, "probing silent silos", exception),
+            stopping
+        );
+
+    /// <summary>The silos through which to ask a peer as well; none unless it is silent and may run.</summary>
+    public string[] WitnessesOf(string peer) =>
+        (channels.Find(peer) is { SilentSince: not null } || _failed.ContainsKey(peer)) && IsSuspect(peer)
+            ? ChooseWitnesses(peer)
+            : [];
+
+    /// <summary>The links that are cut, or all links to silos that may run.</summary>
+    public IEnumerable<LinkReport> Report(bool isComplete)
+    {
+        var names = isComplete
+            ? channels.Senders.Select(static one => one.Key).Union(_failed.Keys).Where(MayRun)
+            : _failed.Keys.Where(IsCut);
+        foreach (var peer in names.Order(StringComparer.Ordinal))
+        {
+            var probe = _failed.GetValueOrDefault(peer);
+            yield return channels.Find(peer)?.Distance is { } distance
+                ? new LinkReport { Peer = peer, RoundTripTicks = distance.RoundTrip.Ticks }
+                : new LinkReport
+                {
+                    Peer = peer,
+                    Error = probe?.Error ?? "it does not answer",
+                    Witness = probe is { IsCut: true } ? probe.Witness : "",
+                };
+        }
+    }
+
+    private bool IsOpen(string peer) => channels.Find(peer) is { SilentSince: null };
+
+    // Among the voters of the membership table, "gone" means only that this silo has no connection.
+    private bool MayRun(string peer) => settings.HasFixedSilos || !members.IsGone(peer);
+
+    private bool IsSuspect(string peer) => peer != settings.Silo && !IsOpen(peer) && MayRun(peer);
+
+    // The last witness comes first, then silos that are known to answer. They are drawn, so that in a large cluster the
+    // only one is found in time.
+    private string[] ChooseWitnesses(string peer)
+    {
+        var last = _failed.GetValueOrDefault(peer)?.Witness;
+        return
+        [
+            .. (members.Others ?? [])
+                .Where(silo =>
+                    silo != peer && (IsOpen(silo) || (channels.Find(silo) is null && !_failed.ContainsKey(silo)))
+                )
+                .OrderBy(silo => (silo != last, !IsOpen(silo), Platform.Current.Random.Next()))
+                .Take(MostWitnesses),
+        ];
+    }
+
+    private async Task RunOnceAsync(IEnumerable<string> unanswered)
+    {
+        var suspects = channels
+            .Senders.Select(static one => one.Key)
+            .Union(unanswered)
+            .Union(_failed.Keys)
+            .Where(IsSuspect)
+            .ToArray();
+        foreach (var peer in _failed.Keys.Except(suspects))
+        {
+            Note(peer, null);
+        }
+
+        await Task.WhenAll(suspects.Select(ProbeAsync));
+        if (HasCuts && groups.Replicas.Any(static replica => replica.IsLeader))
+        {
+            await HandOverAsync();
+        }
+    }
+
+    private async Task ProbeAsync(string peer)
+    {
+        var witnesses = ChooseWitnesses(peer);
+        var direct = peers.AskAsync(peer, new PeerRequest { Clock = true });
+        var answers = await Task.WhenAll(
+            witnesses.Select(witness => peers.AskThroughAsync(witness, peer, new PeerRequest { Clock = true }))
+        );
+        var found = Array.FindIndex(answers, static answer => answer is { HasClockTicks: true });
+        Note(
+            peer,
+            await direct is { Failure.Length: > 0 } failed
+                ? new Probe(
+                    failed.Failure,
+                    found < 0 ? null : witnesses[found],
+                    IsCut: found >= 0 && _failed.GetValueOrDefault(peer) is { Witness: not null }
+                )
+                : null
+        );
+    }
+
+    private void Note(string peer, Probe? probe)
+    {
+        var wasCut = _failed.GetValueOrDefault(peer) is { IsCut: true };
+        if (probe is null)
+        {
+            _failed.TryRemove(peer, out _);
+        }
+        else
+        {
+            _failed[peer] = probe;
+        }
+
+        if (!wasCut && probe is not null && IsCut(peer))
+        {
+            LogCut(settings.Logger, settings.Silo, peer, probe.Witness!, probe.Error);
+        }
+    }
+
+    private async Task HandOverAsync()
+    {
+        var cut = _failed.Keys.Where(IsCut).ToArray();
+        var answers = await Task.WhenAll(
+            groups
+                .Neighbors.Distinct()
+                .Where(successors.CanLead)
+                .Select(peer =>
+                    peers.AskAsync(
+                        peer,
+                        new PeerRequest
+                        {
+                            Report = CatalogGroups.MetaId.ToString(),
+                            IsBrief = true,
+                            WantsLinks = true,
+                        }
+                    )
+                )
+        );
+        var better = answers
+            .Select(static answer => answer?.Report)
+            .OfType<SiloReport>()
+            .Where(static report => report.Facts is { Failure.Length: 0, IsShort: false })
+            .Where(report => ReportedProblems.CutsOf(report).Count() < cut.Length)
+            .Where(report => !report.Links.Any(link => !link.HasRoundTripTicks && cut.Contains(link.Peer)))
+            .Select(static report => report.Silo)
+            .ToHashSet(StringComparer.Ordinal);
+        successors.HandOverAll(groups, better.Contains, "its silo does not reach a silo that runs");
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.LinkCut,
+        Level = LogLevel.Warning,
+        Message = "Raft on {Silo}: can't reach {Peer}, although that runs and {Witness} reaches it: {Error}. This silo "
+            + "hands its groups to silos that reach both. Check the network between the two."
+    )]
+    private static partial void LogCut(ILogger logger, string silo, string peer, string witness, string error);
+
+    /// <summary>A request that a peer has not answered directly.</summary>
+    /// <param name="Error">Why not.</param>
+    /// <param name="Witness">The silo that brought its answer; null if none did.</param>
+    /// <param name="IsCut">The probe before had a witness too.</param>
+    private sealed record Probe(string Error, string? Witness, bool IsCut);
+}

@@ -1,0 +1,118 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Xunit;
+using static Orleans.Raft.ClusterSimulation.Pairs;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Faults in which the catalog and the replicas look well, or worse than they are.</summary>
+internal static class VerdictScenarios
+{
+    private const int Groups = 6;
+
+    [Scenario(Seeds = 2)]
+    public static async Task All_silos_name_a_cut_link_and_storage_heals_while_it_lasts(World world)
+    {
+        using var silos = await StartAsync(world, 3, static orleans =>
+            orleans.AddRaft(raft => raft.LeaderBalancing = true)
+        );
+        var (first, third) = (silos[0].Machine, silos[2].Machine);
+        silos.Cluster.Network.Cuts.Add((from, to) => from == first && to == third);
+        var cutAt = world.Now;
+        await silos.UntilDoneAsync(() => WriteEverywhereAsync(silos));
+        Assert.InRange(world.Now - cutAt, TimeSpan.Zero, Seconds(15));
+
+        foreach (var silo in silos.Running)
+        {
+            var health = await silos.UntilAsync(() => silos.HealthAsync(silo), static now => now.Problems.Count == 1);
+            Assert.StartsWith("s1 and s3 can't reach each other", health.Problems[0].Message, StringComparison.Ordinal);
+            Assert.Equal(Remedies.LinkCut("s3").Text, health.Problems[0].Remedy);
+            Assert.True((await silos.Management(silo).CheckCanStopAsync("s3")).IsSafe);
+            Assert.False((await silos.Management(silo).CheckCanStopAsync("s2")).IsSafe);
+            Assert.Equal([1], await silos.ObserveAsync(silo, "orleans-raft-problems"));
+            await silos.UntilCheckAsync(silo, "raft-traffic", HealthStatus.Healthy);
+        }
+
+        // Leader balancing must not bring the failures back.
+        for (var end = world.Now + Seconds(90); world.Now < end; await world.WaitAsync(Seconds(1)))
+        {
+            Assert.All(silos[1].Replicas, static replica => Assert.True(replica.IsLeader));
+            await WriteEverywhereAsync(silos);
+        }
+
+        silos.Cluster.Network.Cuts.Clear();
+        await AssertClearsAsync(silos, world, Seconds(2));
+        await silos.UntilAsync(() => silos[0].Local.Leaders.Length > 0 && silos[2].Local.Leaders.Length > 0);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_worker_that_reaches_only_one_holder_gets_its_storage_back(World world)
+    {
+        using var silos = await StartAsync(world, 4);
+        var (worker, reached) = (silos[3].Machine, silos[1].Machine);
+        silos.Cluster.Network.Cuts.Add(
+            (from, to) => (from == worker && to != reached) || (to == worker && from != reached)
+        );
+        var cutAt = world.Now;
+        await silos.UntilDoneAsync(() => WriteEverywhereAsync(silos));
+        Assert.InRange(world.Now - cutAt, TimeSpan.Zero, Seconds(30));
+        foreach (var silo in silos.Running)
+        {
+            await silos.UntilCheckAsync(silo, "raft", HealthStatus.Degraded, "s1, s3 and s4 can't reach each other");
+        }
+
+        silos.Cluster.Network.Cuts.Add((from, to) => from == worker || to == worker);
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "The silo s4 does not answer");
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task No_silo_is_healthy_while_the_writes_of_a_worker_fail_for_an_unknown_reason(World world)
+    {
+        using var silos = await StartAsync(world, 4);
+
+        silos.Cluster.Network.WithoutBatches.Add(silos[3].Machine);
+        for (var round = 0; round < 3; round++)
+        {
+            Assert.NotEqual(Outcome.Done, await Outcomes.OfAsync(SetAsync(silos.Group(3), "k", "v")));
+
+            // Checks within a tenth of a second share their answers.
+            await world.WaitAsync(Millis(200));
+            foreach (var silo in silos.Running)
+            {
+                var problem = Assert.Single((await silos.HealthAsync(silo)).Problems);
+                Assert.Equal(Verdict.Unavailable, problem.Severity);
+                Assert.StartsWith("Writes to pairs/0 keep failing on s4.", problem.Message, StringComparison.Ordinal);
+                Assert.Equal(HealthStatus.Degraded, (await silos.CheckAsync(silo, "raft")).Status);
+            }
+        }
+
+        silos.Cluster.Network.WithoutBatches.Clear();
+        await SetAsync(silos.Group(3), "k", "v");
+        await AssertClearsAsync(silos, world, Seconds(3));
+    }
+
+    // The fourth silo is a worker.
+    private static async Task<Scene> StartAsync(World world, int count, Action<ISiloBuilder>? more = null)
+    {
+        var silos = new Scene(world, count, orleans => (more ?? (static _ => { }))(orleans.AddPairs(Groups)));
+        silos.Cluster.Machines.Skip(3).ToList().ForEach(static machine => machine.HoldsReplicas = false);
+        await silos.StartAsync([.. Enumerable.Range(0, count)]);
+        await silos.BecomeWholeAsync();
+        await WriteEverywhereAsync(silos);
+        await AssertClearsAsync(silos, world, Seconds(10));
+        return silos;
+    }
+
+    private static Task WriteEverywhereAsync(Scene silos) =>
+        Task.WhenAll(
+            from silo in silos.Running
+            from index in Enumerable.Range(0, Groups)
+            select SetAsync(silos.Group(silo, index), "k", "v")
+        );
+
+    private static async Task AssertClearsAsync(Scene silos, World world, TimeSpan limit)
+    {
+        var began = world.Now;
+        await Task.WhenAll(silos.Running.Select(silo => silos.UntilCheckAsync(silo, "raft", HealthStatus.Healthy)));
+        Assert.InRange(world.Now - began, TimeSpan.Zero, limit);
+    }
+}
