@@ -59,7 +59,7 @@ internal sealed class ClusterReader(AdminSilo silo)
     {
         Require(id);
         var group = await silo.Management.GetGroupAsync(id.Name, id.Index);
-        return ToView(group, [.. silo.Local.Opened.Survey.Judge().WithoutMajority]);
+        return ViewsBy(silo.Local.Opened.Survey.Judge())(group);
     }
 
     /// <exception cref="AdminException">There is no such silo.</exception>
@@ -153,7 +153,7 @@ internal sealed class ClusterReader(AdminSilo silo)
     {
         return situation with
         {
-            Lost = IdsOf(group => group.Health is GroupHealth.Unavailable),
+            Lost = [.. IdsOf(group => group.Health is GroupHealth.Unavailable).Except(situation.Copies.Unwritable)],
             Lacking = IdsOf(group => group.Health is GroupHealth.UnderReplicated),
             Leaderless = IdsOf(group => group is { Leader: null, Health: not GroupHealth.Unavailable }),
         };
@@ -171,12 +171,21 @@ internal sealed class ClusterReader(AdminSilo silo)
         return new AdminException(404, $"There is no {what}. The groups are {string.Join(", ", ranges)}.");
     }
 
-    private GroupView ToView(RaftGroupStatus group, HashSet<RaftGroupId> stopped)
+    // A group's replicas don't know what their silos' disks are like, so the survey adds that.
+    private Func<RaftGroupStatus, GroupView> ViewsBy(CopyFindings findings)
     {
-        var id = new RaftGroupId(group.Name, group.Index);
-        var members = silo.Local.TryFind(id, out var runtime) ? runtime.Descriptor.Members : [];
-        long[] leaving = [.. members.Where(member => member.IsLeaving).Select(member => member.Replica.Value)];
-        return GroupView.Of(group, leaving, stopped.Contains(id)) with { CanSplit = silo.Local.HasSlots(id.Name) };
+        var (stopped, unwritable) = (findings.WithoutMajority.ToHashSet(), findings.Unwritable.ToHashSet());
+        var seen = silo.Local.Opened.Survey.Seen;
+        return group =>
+        {
+            var id = new RaftGroupId(group.Name, group.Index);
+            var members = silo.Local.TryFind(id, out var runtime) ? runtime.Descriptor.Members : [];
+            long[] leaving = [.. members.Where(member => member.IsLeaving).Select(member => member.Replica.Value)];
+            var view = GroupView.Of(group, leaving, stopped.Contains(id) || unwritable.Contains(id), name =>
+                CopyFindings.WhyNotWriting(seen[name].Report?.Facts) is null
+            );
+            return view with { CanSplit = silo.Local.HasSlots(id.Name) };
+        };
     }
 
     private bool WasRemoved(string name) =>
@@ -235,8 +244,7 @@ internal sealed class ClusterReader(AdminSilo silo)
         var surveying = silo.Local.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
         var groups = await silo.Management.GetGroupsAsync();
         var findings = await surveying;
-        var stopped = findings.WithoutMajority.ToHashSet();
-        return ([.. groups.Select(group => ToView(group, stopped))], findings);
+        return ([.. groups.Select(ViewsBy(findings))], findings);
     }
 
     private async Task<ClusterStatus> ReadStartedAsync(string serviceId, CancellationToken cancellationToken)

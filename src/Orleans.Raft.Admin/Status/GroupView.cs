@@ -15,7 +15,7 @@ internal enum GroupHealth
     /// <summary>All its copies work, and have not elected a leader yet.</summary>
     Electing,
 
-    /// <summary>No majority of its replicas runs.</summary>
+    /// <summary>No majority of its replicas runs and can write.</summary>
     Unavailable,
 }
 
@@ -94,11 +94,19 @@ internal sealed record GroupView(
     /// <param name="group">What its replicas report.</param>
     /// <param name="leaving">The numbers of its replicas that are being removed.</param>
     /// <param name="lacksMajority">What the silo's survey found, which may be a few seconds older.</param>
-    public static GroupView Of(RaftGroupStatus group, IReadOnlyCollection<long> leaving, bool lacksMajority)
+    /// <param name="canWrite">Whether a silo's disk takes writes; null if all do.</param>
+    public static GroupView Of(
+        RaftGroupStatus group,
+        IReadOnlyCollection<long> leaving,
+        bool lacksMajority,
+        Func<string, bool>? canWrite = null
+    )
     {
         ReplicaView[] replicas =
         [
-            .. group.Replicas.Select(replica => ReplicaView.Of(replica, leaving.Contains(replica.Replica))),
+            .. group
+                .Replicas.Select(replica => ReplicaView.Of(replica, leaving.Contains(replica.Replica)))
+                .Select(view => canWrite?.Invoke(view.Silo) is false ? view with { IsWorking = false } : view),
         ];
         var (working, wanted) = (replicas.Count(one => one.IsWorking), replicas.Count(one => !one.IsLeaving));
         var health =

@@ -90,6 +90,37 @@ internal static class VerdictScenarios
         await AssertClearsAsync(silos, world, Seconds(3));
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task Replicas_on_full_or_hanging_disks_do_not_count_as_working(World world)
+    {
+        using var silos = await StartAsync(world, 3);
+        silos[1].Machine.Disk.IsFull = true;
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, "s2 can't write, because its disk is full");
+        Assert.False((await silos.Management(0).CheckCanStopAsync("s1")).IsSafe);
+        Assert.True((await silos.Management(0).CheckCanStopAsync("s2")).IsSafe);
+
+        silos[2].Machine.Disk.IsFull = true;
+        await AssertUnwritableAsync("the disk of s2 is full, the disk of s3 is full");
+        (silos[2].Machine.Disk.IsFull, silos[2].Machine.Disk.HangsUntil) = (false, world.Now + Seconds(20));
+        var writing = Outcomes.OfAsync(WriteEverywhereAsync(silos));
+        await AssertUnwritableAsync("the disk of s2 is full, the disk of s3 hangs");
+
+        silos[1].Machine.Disk.IsFull = false;
+        await writing;
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Healthy);
+
+        async Task AssertUnwritableAsync(string cause)
+        {
+            var health = await silos.UntilAsync(
+                () => silos.HealthAsync(0),
+                now => now.Problems is [{ Severity: Verdict.Unavailable } worst, ..] && worst.Message.Contains(cause)
+            );
+            Assert.StartsWith("Writes fail in", health.Problems[0].Message, StringComparison.Ordinal);
+            Assert.DoesNotContain("recover", health.Advise(), StringComparison.Ordinal);
+            Assert.False((await silos.Management(0).CheckCanStopAsync("s1")).IsSafe);
+        }
+    }
+
     // The fourth silo is a worker.
     private static async Task<Scene> StartAsync(World world, int count, Action<ISiloBuilder>? more = null)
     {

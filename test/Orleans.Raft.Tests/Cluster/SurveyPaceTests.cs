@@ -16,6 +16,7 @@ public sealed class SurveyPaceTests
         ["s3"]
     )
     {
+        Unwritable = [new("carts", 0)],
         Disputed = [new("carts", 2)],
         Directories = [("s2", "a file is missing")],
         Answering = ["s2", "s3", "s4"],

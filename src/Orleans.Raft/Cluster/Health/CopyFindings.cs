@@ -19,6 +19,9 @@ internal sealed record CopyFindings(
     /// <summary>Nothing is lacking.</summary>
     public static CopyFindings None { get; } = new([], [], ImmutableSortedDictionary<string, string>.Empty, []);
 
+    /// <summary>Groups that have a majority, of which too few replicas can write.</summary>
+    public ImmutableArray<RaftGroupId> Unwritable { get; init; } = [];
+
     /// <summary>Groups whose replicas differ while no majority agrees.</summary>
     public ImmutableArray<RaftGroupId> Disputed { get; init; } = [];
 
@@ -93,30 +96,24 @@ internal sealed record CopyFindings(
             .ToArray();
 
         // A leaving replica counts until its successor has taken over, so a move is no lack.
-        var lacking = Array.FindAll(groups, static group =>
-            group.Copies.Count(static copy => Works(copy.Report)) < group.Placement.Staying().Count()
-        );
+        var lacking = Array.FindAll(groups, group => group.Copies.Count(IsWorking) < group.Placement.Staying().Count());
         var stopped = Array.FindAll(groups, group =>
             !HasMajority([.. group.Reports]) && (group.HasFault || isEarly?.Invoke(group.Placement) is not true)
         );
-        var silos = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
-        foreach (var group in lacking.Union(stopped))
-        {
-            foreach (var (silo, report) in group.Copies.Where(static copy => !Works(copy.Report)))
-            {
-                silos.TryAdd(silo, Explain(group.Id.ToString(), answers[silo], report));
-            }
-        }
-
-        var reports = new SortedDictionary<string, SiloReport>(StringComparer.Ordinal);
-        foreach (var silo in catalog.Silos.Select(static one => one.Silo).Union(answers.Keys))
-        {
-            if ((answers.GetValueOrDefault(silo) ?? answerOf(silo)).Report is { } report)
-            {
-                reports[silo] = report;
-            }
-        }
-
+        var unwritable = Array.FindAll(lacking, group =>
+            HasMajority([.. group.Reports])
+            && !HasMajority([
+                .. group.Copies.Where(CanWrite).Select(static copy => copy.Report).OfType<ReplicaReport>(),
+            ])
+        );
+        var silos =
+            from reported in lacking.Union(stopped)
+            from copy in reported.Copies
+            where !IsWorking(copy)
+            select (copy.Silo, Text: Explain(reported.Id.ToString(), answers[copy.Silo], copy.Report));
+        var reports = ReportsOf(catalog.Silos.Select(static one => one.Silo).Union(answers.Keys), silo =>
+            answers.GetValueOrDefault(silo) ?? answerOf(silo)
+        );
         var silent = catalog
             .Silos.Where(one => !one.IsRetired && !answers.ContainsKey(one.Silo) && isSilent?.Invoke(one.Silo) is true)
             .Select(static one => ReportedProblems.OfSilentWorker(one.Silo));
@@ -124,8 +121,19 @@ internal sealed record CopyFindings(
         {
             UnderReplicated = IdsOf(lacking),
             WithoutMajority = IdsOf(stopped),
-            Silos = silos.ToImmutable(),
-            Problems = [.. ReportedProblems.Of(reports, IdsOf(stopped)), .. silent],
+            Unwritable = IdsOf(unwritable),
+            Silos = silos
+                .DistinctBy(static one => one.Silo)
+                .ToImmutableSortedDictionary(static one => one.Silo, static one => one.Text, StringComparer.Ordinal),
+            Problems =
+            [
+                .. ReportedProblems.Of(
+                    reports,
+                    IdsOf(stopped),
+                    [.. unwritable.Select(static group => group.Placement)]
+                ),
+                .. silent,
+            ],
             CatalogCopies =
             [
                 .. groups
@@ -136,6 +144,11 @@ internal sealed record CopyFindings(
             Thrown = [.. stopped.SelectMany(FindThrown)],
             Faulted = FindFaulted(lacking.Except(stopped), answers),
         };
+
+        bool CanWrite((string Silo, ReplicaReport? Report) copy) =>
+            WhyNotWriting(answers[copy.Silo].Report?.Facts) is null;
+
+        bool IsWorking((string Silo, ReplicaReport? Report) copy) => Works(copy.Report) && CanWrite(copy);
     }
 
     /// <summary>
@@ -152,6 +165,29 @@ internal sealed record CopyFindings(
     /// <summary>Whether a report is that of a working copy.</summary>
     public static bool Works(ReplicaReport? report) =>
         report is { Fault.Length: 0, HeldUp.Length: 0 } && report.Voters.Contains(report.Replica);
+
+    /// <summary>Why no replica of a silo can write; null if they can, or if that is unknown.</summary>
+    public static string? WhyNotWriting(SiloFacts? facts) =>
+        facts is { IsShort: true } ? "is full"
+        : facts is { IsHanging: true } ? "hangs"
+        : null;
+
+    private static SortedDictionary<string, SiloReport> ReportsOf(
+        IEnumerable<string> silos,
+        Func<string, PeerAnswer> answerOf
+    )
+    {
+        var reports = new SortedDictionary<string, SiloReport>(StringComparer.Ordinal);
+        foreach (var silo in silos)
+        {
+            if (answerOf(silo).Report is { } report)
+            {
+                reports[silo] = report;
+            }
+        }
+
+        return reports;
+    }
 
     // What follows from the catalog, and from the reports of the silos that have replicas, without a look at groups.
     private static CopyFindings OfSilos(
@@ -239,6 +275,7 @@ internal sealed record CopyFindings(
 
     private static string Explain(string group, PeerAnswer answer, ReplicaReport? report) =>
         answer.Report is null ? $"is unavailable: {answer.Failure}"
+        : WhyNotWriting(answer.Report.Facts) is { } disk ? $"can't write, because its disk {disk}"
         : report is null ? $"does not run its replica of {group}"
         : $"has a replica of {group} that is not working: "
             + (

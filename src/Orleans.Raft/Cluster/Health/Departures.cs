@@ -104,7 +104,7 @@ internal static class Departures
 
     // A replica that is being copied may get its vote at any moment, so the configuration after the move counts too. A
     // silo that is stopping still answers, and is not counted on. Neither is a damaged silo or replica, which
-    // may be emptied at any moment.
+    // may be emptied at any moment, or a replica that can't write.
     private static bool Needs(PlannedGroup group, string silo, Func<string[], int> countConnected)
     {
         if (group.Replicas.LastOrDefault(one => one.Silo.Name == silo) is not { } own)
@@ -114,14 +114,18 @@ internal static class Departures
 
         var others = group
             .Replicas.Where(one => one.Works && one.Silo != own.Silo && !group.IsMarked(one))
-            .Where(static one => one.Silo.Facts is null or { IsInService: true, Damage.Length: 0 })
+            .Where(static one => one.Silo.Facts is null or { IsInService: true, Damage.Length: 0 } && CanWrite(one))
             .ToArray();
-        var coming = group.Replicas.Count(one => one.IsComing && one.Silo != own.Silo && one.Silo.IsRunning);
+        var coming = group.Replicas.Count(one =>
+            one.IsComing && one.Silo != own.Silo && one.Silo.IsRunning && CanWrite(one)
+        );
         return (own.IsVoter && Count(others) <= group.Voters / 2)
             || (
                 !own.Placed.IsLeaving
                 && Count(others.Where(static one => !one.Placed.IsLeaving)) + coming <= group.Staying.Length / 2
             );
+
+        static bool CanWrite(PlannedReplica replica) => CopyFindings.WhyNotWriting(replica.Silo.Facts) is null;
 
         int Count(IEnumerable<PlannedReplica> replicas) =>
             countConnected([.. replicas.Select(static one => one.Silo.Name)]);

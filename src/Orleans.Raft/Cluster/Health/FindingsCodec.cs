@@ -22,6 +22,7 @@ internal static class FindingsCodec
         {
             UnderReplicated = { Encode(findings.UnderReplicated) },
             WithoutMajority = { Encode(findings.WithoutMajority) },
+            Unwritable = { Encode(findings.Unwritable) },
             Disputed = { Encode(findings.Disputed) },
             Silos = { Encode(findings.Silos.Select(static one => (one.Key, one.Value))) },
             Directories = { Encode(findings.Directories) },
@@ -69,6 +70,7 @@ internal static class FindingsCodec
             [.. answer.NonHolders]
         )
         {
+            Unwritable = Read(answer.Unwritable),
             Disputed = Read(answer.Disputed),
             Directories = [.. answer.Directories.Select(static one => (one.Silo, one.Text))],
             Survivors = [.. answer.Survivors.Select(static one => (one.Silo, one.Text))],

@@ -16,12 +16,15 @@ internal static class ReportedProblems
     /// <summary>The findings.</summary>
     /// <param name="reports">The reports of all silos that have answered, in the order of their names.</param>
     /// <param name="explained">Groups of which another finding says that their calls fail.</param>
+    /// <param name="unwritable">Groups that have a majority, of which too few replicas can write.</param>
     public static ImmutableArray<Finding> Of(
         IReadOnlyDictionary<string, SiloReport> reports,
-        IEnumerable<RaftGroupId> explained
+        IEnumerable<RaftGroupId> explained,
+        GroupPlacement[] unwritable
     ) =>
         [
-            .. OfCalls(reports, [.. explained]),
+            .. OfDisks(reports, unwritable),
+            .. OfCalls(reports, [.. explained, .. unwritable.Select(static one => one.Group)]),
             .. OfCuts(reports),
             .. reports.Values.SelectMany(static report => report.Problems).Select(FindingsCodec.Read),
             .. from one in reports
@@ -47,6 +50,27 @@ internal static class ReportedProblems
     /// <summary>The links that a silo reports as cut.</summary>
     public static IEnumerable<LinkReport> CutsOf(SiloReport? report) =>
         report?.Links.Where(static link => link.Witness.Length > 0) ?? [];
+
+    private static IEnumerable<Finding> OfDisks(
+        IReadOnlyDictionary<string, SiloReport> reports,
+        GroupPlacement[] unwritable
+    )
+    {
+        var disks = (
+            from one in reports
+            let trouble = CopyFindings.WhyNotWriting(one.Value.Facts)
+            where trouble is not null && unwritable.Any(placement => placement.IsOn(one.Key))
+            select (Silo: one.Key, one.Value.Facts.IsShort, Text: $"the disk of {one.Key} {trouble}")
+        ).ToArray();
+        if (disks is [var first, ..])
+        {
+            yield return Finding.Unavailable(
+                $"Writes fail in {Words.Count(unwritable.Length, "group")}: {Words.List(unwritable.Select(static one => one.Group))}. "
+                    + $"Too few of their replicas can write: {Words.List(disks.Select(static one => one.Text))}.",
+                first.IsShort ? Remedies.DiskFull(first.Silo) : Remedies.DiskHangs(first.Silo)
+            );
+        }
+    }
 
     // A silo that stops fails its own calls on purpose.
     private static IEnumerable<Finding> OfCalls(

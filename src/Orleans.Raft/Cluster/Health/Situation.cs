@@ -45,7 +45,7 @@ internal sealed record Situation(CopyFindings Copies, IReadOnlyList<JudgedSilo> 
 
     /// <summary>The other groups that lack a working copy.</summary>
     public IReadOnlyList<RaftGroupId> Lacking { get; init; } =
-    [.. Copies.UnderReplicated.Except(Copies.WithoutMajority)];
+    [.. Copies.UnderReplicated.Except(Copies.WithoutMajority).Except(Copies.Unwritable)];
 
     /// <summary>The other groups that have no leader.</summary>
     public IReadOnlyList<RaftGroupId> Leaderless { get; init; } = [];

@@ -23,11 +23,11 @@ internal sealed partial class DiskWatch(
     Successors successors
 )
 {
+    /// <summary>Election timeouts after which a disk is reported even if all others are as slow.</summary>
+    public const int LongestBusy = 5;
+
     // A successor's disk must be this many times as quick.
     private const int Quicker = 4;
-
-    // Election timeouts after which a disk is reported even if all others are as slow.
-    private const int LongestBusy = 5;
 
     private readonly ILogger _logger = settings.Logger;
 

@@ -188,7 +188,9 @@ internal sealed partial class LinkWatch(
         var better = answers
             .Select(static answer => answer?.Report)
             .OfType<SiloReport>()
-            .Where(static report => report.Facts is { Failure.Length: 0, IsShort: false })
+            .Where(static report =>
+                report.Facts is { Failure.Length: 0 } facts && CopyFindings.WhyNotWriting(facts) is null
+            )
             .Where(report => ReportedProblems.CutsOf(report).Count() < cut.Length)
             .Where(report => !report.Links.Any(link => !link.HasRoundTripTicks && cut.Contains(link.Peer)))
             .Select(static report => report.Silo)

@@ -93,6 +93,7 @@ internal sealed class SiloGauge(
             DiskBytes = volume?.Size ?? 0,
             FreeBytes = volume?.Free ?? 0,
             IsShort = status.Shortage is not null,
+            IsHanging = status.OldestPendingAge >= DiskWatch.LongestBusy * settings.ElectionTimeout,
             Vote = settings.Vote?.Report(),
             Directory = settings.FullDirectory,
         };
