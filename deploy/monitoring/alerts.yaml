@@ -74,7 +74,7 @@ groups:
 
       - alert: RaftProblem
         # The kinds of problem that have no alert of their own.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"calls-fail|link-cut|worker-silent"}) > 0
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"calls-fail|link-cut|unregistered|worker-silent"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:

@@ -7,7 +7,7 @@ import { capital, number } from './format.js';
 const tones = {
   good: ['healthy', 'live', 'succeeded', 'leader', 'on', 'identical', 'ready'],
   busy: ['moving', 'running', 'joining', 'learner', 'outside', 'draining', 'building'],
-  warn: ['degraded', 'under-replicated', 'electing', 'suspect', 'stopping', 'candidate', 'advise', 'incomplete'],
+  warn: ['degraded', 'under-replicated', 'electing', 'unregistered', 'suspect', 'stopping', 'candidate', 'advise', 'incomplete'],
   bad: ['unavailable', 'dead', 'failed', 'faulted', 'down', 'unknown', 'damaged', 'disputed'],
 };
 

@@ -44,7 +44,9 @@ internal sealed class SiloRoutes : IAdminRoutes
             {
                 held =
                 [
-                    .. (await admin.Status.ReadGroupsAsync(job.Token)).Where(group => group.On(silo.Name) is not null),
+                    .. (await admin.Status.ReadGroupsAsync(job.Token)).Where(group =>
+                        group.On(silo.Name) is not null && group.Health is not GroupHealth.Unregistered
+                    ),
                 ];
                 var unseen = admin.Time.GetElapsedTime(began) < CatalogDelay ? Math.Max(0, expected - held.Length) : 0;
                 var left =

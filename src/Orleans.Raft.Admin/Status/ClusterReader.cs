@@ -155,7 +155,7 @@ internal sealed class ClusterReader(AdminSilo silo)
         {
             Lost = [.. IdsOf(group => group.Health is GroupHealth.Unavailable).Except(situation.Copies.Unwritable)],
             Lacking = IdsOf(group => group.Health is GroupHealth.UnderReplicated),
-            Leaderless = IdsOf(group => group is { Leader: null, Health: not GroupHealth.Unavailable }),
+            Leaderless = IdsOf(group => group is { Leader: null, Health: < GroupHealth.Unregistered }),
         };
 
         RaftGroupId[] IdsOf(Func<GroupView, bool> isChosen) =>
@@ -175,7 +175,7 @@ internal sealed class ClusterReader(AdminSilo silo)
     private Func<RaftGroupStatus, GroupView> ViewsBy(CopyFindings findings)
     {
         var (stopped, unwritable) = (findings.WithoutMajority.ToHashSet(), findings.Unwritable.ToHashSet());
-        var seen = silo.Local.Opened.Survey.Seen;
+        var (unregistered, seen) = (findings.Unregistered.ToHashSet(), silo.Local.Opened.Survey.Seen);
         return group =>
         {
             var id = new RaftGroupId(group.Name, group.Index);
@@ -184,7 +184,11 @@ internal sealed class ClusterReader(AdminSilo silo)
             var view = GroupView.Of(group, leaving, stopped.Contains(id) || unwritable.Contains(id), name =>
                 CopyFindings.WhyNotWriting(seen[name].Report?.Facts) is null
             );
-            return view with { CanSplit = silo.Local.HasSlots(id.Name) };
+            return view with
+            {
+                CanSplit = silo.Local.HasSlots(id.Name),
+                Health = unregistered.Contains(id) && view.Leader is null ? GroupHealth.Unregistered : view.Health,
+            };
         };
     }
 
@@ -259,14 +263,17 @@ internal sealed class ClusterReader(AdminSilo silo)
         var voting = (
             survey?.Voters.Select(voter => voter.Name) ?? (voters ?? _lastVoters).Select(voter => voter.Name)
         ).ToHashSet(StringComparer.OrdinalIgnoreCase);
-        var known = await askSilos;
+        var (known, used) = (
+            await askSilos,
+            Array.FindAll(groups, group => group.Health is not GroupHealth.Unregistered)
+        );
         var absent = voting
             .Except(known.Select(one => one.Silo), StringComparer.OrdinalIgnoreCase)
             .Select(name => new RaftSiloStatus(name, null, nameof(SiloStatus.Dead), false, 0, 0, ""));
         var silos = known
             .Concat(absent)
             .Select(one => SiloView.Of(one, voting.Contains(one.Silo), figures.GetValueOrDefault(one.Silo)))
-            .Select(one => Complete(one, groups, survey))
+            .Select(one => Complete(one, used, survey))
             .ToArray();
         var situation = new Situation(copies, [.. silos.Select(one => one.Judged)])
         {
@@ -286,7 +293,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             Diagnosis.Of(WithGroups(situation, groups)),
             GroupCounts.Of(groups),
             [.. groups.GroupBy(group => group.Family).Select(FamilyView.Of)],
-            Forecast(silos, groups, await askComings)
+            Forecast(silos, used, await askComings)
         );
     }
 

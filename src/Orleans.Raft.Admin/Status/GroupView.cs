@@ -15,6 +15,9 @@ internal enum GroupHealth
     /// <summary>All its copies work, and have not elected a leader yet.</summary>
     Electing,
 
+    /// <summary>It has no majority, because its silos don't register its family.</summary>
+    Unregistered,
+
     /// <summary>No majority of its replicas runs and can write.</summary>
     Unavailable,
 }

@@ -51,6 +51,7 @@ internal static class BackupSchedule
             ? null
             : (Func<RaftBackup, DateTimeOffset>)(one => PeriodOf(one.Time, options));
         var unpromised = all.Where(one => !IncrementSchedule.IsPromised(one, notes, now, options.KeepIncrements))
+            .Except(FindLastOfFamilies(all, cluster, notes))
             .ToList();
         List<RaftBackup> expired =
         [
@@ -147,6 +148,21 @@ internal static class BackupSchedule
         {
             LacksOnlyIncrements = late is not null && !(age > limit),
         };
+    }
+
+    // A family that the application no longer registers is missing from the later backups.
+    private static IEnumerable<RaftBackup> FindLastOfFamilies(
+        IReadOnlyList<RaftBackup> all,
+        Guid cluster,
+        BackupNotes notes
+    )
+    {
+        var good = all.Where(one =>
+                one is { IsScheduled: true, Problem: null } && one.Cluster == cluster && !notes.IsDamaged(one.Name)
+            )
+            .OrderByDescending(static one => one.Time);
+        var families = new HashSet<string>(StringComparer.Ordinal);
+        return good.Where((one, place) => one.Parts.Count(part => families.Add(part.Name)) > 0 && place > 0);
     }
 
     private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;

@@ -121,6 +121,62 @@ internal static class VerdictScenarios
         }
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task The_groups_of_a_release_that_is_rolled_back_block_nothing_and_keep_their_data(World world)
+    {
+        var isNew = true;
+        using var silos = new Scene(world, 6, orleans =>
+            _ = isNew ? orleans.AddPairs(1).AddPairs(2, family: "audit") : orleans.AddPairs(1)
+        );
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync("audit");
+        await SetAsync(silos.Group(0, 1, "audit"), "k", "v");
+        isNew = false;
+        await RestartAsync(2, 1, 0);
+        var health = await silos.UntilAsync(() => silos.HealthAsync(0), static now => now.Problems.Count == 1);
+        Assert.Contains("audit is not registered on s1, s2, s3", health.Problems[0].Message, StringComparison.Ordinal);
+        Assert.Equal([0], await silos.ObserveAsync(0, "orleans-raft-without-majority"));
+        Assert.Empty(await silos.Management(0).GetRecoveryPlansAsync());
+
+        // Each founder gets a replacement. The last one has the last copy.
+        foreach (var silo in (int[])[2, 1, 0])
+        {
+            await silos.StartAsync(silo + 3);
+            await silos.UntilAsync(silos.Management(5).GetSilosAsync, all =>
+                all.Any(one => one is { IsHolder: true } && one.Silo == $"s{silo + 4}")
+            );
+            await silos.Management(5).RemoveSiloAsync($"s{silo + 1}");
+            await silos.UntilAsync(
+                () => silos.Management(5).CheckRemovableAsync($"s{silo + 1}"),
+                check =>
+                    silo > 0
+                        ? check.IsSafe
+                        : check.Description.Contains(
+                            "permanently: no silo that stays is known to have the data of audit/0"
+                        )
+            );
+        }
+
+        isNew = true;
+        await RestartAsync(0, 1, 2, 3, 4, 5);
+        await silos.UntilAsync(() => GetAsync(silos.Group(5, 1, "audit"), "k"), static value => value == "v");
+        await silos.UntilAsync(() => silos.Management(5).CheckRemovableAsync("s1"), static check => check.IsSafe);
+
+        async Task RestartAsync(params int[] order)
+        {
+            foreach (var silo in order)
+            {
+                await silos.UntilAsync(
+                    () => silos.Management(silo).CheckCanStopAsync($"s{silo + 1}"),
+                    static check => check.IsSafe
+                );
+                await silos.StopAsync(silo);
+                await silos.StartAsync(silo);
+                Assert.DoesNotContain("recover", (await silos.HealthAsync(silo)).Advise(), StringComparison.Ordinal);
+            }
+        }
+    }
+
     // The fourth silo is a worker.
     private static async Task<Scene> StartAsync(World world, int count, Action<ISiloBuilder>? more = null)
     {

@@ -73,6 +73,23 @@ public sealed class BackupScheduleTests
     }
 
     [Fact]
+    public void The_last_backup_of_a_family_that_later_ones_lack_does_not_expire()
+    {
+        RaftBackup[] all = [Of(1, "shop", "audit"), Of(2, "shop", "audit"), Of(3, "shop"), Of(4, "shop")];
+        _daily.Keep = 1;
+
+        var (expired, _) = BackupSchedule.Retain(all, Cluster, all[^1].Id, BackupNotes.None, Two.AddDays(5), _daily);
+
+        Assert.Equal(["day-3", "day-1"], expired.Select(static one => one.Name));
+
+        static RaftBackup Of(int day, params string[] families) =>
+            Backup($"day-{day}", day) with
+            {
+                Parts = [.. families.Select(static name => new RaftBackupPart { Name = name })],
+            };
+    }
+
+    [Fact]
     public void Before_a_run_the_newest_good_backup_stays_even_if_the_last_good_one_is_elsewhere()
     {
         RaftBackup[] all =

@@ -17,6 +17,7 @@ public sealed class SurveyPaceTests
     )
     {
         Unwritable = [new("carts", 0)],
+        Unregistered = [new("audit", 0)],
         Disputed = [new("carts", 2)],
         Directories = [("s2", "a file is missing")],
         Answering = ["s2", "s3", "s4"],

@@ -5,7 +5,7 @@ import { action, badge, card, confirm, empty, facts, heading, href, search, sele
 import { groupColumns, groupSize, recentJobs, replicaRole } from '../tables.js';
 
 const pageSize = 50;
-const worstFirst = ['unavailable', 'electing', 'under-replicated', 'moving', 'healthy'];
+const worstFirst = ['unavailable', 'unregistered', 'electing', 'under-replicated', 'moving', 'healthy'];
 
 // The API lists groups by name, and sorting keeps that order among equals.
 const orders = {

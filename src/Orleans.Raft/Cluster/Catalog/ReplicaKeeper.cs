@@ -171,6 +171,11 @@ internal sealed partial class ReplicaKeeper(
         if (!settings.Families.TryGetValue(id.Name, out var family) || !finder.TryGet(id.Name, out var created))
         {
             LogFamilyNotRegistered(id, settings.Silo, FamilySettings.RegistrationOf(id.Name));
+            if (log.Reader.LastIndex > 0 && !progress.IdleGroups.Contains(id))
+            {
+                progress.IdleGroups = progress.IdleGroups.Add(id);
+            }
+
             return;
         }
 

@@ -22,6 +22,9 @@ internal sealed record CopyFindings(
     /// <summary>Groups that have a majority, of which too few replicas can write.</summary>
     public ImmutableArray<RaftGroupId> Unwritable { get; init; } = [];
 
+    /// <summary>Groups that lack a majority because of <see cref="UnregisteredGroups"/>. They are in no other list.</summary>
+    public ImmutableArray<RaftGroupId> Unregistered { get; init; } = [];
+
     /// <summary>Groups whose replicas differ while no majority agrees.</summary>
     public ImmutableArray<RaftGroupId> Disputed { get; init; } = [];
 
@@ -86,14 +89,12 @@ internal sealed record CopyFindings(
             .Distinct(StringComparer.Ordinal)
             .ToDictionary(static silo => silo, answerOf, StringComparer.Ordinal);
 
-        // The new group of a split needs a moment to start, and has no slots until then.
-        var groups = Join(placements, answers)
-            .Where(group =>
-                !(asked ?? catalog).IsUnfinished(group.Id)
-                || group.HasFault
-                || group.Copies.Any(copy => answers[copy.Silo].Report is null)
-            )
-            .ToArray();
+        var all = Join(placements, answers).ToArray();
+        var unregistered = Array.FindAll(all, group =>
+            !HasMajority([.. group.Reports])
+            && UnregisteredGroups.FindIdle(group.Placement, group.Reports, ReportOf) is not []
+        );
+        var groups = all.Except(unregistered).Where(group => !IsStarting(group, asked ?? catalog, answers)).ToArray();
 
         // A leaving replica counts until its successor has taken over, so a move is no lack.
         var lacking = Array.FindAll(groups, group => group.Copies.Count(IsWorking) < group.Placement.Staying().Count());
@@ -117,11 +118,16 @@ internal sealed record CopyFindings(
         var silent = catalog
             .Silos.Where(one => !one.IsRetired && !answers.ContainsKey(one.Silo) && isSilent?.Invoke(one.Silo) is true)
             .Select(static one => ReportedProblems.OfSilentWorker(one.Silo));
-        return OfSilos(catalog, placements, [.. reports.Where(one => answers.ContainsKey(one.Key))]) with
+        return OfSilos(
+            catalog,
+            [.. all.Except(unregistered).Select(static group => group.Placement)],
+            [.. reports.Where(one => answers.ContainsKey(one.Key))]
+        ) with
         {
             UnderReplicated = IdsOf(lacking),
             WithoutMajority = IdsOf(stopped),
             Unwritable = IdsOf(unwritable),
+            Unregistered = IdsOf(unregistered),
             Silos = silos
                 .DistinctBy(static one => one.Silo)
                 .ToImmutableSortedDictionary(static one => one.Silo, static one => one.Text, StringComparer.Ordinal),
@@ -133,6 +139,7 @@ internal sealed record CopyFindings(
                     [.. unwritable.Select(static group => group.Placement)]
                 ),
                 .. silent,
+                .. UnregisteredGroups.Diagnose(placements, ReportOf),
             ],
             CatalogCopies =
             [
@@ -145,8 +152,9 @@ internal sealed record CopyFindings(
             Faulted = FindFaulted(lacking.Except(stopped), answers),
         };
 
-        bool CanWrite((string Silo, ReplicaReport? Report) copy) =>
-            WhyNotWriting(answers[copy.Silo].Report?.Facts) is null;
+        SiloReport? ReportOf(string silo) => answers[silo].Report;
+
+        bool CanWrite((string Silo, ReplicaReport? Report) copy) => WhyNotWriting(ReportOf(copy.Silo)?.Facts) is null;
 
         bool IsWorking((string Silo, ReplicaReport? Report) copy) => Works(copy.Report) && CanWrite(copy);
     }
@@ -171,6 +179,12 @@ internal sealed record CopyFindings(
         facts is { IsShort: true } ? "is full"
         : facts is { IsHanging: true } ? "hangs"
         : null;
+
+    // The new group of a split needs a moment to start, and has no slots until then.
+    private static bool IsStarting(ReportedGroup group, Catalog asked, Dictionary<string, PeerAnswer> answers) =>
+        asked.IsUnfinished(group.Id)
+        && !group.HasFault
+        && group.Copies.All(copy => answers[copy.Silo].Report is not null);
 
     private static SortedDictionary<string, SiloReport> ReportsOf(
         IEnumerable<string> silos,

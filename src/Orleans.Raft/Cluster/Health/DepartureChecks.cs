@@ -19,19 +19,19 @@ internal sealed class DepartureChecks(
     PeerClient peers
 )
 {
-    /// <summary>Why a silo can't be stopped now; empty if it can.</summary>
-    public Task<string[]> WhyNotStopAsync(string silo, CancellationToken cancellationToken) =>
+    /// <summary>Why a silo can't be stopped now.</summary>
+    public Task<DepartureAnswer> WhyNotStopAsync(string silo, CancellationToken cancellationToken) =>
         JudgeAsync(
             silo,
             (catalog, seen, plain) => Departures.WhyNotStop(catalog, seen, silo, plain.Contains),
             cancellationToken
         );
 
-    /// <summary>Why a silo can't be removed for good; empty if it can.</summary>
-    public Task<string[]> WhyNotRemoveAsync(string silo, CancellationToken cancellationToken) =>
+    /// <summary>Why a silo can't be removed for good.</summary>
+    public Task<DepartureAnswer> WhyNotRemoveAsync(string silo, CancellationToken cancellationToken) =>
         JudgeAsync(silo, (catalog, seen, _) => Departures.WhyNotRemove(catalog, seen, silo), cancellationToken);
 
-    private async Task<string[]> JudgeAsync(
+    private async Task<DepartureAnswer> JudgeAsync(
         string silo,
         Func<Catalog, Observations, HashSet<string>, IEnumerable<string>> judge,
         CancellationToken cancellationToken
@@ -39,14 +39,14 @@ internal sealed class DepartureChecks(
     {
         if (await TryReadAsync(cancellationToken) is not { } catalog)
         {
-            return [$"{CatalogGroups.MetaId} does not answer, so it is unknown where the replicas are"];
+            return new([$"{CatalogGroups.MetaId} does not answer, so it is unknown where the replicas are"]);
         }
 
         var names = (members.Others ?? []).Append(settings.Silo).ToArray();
         if (catalog.BindingOf(silo) is null && !names.Contains(silo) && !members.IsDead(silo))
         {
             // A misspelled name must not be taken for a silo that has nothing.
-            return ["the cluster knows no silo of that name. Names are case-sensitive"];
+            return new(["the cluster knows no silo of that name. Names are case-sensitive"]);
         }
 
         var answers = await Task.WhenAll(
@@ -63,7 +63,11 @@ internal sealed class DepartureChecks(
             StringComparer.Ordinal
         );
         var plain = names.Except(found.Keys).Where(members.IsActive).ToHashSet(StringComparer.OrdinalIgnoreCase);
-        return [.. judge(roster.WithClaims(catalog, found), new Observations(seen), plain)];
+        var observations = new Observations(seen);
+        return new(
+            [.. judge(roster.WithClaims(catalog, found), observations, plain)],
+            Departures.Remark(catalog, observations, silo)
+        );
     }
 
     // Probes allow less time than a request may take.
@@ -81,3 +85,8 @@ internal sealed class DepartureChecks(
         }
     }
 }
+
+/// <summary>Whether a silo can go.</summary>
+/// <param name="Reasons">Why it can't; empty if it can.</param>
+/// <param name="Remark">A sentence to append if it can, with a leading space; empty if there is none.</param>
+internal sealed record DepartureAnswer(string[] Reasons, string Remark = "");

@@ -68,9 +68,26 @@ internal static class Departures
     {
         var (binding, isDown) = (catalog.BindingOf(silo), seen[silo].IsDown);
         var isHolder = binding is not null && Holders.Includes(binding);
-        if (CatalogGroups.Placements(catalog).Count(placement => placement.IsOn(silo)) is var replicas and > 0)
+        var held = CatalogGroups
+            .Placements(catalog)
+            .Where(placement => placement.IsOn(silo))
+            .ToLookup(placement => UnregisteredGroups.IsAbandoned(placement, name => seen[name].Report));
+        if (held[false].Count() is var replicas and > 0)
         {
             yield return $"it has {replicas} replicas";
+        }
+
+        // Such groups can't move, so their copies get fewer with each silo that is replaced.
+        var last = held[true]
+            .Where(placement =>
+                HasData(silo, placement)
+                && !placement.Staying().Any(one => one.Silo != silo && HasData(one.Silo, placement))
+            )
+            .Select(static placement => placement.Group);
+        if (last.Any())
+        {
+            yield return $"no silo that stays is known to have the data of {Words.List(last)}, which is not registered any more. "
+                + "Register it until the replicas have moved, or stop this silo without its removal to give the data up";
         }
 
         if (isHolder && !(binding!.IsDead && isDown))
@@ -88,6 +105,26 @@ internal static class Departures
             yield return "the membership table lacks a voter, or is about to lose one, and may give it a vote at any time. Take it out of "
                 + "RaftClusteringOptions.Voters";
         }
+
+        bool HasData(string name, GroupPlacement placement) =>
+            seen[name].Report?.Facts?.IdleGroups.Contains(placement.Group.ToString()) is true;
+    }
+
+    /// <summary>What a departure that is permitted means for <see cref="UnregisteredGroups"/>; empty if nothing.</summary>
+    public static string Remark(Catalog catalog, Observations seen, string silo)
+    {
+        var families = CatalogGroups
+            .Placements(catalog)
+            .Where(placement =>
+                placement.IsOn(silo)
+                && placement.Replicas.Any(one => UnregisteredGroups.Lacks(seen[one.Silo].Report, placement.Group))
+            )
+            .Select(static placement => placement.Group.Name)
+            .Distinct()
+            .ToArray();
+        return families is []
+            ? ""
+            : $" That does not cover {Words.List(families)}, which some silos don't register: those groups may be left with fewer copies, or without a majority.";
     }
 
     // A spare gets a vote if there are too few voters, if one dies, or if one has left the list.
@@ -107,13 +144,15 @@ internal static class Departures
     // may be emptied at any moment, or a replica that can't write.
     private static bool Needs(PlannedGroup group, string silo, Func<string[], int> countConnected)
     {
-        if (group.Replicas.LastOrDefault(one => one.Silo.Name == silo) is not { } own)
+        if (group.Replicas.LastOrDefault(one => one.Silo.Name == silo) is not { } own || IsIdle(own))
         {
             return false;
         }
 
         var others = group
-            .Replicas.Where(one => one.Works && one.Silo != own.Silo && !group.IsMarked(one))
+            .Replicas.Where(one =>
+                (one.Works || (one.IsVoter && IsIdle(one))) && one.Silo != own.Silo && !group.IsMarked(one)
+            )
             .Where(static one => one.Silo.Facts is null or { IsInService: true, Damage.Length: 0 } && CanWrite(one))
             .ToArray();
         var coming = group.Replicas.Count(one =>
@@ -124,6 +163,9 @@ internal static class Departures
                 !own.Placed.IsLeaving
                 && Count(others.Where(static one => !one.Placed.IsLeaving)) + coming <= group.Staying.Length / 2
             );
+
+        // A rollback stops one replica of a new family after the other, and must be able to continue.
+        bool IsIdle(PlannedReplica replica) => UnregisteredGroups.Lacks(replica.Silo.Seen.Report, group.Id);
 
         static bool CanWrite(PlannedReplica replica) => CopyFindings.WhyNotWriting(replica.Silo.Facts) is null;
 

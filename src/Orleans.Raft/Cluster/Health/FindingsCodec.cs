@@ -23,6 +23,7 @@ internal static class FindingsCodec
             UnderReplicated = { Encode(findings.UnderReplicated) },
             WithoutMajority = { Encode(findings.WithoutMajority) },
             Unwritable = { Encode(findings.Unwritable) },
+            Unregistered = { Encode(findings.Unregistered) },
             Disputed = { Encode(findings.Disputed) },
             Silos = { Encode(findings.Silos.Select(static one => (one.Key, one.Value))) },
             Directories = { Encode(findings.Directories) },
@@ -71,6 +72,7 @@ internal static class FindingsCodec
         )
         {
             Unwritable = Read(answer.Unwritable),
+            Unregistered = Read(answer.Unregistered),
             Disputed = Read(answer.Disputed),
             Directories = [.. answer.Directories.Select(static one => (one.Silo, one.Text))],
             Survivors = [.. answer.Survivors.Select(static one => (one.Silo, one.Text))],

@@ -203,6 +203,15 @@ internal static class Remedies
 
     // Copies.
 
+    /// <summary>Silos have replicas of a family that their code does not register.</summary>
+    /// <param name="registration">The call that registers it.</param>
+    public static Remedy Unregistered(string registration) =>
+        new(
+            "unregistered",
+            $"If a deployment or its rollback is under way, finish it. To use the data, let all silos call {registration}. "
+                + "Until then, these groups keep no silo from stopping or leaving."
+        );
+
     /// <summary>The autopilot leaves a group alone, because its replicas were placed by hand.</summary>
     public static Remedy Pinned() =>
         new("pinned", "Place the replicas by hand, or hand the group back with 'orleans-raft group unpin GROUP'.");

@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+
 namespace Orleans.Raft.Cluster;
 
 /// <summary>How far a silo is on its way into the cluster, for health checks, errors and other silos.</summary>
@@ -25,6 +27,9 @@ internal sealed class SiloProgress
 
     /// <summary>Describes the damaged directory that this process has emptied for these stores; else null.</summary>
     public string? Renewal { get; set; }
+
+    /// <summary>The groups of which the silo has data, although it does not register their families.</summary>
+    public ImmutableList<RaftGroupId> IdleGroups { get; set; } = [];
 
     /// <summary>The silo has introduced itself and has made every replica that the catalog gives it.</summary>
     public bool IsSettled { get; set; }

@@ -94,6 +94,7 @@ internal sealed class SiloGauge(
             FreeBytes = volume?.Free ?? 0,
             IsShort = status.Shortage is not null,
             IsHanging = status.OldestPendingAge >= DiskWatch.LongestBusy * settings.ElectionTimeout,
+            IdleGroups = { progress.IdleGroups.Select(static group => group.ToString()) },
             Vote = settings.Vote?.Report(),
             Directory = settings.FullDirectory,
         };

@@ -54,7 +54,9 @@ internal static partial class ClusterPlanner
         }
 
         return draft.Finish([
-            .. picture.Groups.Where(static group => group.IsMoving).Select(group => DescribeMove(catalog, group)),
+            .. picture
+                .Groups.Where(static group => group is { IsMoving: true, IsAbandoned: false })
+                .Select(group => DescribeMove(catalog, group)),
             .. SplitRule.Describe(catalog),
         ]);
     }
@@ -101,7 +103,11 @@ internal static partial class ClusterPlanner
     {
         foreach (var group in draft.Groups.Where(static group => !group.HasStep))
         {
-            if (
+            if (!group.CanDecide && group.Replicas.Any(one => UnregisteredGroups.Lacks(one.Silo.Seen.Report, group.Id)))
+            {
+                draft.Hinder("no replica can move until the group's silos register its family again", group.Id);
+            }
+            else if (
                 !group.CanDecide
                 && draft.Catalog.IsUnfinished(group.Id)
                 && group.Staying.All(static silo => silo.IsRunning)

@@ -85,6 +85,12 @@ internal sealed class PlannedGroup
     /// <summary>A replica is coming or leaving.</summary>
     public bool IsMoving { get; }
 
+    /// <inheritdoc cref="UnregisteredGroups.IsAbandoned"/>
+    public bool IsAbandoned =>
+        UnregisteredGroups.IsAbandoned(Placement, silo =>
+            Replicas.First(one => one.Silo.Name == silo).Silo.Seen.Report
+        );
+
     /// <summary>Its last audit; null if it has had none.</summary>
     public GroupAudit? Audit { get; init; }
 

@@ -28,7 +28,8 @@ internal sealed partial class GroupRecoveries(
                 .Placements(catalog)
                 .Where(static placement => placement.Group != CatalogGroups.MetaId)
                 .Select(placement => RecoveryPlanner.Plan(catalog, placement, reports, members.IsGone))
-                .OfType<RecoveryPlan>(),
+                .OfType<RecoveryPlan>()
+                .Where(static plan => !plan.IsUnregistered),
         ];
     }
 

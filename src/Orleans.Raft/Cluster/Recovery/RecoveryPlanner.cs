@@ -79,6 +79,21 @@ internal static class RecoveryPlanner
             return null;
         }
 
+        if (
+            UnregisteredGroups.FindIdle(
+                placement,
+                running.Select(static copy => copy.Report),
+                reports.GetValueOrDefault
+            )
+            is [_, ..] unaware
+        )
+        {
+            var text =
+                $"{group} needs no recovery, and nothing is lost: {group.Name} is not registered on {Words.List(unaware)}. "
+                + $"Its replicas run again once those silos call {FamilySettings.RegistrationOf(group.Name)}.";
+            return new RecoveryPlan(group, null, text, []) { IsUnregistered = true };
+        }
+
         var best = Best(
             running.Select(static copy => new SurvivingCopy(
                 copy.Placed.Silo,
@@ -205,6 +220,9 @@ internal sealed record RecoveryPlan(
     ImmutableArray<CatalogStep> Steps
 )
 {
+    /// <summary>The group only lacks its registration (<see cref="UnregisteredGroups"/>).</summary>
+    public bool IsUnregistered { get; init; }
+
     /// <summary>What the operator passes back. It changes when the loss would be another.</summary>
     public string? Confirmation =>
         Survivor is null

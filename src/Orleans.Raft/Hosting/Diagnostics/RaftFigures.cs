@@ -70,9 +70,15 @@ internal static class RaftFigures
         IEnumerable<KeyValuePair<string, double>> OfChannels(Func<ChannelSender, double> figure) =>
             silo()
                 .Channels.Senders.Where(channel =>
-                    channel.Value.SilentSince is null || silo().Roster.IsNeeded(channel.Key)
+                    channel.Value.SilentSince is null || (silo().Roster.IsNeeded(channel.Key) && !HasLeft(channel.Key))
                 )
                 .Select(channel => KeyValuePair.Create(channel.Key, figure(channel.Value)));
+
+        // A removed silo keeps the replicas of groups that are not registered.
+        bool HasLeft(string peer) =>
+            silo().Catalog.Current?.BindingOf(peer) is { IsRetired: true }
+            && silo().Survey.Judge() is { Unregistered.IsEmpty: false } findings
+            && !findings.Silos.ContainsKey(peer);
     }
 
     /// <summary>Shows the findings of the <see cref="Diagnosis"/>.</summary>

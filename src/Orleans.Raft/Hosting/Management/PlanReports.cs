@@ -38,7 +38,7 @@ internal sealed class PlanReports(RaftSiloSettings settings, RaftSilo raft)
     public async Task<RaftSiloCheck> CheckAsync(string silo, bool isForGood, CancellationToken cancellationToken)
     {
         ArgumentException.ThrowIfNullOrEmpty(silo);
-        var reasons = await (
+        var (reasons, remark) = await (
             isForGood
                 ? raft.Departures.WhyNotRemoveAsync(silo, cancellationToken)
                 : raft.Departures.WhyNotStopAsync(silo, cancellationToken)
@@ -48,7 +48,9 @@ internal sealed class PlanReports(RaftSiloSettings settings, RaftSilo raft)
         {
             IsSafe = reasons.Length == 0,
             Description =
-                reasons.Length == 0 ? $"{silo} can {what}." : $"{silo} can't {what}: {string.Join("; ", reasons)}.",
+                reasons.Length == 0
+                    ? $"{silo} can {what}.{remark}"
+                    : $"{silo} can't {what}: {string.Join("; ", reasons)}.",
         };
     }
 

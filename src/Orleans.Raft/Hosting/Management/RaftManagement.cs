@@ -84,7 +84,7 @@ internal sealed class RaftManagement(
                 reports.TryGetValue(name, out var report);
                 members.TryGetValue(name, out var member);
                 var binding = catalog?.BindingOf(name);
-                var placed = catalog is null ? 0 : CountPlaced(catalog, name);
+                var placed = catalog is null ? 0 : CountPlaced(catalog, name, reports);
                 var disk = report?.Facts is { DiskBytes: > 0 } facts ? facts : null;
                 return new RaftSiloStatus(
                     name,
@@ -230,8 +230,12 @@ internal sealed class RaftManagement(
 
     // Counts by the catalog: a silo that does not answer, or whose replica does not run, must not look empty. Operators
     // stop an empty silo for good, and might lose the only copy with it.
-    private static int CountPlaced(Catalog catalog, string silo) =>
-        CatalogGroups.Placements(catalog).Count(placement => placement.IsOn(silo));
+    private static int CountPlaced(Catalog catalog, string silo, Dictionary<string, SiloReport> reports) =>
+        CatalogGroups
+            .Placements(catalog)
+            .Count(placement =>
+                placement.IsOn(silo) && !UnregisteredGroups.IsAbandoned(placement, reports.GetValueOrDefault)
+            );
 
     private static bool IsDesired(Catalog catalog, PlacementChange change)
     {

@@ -10,7 +10,8 @@ namespace Orleans.Raft;
 /// <param name="IsAnswering">True when it has answered now.</param>
 /// <param name="Leads">Groups that it leads, by its own report; 0 for a silo that does not answer.</param>
 /// <param name="Replicas">Replicas placed on the silo, whether or not the silo answers and the replicas run; null while
-/// the called silo does not know the cluster's groups. Only a silo with 0 can be stopped for good.</param>
+/// the called silo does not know the cluster's groups. Only a silo with 0 can be stopped for good. Groups that none of
+/// their silos registers any more are left out.</param>
 /// <param name="Waits">What it waits for before it has all its replicas; empty when it waits for nothing.</param>
 [GenerateSerializer]
 [Immutable]
