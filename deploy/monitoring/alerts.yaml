@@ -74,7 +74,7 @@ groups:
 
       - alert: RaftProblem
         # The kinds of problem that have no alert of their own.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"calls-fail|link-cut|unregistered|worker-silent"}) > 0
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"calls-fail|link-cut|rejected|restart-first|unregistered|worker-silent"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -107,8 +107,8 @@ groups:
             on the page of targets in Prometheus.
 
       - alert: RaftPeerUnreachable
-        # Both ends of a cut link run, so RaftProblem reports that.
-        expr: min by (job, peer) (orleans_raft_lane_up) == 0 unless on (job) orleans_raft_problems{kind="link-cut"}
+        # A silo behind a cut link or with a rejected connection runs, so RaftProblem reports that.
+        expr: min by (job, peer) (orleans_raft_lane_up) == 0 unless on (job) orleans_raft_problems{kind=~"link-cut|rejected"}
         for: 5m
         labels: { severity: warning }
         annotations:

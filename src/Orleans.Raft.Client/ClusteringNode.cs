@@ -242,7 +242,7 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
             ? $"{own}All voters are connected; last answer: {Client.Trouble}"
             : $"{own}Not connected: {string.Join(", ", away.Select(static link => $"{link.Name} ({link.Trouble})"))}."
                 + (
-                    away.Exists(static link => link.Refusal is null)
+                    away.Exists(static link => link.Refusal is null && link.Rejection is null)
                         ? " Start these, or check their addresses in Voters."
                         : ""
                 );

@@ -44,13 +44,14 @@ internal sealed class ClusterReader(AdminSilo silo)
     public async Task RequireCatalogAsync(CancellationToken cancellationToken)
     {
         var findings = await silo.Local.Opened.Survey.JudgeAfterRoundAsync(cancellationToken);
-        var voters = silo.Local.GetHealth().Voters;
+        var health = silo.Local.GetHealth();
+        var (voters, rejections) = (health.Voters, health.RejectingVoters);
         if (findings.IsCatalogStopped || Outages.OfCatalog(findings, voters) is not null)
         {
-            throw new AdminException(
-                503,
-                $"The catalog has no majority, so nothing was changed. {Outages.OfControl(findings, voters)}"
-            );
+            var remedy = Outages.IsShutOut(findings, voters, rejections.Count)
+                ? Diagnosis.AdviseRejected(rejections)
+                : Outages.OfControl(findings, voters);
+            throw new AdminException(503, $"The catalog has no majority, so nothing was changed. {remedy}");
         }
     }
 
@@ -204,7 +205,13 @@ internal sealed class ClusterReader(AdminSilo silo)
 
     private Finding DescribeStart(string reason)
     {
-        var (name, voters) = (silo.Local.Silo, silo.Local.GetHealth().Voters);
+        var health = silo.Local.GetHealth();
+        var (name, voters) = (silo.Local.Silo, health.Voters);
+        if (health.RejectingVoters.Count > 0 && silo.Services.GetService<ClusteringNode>() is { HasTable: false })
+        {
+            return Diagnosis.OfRejections(health.RejectingVoters, isShutOut: true);
+        }
+
         if (Outages.OfControl(CopyFindings.None, voters) is { } remedy)
         {
             (string Trouble, Func<SurveyedCandidate, bool> Has)[] troubles =
@@ -273,11 +280,12 @@ internal sealed class ClusterReader(AdminSilo silo)
         var silos = known
             .Concat(absent)
             .Select(one => SiloView.Of(one, voting.Contains(one.Silo), figures.GetValueOrDefault(one.Silo)))
-            .Select(one => Complete(one, used, survey))
+            .Select(one => Complete(one, used, survey, health.RejectingVoters))
             .ToArray();
         var situation = new Situation(copies, [.. silos.Select(one => one.Judged)])
         {
             Voters = survey,
+            Rejections = health.RejectingVoters,
             IsTableSilent = voters is null,
             LacksSpare =
                 voters is not null
@@ -334,17 +342,27 @@ internal sealed class ClusterReader(AdminSilo silo)
     }
 
     // Membership does not show a silo that waits for the membership table, and the catalog of such a silo may lack groups.
-    private static SiloView Complete(SiloView one, GroupView[] groups, VoterSurvey? survey)
+    private static SiloView Complete(
+        SiloView one,
+        GroupView[] groups,
+        VoterSurvey? survey,
+        IEnumerable<(string Silo, string Reason)> rejections
+    )
     {
         one = one with
         {
             Replicas = Math.Max(one.Replicas ?? 0, groups.Count(group => group.On(one.Name) is not null)),
         };
-        return one.State is SiloState.Dead or SiloState.Suspect && survey?.Find(one.Name) is { IsRunning: true }
+        var waits =
+            rejections.Any(other => other.Silo.Equals(one.Name, StringComparison.OrdinalIgnoreCase))
+                ? "its connection to the answering silo is rejected"
+            : survey?.Find(one.Name) is { IsRunning: true } ? "it waits for the membership table"
+            : null;
+        return one.State is SiloState.Dead or SiloState.Suspect && waits is not null
             ? one with
             {
                 State = SiloState.Joining,
-                Waits = "it waits for the membership table",
+                Waits = waits,
             }
             : one;
     }

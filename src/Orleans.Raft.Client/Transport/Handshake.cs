@@ -152,7 +152,10 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         CancellationToken cancellationToken
     ) =>
         await stream.ReadAsync(TransportLimits.MaxHandshakeBytes, cancellationToken).ConfigureAwait(false)
-        ?? throw new TransportException($"The other end closed the connection instead of sending {what}.");
+        ?? throw new TransportException(
+            $"The other end closed the connection instead of sending {what}.",
+            TransportFailure.Distrust
+        );
 
     private static async ValueTask<(int Protocol, byte[] Nonce, bool IsConverting)> ReadChallengeAsync(
         FrameStream stream,
@@ -258,7 +261,10 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             nonce.Length == NonceBytes
             && CryptographicOperations.FixedTimeEquals(Prove(content.Span, role, serverNonce, nonce), proof.Span)
             ? content
-            : throw new TransportException("The other end does not prove that it knows the secret.");
+            : throw new TransportException(
+                "The other end does not prove that it knows the secret.",
+                TransportFailure.Distrust
+            );
     }
 
     private byte[] Prove(ReadOnlySpan<byte> content, byte role, byte[] serverNonce, byte[] clientNonce) =>

@@ -34,6 +34,7 @@ internal sealed partial class Link(
     private volatile TaskCompletionSource<ClientConnection> _connecting = NewAttempt();
     private volatile TaskCompletionSource _dialNow = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile TransportException[] _failures = [];
+    private volatile bool _wasRejectedBefore;
 
     /// <inheritdoc/>
     public string Name { get; } = name;
@@ -61,6 +62,15 @@ internal sealed partial class Link(
 
     /// <summary>Why the voter refuses this process; null if the voter accepts it or does not answer.</summary>
     public string? Refusal => Describe(TransportFailure.Refusal);
+
+    /// <summary>
+    /// Why there is no connection although the voter runs; null if that is not known to be so. One failed handshake proves
+    /// nothing, since the voter may just have ended.
+    /// </summary>
+    public string? Rejection => _wasRejectedBefore && IsNeeded() ? LastRejection : null;
+
+    private string? LastRejection =>
+        Array.Find(_failures, static failure => failure.Kind is not TransportFailure.Other)?.Message;
 
     private ClientConnection? Current =>
         _connecting.Task is { IsCompletedSuccessfully: true } done ? done.Result : null;
@@ -191,6 +201,7 @@ internal sealed partial class Link(
         }
 
         var stood = Current is not null;
+        _wasRejectedBefore = LastRejection is not null;
         _failures = [.. failures.OfType<TransportException>()];
         Fail(
             troubles.Count == 0 ? $"No address of voter {Name} is known." : string.Join("; ", troubles),
@@ -241,7 +252,7 @@ internal sealed partial class Link(
             + "voters have ServerTls, this process needs ClientTls.";
         var frames = new FrameStream(stream);
         var peer = await Within(TransportLimits.HandshakeTime, Hint)
-            .RunAsync(token => handshake.ConnectAsync(frames, Name, token))
+            .RunAsync(token => ShakeHandsAsync(frames, token))
             .ConfigureAwait(false);
         var connection = new ClientConnection(frames, peer, time) { OnAddresses = OnAddresses };
         (Trouble, _failures) = ("", []);
@@ -249,6 +260,20 @@ internal sealed partial class Link(
         _startLogs.End();
         LogConnected(peer.ToString(), address == $"{remote}" ? address : $"{address} ({remote})");
         await connection.RunAsync(_stopping.Token).ConfigureAwait(false);
+    }
+
+    // With TLS 1.3, a voter rejects a client's certificate only after the client's side of TLS has succeeded.
+    private async Task<PeerIdentity> ShakeHandsAsync(FrameStream frames, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await handshake.ConnectAsync(frames, Name, cancellationToken).ConfigureAwait(false);
+        }
+        catch (IOException failure)
+            when (tls is not null && failure is not TransportException { Kind: not TransportFailure.Other })
+        {
+            throw new TransportException(failure.Message, TransportFailure.Distrust, failure);
+        }
     }
 
     private async Task SecureAsync(SslStream ssl, SslClientAuthenticationOptions options)

@@ -1,3 +1,5 @@
+using System.Security.Authentication;
+
 namespace Orleans.Raft.Storage.Clustering;
 
 /// <summary>Failures of a handshake that callers tell apart.</summary>
@@ -8,6 +10,9 @@ internal enum TransportFailure
 
     /// <summary>The other end has refused this one, and the message has its reason.</summary>
     Refusal,
+
+    /// <summary>The other end runs, and one end does not accept the other's secret or certificate.</summary>
+    Distrust,
 
     /// <summary>The other end is a voter with another version of the protocol.</summary>
     OtherProtocol,
@@ -32,6 +37,7 @@ internal sealed class TransportException(string message, TransportFailure kind =
     {
         var cause = failure.GetBaseException();
         var text = cause == failure ? failure.Message : $"{failure.Message} ({cause.Message})";
-        return new TransportException($"TLS failed: {text.TrimEnd('.')}. {hint}", inner: failure);
+        var kind = failure is AuthenticationException ? TransportFailure.Distrust : TransportFailure.Other;
+        return new TransportException($"TLS failed: {text.TrimEnd('.')}. {hint}", kind, failure);
     }
 }

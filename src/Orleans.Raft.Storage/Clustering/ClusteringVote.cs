@@ -10,6 +10,15 @@ internal sealed class ClusteringVote(ClusteringNode node) : IClusteringVote
     public VoterSurvey? Survey => node.Voter is Voter { HasLeader: false } voter ? voter.Pilot.Survey : null;
 
     /// <inheritdoc/>
+    public IReadOnlyList<(string Silo, string Reason)> Rejections =>
+        [
+            .. from link in node.Links.All.OrderBy(static link => link.Name, StringComparer.Ordinal)
+            let reason = link.Rejection
+            where reason is not null
+            select (link.Name, reason),
+        ];
+
+    /// <inheritdoc/>
     public void Describe(string directory, Func<bool> hasData) => node.Data = new(directory, hasData);
 
     /// <inheritdoc/>

@@ -262,7 +262,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         if (mine != Guid.Empty && peer.Incarnation != Guid.Empty && peer.Incarnation != mine)
         {
             return $"it belongs to group {peer.Incarnation}, this voter to {mine}; two clusters of one name were "
-                + $"created. Keep one, empty the directories of the other.";
+                + "created, and both may be in use. Correct the addresses in Voters, and give each cluster its own "
+                + "ClusterId and Secret.";
         }
 
         if (!peer.IsVoter)

@@ -112,6 +112,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
             Rejection = _rejections.Current,
             Closure = IsOpen ? _services.GetService<IServiceGate>()?.Closure : null,
             Voters = _settings.Vote?.Survey,
+            RejectingVoters = _settings.Vote?.Rejections ?? [],
         };
     }
 
@@ -130,6 +131,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         var health = GetHealth();
         var situation = Situation.Of(cluster, health.Voters, _silos.IsGone) with
         {
+            Rejections = health.RejectingVoters,
             FewCopies = health.FewCopies,
             Others = health.Closure is var (reason, remedy) ? [Finding.Unavailable(reason, remedy)] : [],
         };

@@ -140,6 +140,19 @@ public sealed partial class RemedyTests
     }
 
     [Fact]
+    public void No_recovery_is_advised_while_a_silo_with_the_data_is_known_to_run()
+    {
+        var down = Situation.Of(CatalogDown with { Silos = CatalogDown.Silos.Add("s2", "").Add("s3", "") }, null, _ =>
+            true
+        );
+        Assert.Equal(["catalog-lost", "start-again", "start-again"], KindsOf(down));
+        Assert.Equal(["rejected"], KindsOf(down with { Rejections = [("s2", "TLS failed."), ("S3", "TLS failed.")] }));
+        Assert.Equal("restart-first", KindsOf(down with { Copies = down.Copies with { Stuck = ["s2"] } }).First());
+
+        static IEnumerable<string?> KindsOf(Situation situation) => Diagnosis.Of(situation).Select(one => one.Kind);
+    }
+
+    [Fact]
     public void The_recovery_names_all_survivors_and_no_path_that_would_not_work()
     {
         Assert.Equal("/data --allow-missing-groups", Arguments(CatalogDown with { HasVanishedGroups = true }));

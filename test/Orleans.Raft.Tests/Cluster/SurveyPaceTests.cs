@@ -29,6 +29,7 @@ public sealed class SurveyPaceTests
         Damaged = [(new("carts", 4), "s3")],
         Waiting = [("s2", "it has no catalog")],
         Problems = [Finding.Unavailable("Writes fail.", Remedies.CallsFail("s4") with { Group = "carts/0" })],
+        Stuck = ["s2"],
         Draining = ["s3"],
         HasNoHolder = true,
     };

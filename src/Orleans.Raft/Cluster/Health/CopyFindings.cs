@@ -46,6 +46,9 @@ internal sealed record CopyFindings(
     /// <summary>Whether some group has no replica on any silo that has answered.</summary>
     public bool HasVanishedGroups { get; init; }
 
+    /// <summary>Silos that run, and whose replicas of groups without a majority hang, or have stopped with their store.</summary>
+    public ImmutableArray<string> Stuck { get; init; } = [];
+
     /// <summary>The commands that have stopped groups of <see cref="WithoutMajority"/>.</summary>
     public ImmutableArray<SkippedCommand> Thrown { get; init; } = [];
 
@@ -148,6 +151,7 @@ internal sealed record CopyFindings(
                     .Copies.Select(static copy => (copy.Silo, copy.Report is { Fault.Length: 0 })),
             ],
             HasVanishedGroups = stopped.Any(static group => !group.Reports.Any()),
+            Stuck = FindStuck(stopped, answers),
             Thrown = [.. stopped.SelectMany(FindThrown)],
             Faulted = FindFaulted(lacking.Except(stopped), answers),
         };
@@ -277,6 +281,19 @@ internal sealed record CopyFindings(
             where copy.Report is { Fault.Length: > 0 } or { Damage.Length: > 0 }
             where answers[copy.Silo].Report is { Waits.Length: 0, Facts: null or { Failure.Length: 0 } }
             select (reported.Id, copy.Silo, copy.Report.Fault == Replica.Hangs),
+        ];
+
+    private static ImmutableArray<string> FindStuck(ReportedGroup[] stopped, Dictionary<string, PeerAnswer> answers) =>
+        [
+            .. stopped
+                .SelectMany(static group => group.Copies)
+                .Where(copy =>
+                    copy.Report?.Fault is Replica.Hangs
+                    || answers[copy.Silo].Report?.Facts?.Failure is SiloGauge.StoreFailed
+                )
+                .Select(static copy => copy.Silo)
+                .Distinct()
+                .Order(StringComparer.Ordinal),
         ];
 
     private static ImmutableArray<RaftGroupId> FindDisputed(Catalog catalog) =>

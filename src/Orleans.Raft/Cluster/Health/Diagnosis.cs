@@ -19,7 +19,10 @@ internal static class Diagnosis
         var copies = situation.Copies;
         Finding[] findings =
         [
-            .. OfMajorities(situation),
+            .. situation.IsShutOut ? [] : OfMajorities(situation),
+            .. situation.Rejections.Count > 0
+                ? [OfRejections(situation.Rejections, situation.IsShutOut)]
+                : Array.Empty<Finding>(),
             .. copies.Problems,
             .. OfDamage(copies),
             .. situation.Silos.Select(silo => OfSilo(silo, situation)).OfType<Finding>(),
@@ -40,6 +43,29 @@ internal static class Diagnosis
             ? Remedies.VoterNeedsSpare(voter, holder.Name)
             : Remedies.VoterNeedsNewSilo(voter);
 
+    /// <summary>The finding for voters that run, and with which this silo's handshake fails.</summary>
+    /// <param name="rejections">Those voters.</param>
+    /// <param name="isShutOut">Whether this silo has no majority without them.</param>
+    public static Finding OfRejections(IReadOnlyList<(string Silo, string Reason)> rejections, bool isShutOut)
+    {
+        var cause =
+            $"{Words.List(rejections.Select(static one => one.Silo))} {(rejections is [_] ? "runs" : "run")}, but the "
+            + $"connection is rejected: {rejections[0].Reason}";
+        return isShutOut
+            ? Finding.Unavailable(
+                $"This silo reaches no majority, so it can't serve callers. {cause}",
+                AdviseRejected(rejections)
+            )
+            : Finding.Degraded(
+                $"Not all voters of the membership table are connected. {cause}",
+                AdviseRejected(rejections)
+            );
+    }
+
+    /// <summary>The remedy for such voters.</summary>
+    public static Remedy AdviseRejected(IEnumerable<(string Silo, string Reason)> rejections) =>
+        Remedies.Rejected(Words.List(rejections.Select(static one => one.Silo)));
+
     private static IEnumerable<Finding> OfMajorities(Situation situation)
     {
         var (copies, precondition) = (situation.Copies, situation.Precondition);
@@ -50,7 +76,12 @@ internal static class Diagnosis
             yield return Finding.Unavailable(
                 $"{Describe("Reads and writes fail in", lost)} No majority is running in {(lost is [_] ? "it" : "them")}."
                     + (copies.IsCatalogStopped ? " That includes the catalog, so the cluster can repair nothing." : ""),
-                precondition ?? Remedies.MajorityLost() with { Group = lost is [var only] ? $"{only}" : null }
+                precondition
+                    ?? Outages.OfStuck(copies)
+                    ?? Remedies.MajorityLost() with
+                    {
+                        Group = lost is [var only] ? $"{only}" : null,
+                    }
             );
         }
 
@@ -150,8 +181,12 @@ internal static class Diagnosis
 
     private static Finding? OfSilo(JudgedSilo silo, Situation situation)
     {
-        // The cluster does not depend on a silo without replicas and without a vote.
-        if (silo is { HasReplicas: false, IsVoter: false })
+        // The cluster does not depend on a silo without replicas and without a vote. One
+        // that rejects this silo runs, and has a finding of its own.
+        if (
+            silo is { HasReplicas: false, IsVoter: false }
+            || situation.Rejections.Any(one => one.Silo.Equals(silo.Name, StringComparison.OrdinalIgnoreCase))
+        )
         {
             return null;
         }

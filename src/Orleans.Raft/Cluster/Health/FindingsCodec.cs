@@ -30,6 +30,7 @@ internal static class FindingsCodec
             Survivors = { Encode(findings.Survivors.Where(one => IsListed(one.Silo))) },
             Answering = { findings.Answering.Where(IsListed) },
             NonHolders = { findings.NonHolders },
+            Stuck = { findings.Stuck },
             Draining = { findings.Draining },
             CatalogCopies =
             {
@@ -77,6 +78,7 @@ internal static class FindingsCodec
             Directories = [.. answer.Directories.Select(static one => (one.Silo, one.Text))],
             Survivors = [.. answer.Survivors.Select(static one => (one.Silo, one.Text))],
             Answering = [.. answer.Answering],
+            Stuck = [.. answer.Stuck],
             Draining = [.. answer.Draining],
             CatalogCopies = [.. answer.CatalogCopies.Select(static one => (one.Silo, one.IsRunning))],
             Faulted =

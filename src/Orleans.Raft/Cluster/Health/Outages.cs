@@ -10,6 +10,17 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 internal static class Outages
 {
+    /// <summary>
+    /// Whether a silo lacks a majority while voters reject it. It then knows nothing of their replicas, and the cluster
+    /// may be working without it.
+    /// </summary>
+    public static bool IsShutOut(CopyFindings findings, VoterSurvey? voters, int rejections) =>
+        rejections > 0 && (voters is { HasMajority: false } || findings.IsCatalogStopped);
+
+    /// <summary>The remedy for groups without a majority whose replicas a restart may bring back; otherwise null.</summary>
+    public static Remedy? OfStuck(CopyFindings findings) =>
+        findings.Stuck.IsEmpty ? null : Remedies.RestartFirst(string.Join(", ", findings.Stuck));
+
     /// <summary>What brings the catalog and the membership table back; null if both have a majority.</summary>
     /// <param name="findings">Empty if this silo knows no catalog.</param>
     /// <param name="voters">Null if nothing is known to be wrong with the voters.</param>
@@ -24,7 +35,7 @@ internal static class Outages
         return OfCatalog(findings, voters)
             ?? (
                 voters is { HasMajority: false } ? Remedies.MembershipLost()
-                : findings.IsCatalogStopped ? Remedies.Electing()
+                : findings.IsCatalogStopped ? OfStuck(findings) ?? Remedies.Electing()
                 : null
             );
     }
@@ -35,6 +46,7 @@ internal static class Outages
         var isKnown = !findings.CatalogCopies.IsEmpty;
         if (
             voters is { IsFirstStart: true }
+            || !findings.Stuck.IsEmpty
             || (isKnown ? !findings.IsCatalogStopped : voters is not { HasMajority: false })
         )
         {

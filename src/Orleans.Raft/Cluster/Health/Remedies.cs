@@ -85,6 +85,23 @@ internal static class Remedies
 
     // Silos.
 
+    /// <summary>Voters run, and the handshake with them fails.</summary>
+    public static Remedy Rejected(string silos) =>
+        new(
+            "rejected",
+            $"No data is lost, so keep the data directories of {silos} and of this silo. Follow the reason in the message: all silos need the same "
+                + "Secret, ClusterId and Voters, and certificates that the others trust. Correct the silo that differs, "
+                + "and restart it."
+        );
+
+    /// <summary>Groups have no majority, and a silo that runs has their data in replicas that have stopped.</summary>
+    public static Remedy RestartFirst(string silos) =>
+        new(
+            "restart-first",
+            $"Read the cause in the log of {silos}, fix it, and restart with the same data directory. Those replicas may "
+                + "have the latest writes. If a silo does not start again, the status says how to continue without it."
+        );
+
     /// <summary>A start waits for other silos.</summary>
     public static Remedy StartSilos(string silos) =>
         new(

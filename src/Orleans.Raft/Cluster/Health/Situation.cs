@@ -53,6 +53,13 @@ internal sealed record Situation(CopyFindings Copies, IReadOnlyList<JudgedSilo> 
     /// <summary>What the silo's voter has found of the others; null while it knows a leader, or if there is none.</summary>
     public VoterSurvey? Voters { get; init; }
 
+    /// <inheritdoc cref="IClusteringVote.Rejections"/>
+    public IReadOnlyList<(string Silo, string Reason)> Rejections { get; init; } = [];
+
+    /// <inheritdoc cref="Outages.IsShutOut"/>
+    public bool IsShutOut =>
+        Outages.IsShutOut(Copies, Voters, Rejections.Count) || (IsTableLost && Rejections.Count > 0);
+
     /// <summary>The membership table has not answered.</summary>
     public bool IsTableSilent { get; init; }
 
@@ -77,7 +84,10 @@ internal sealed record Situation(CopyFindings Copies, IReadOnlyList<JudgedSilo> 
 
     /// <summary>What must be done before any command can change the cluster; null if nothing.</summary>
     public Remedy? Precondition =>
-        Outages.OfControl(Copies, IsTableSilent ? Voters : null) ?? (IsTableLost ? Remedies.MembershipLost() : null);
+        IsShutOut
+            ? Diagnosis.AdviseRejected(Rejections)
+            : Outages.OfControl(Copies, IsTableSilent ? Voters : null)
+                ?? (IsTableLost ? Remedies.MembershipLost() : null);
 
     /// <summary>The situation by the surveys alone.</summary>
     /// <param name="copies">The findings of the survey of the replicas.</param>

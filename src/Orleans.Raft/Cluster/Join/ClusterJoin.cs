@@ -142,8 +142,9 @@ internal sealed partial class ClusterJoin(
         return record.Genesis is { } mine && await _bootstrapper.FindOtherClusterAsync(mine) is { } theirs
             ? $"The silo {settings.Silo} belongs to the Raft cluster {mine.Incarnation}, and silos of this Orleans "
                 + $"cluster to {theirs.Incarnation}. They hold different data under the same names. Was "
-                + "RaftOptions.InitialSilos empty on one of them, or another one? Keep the data directories of "
-                + "the cluster whose data you need, and empty those of the other."
+                + "RaftOptions.InitialSilos empty on one of them, or another one? Both may be in use, so "
+                + "first check this silo's ClusterId, its membership table and the volume that it has mounted. If the two "
+                + "were meant to be one, move the directories of the one that you don't need aside."
             : await release;
     }
 

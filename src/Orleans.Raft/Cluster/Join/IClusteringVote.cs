@@ -8,6 +8,9 @@ internal interface IClusteringVote
     /// <summary>What this silo's voter has found of the others; null while it knows a leader, or if there is none.</summary>
     VoterSurvey? Survey { get; }
 
+    /// <summary>The voters that run, and with which this silo's handshake keeps failing, each with the reason.</summary>
+    IReadOnlyList<(string Silo, string Reason)> Rejections { get; }
+
     /// <summary>Tells the other voters where this silo keeps its replicas, and whether it belongs to a cluster.</summary>
     void Describe(string directory, Func<bool> hasData);
 

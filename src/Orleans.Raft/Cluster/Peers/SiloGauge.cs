@@ -24,6 +24,9 @@ internal sealed class SiloGauge(
     SiloProgress progress
 )
 {
+    /// <summary>The failure that a silo reports after an error of its disk.</summary>
+    public const string StoreFailed = "its store has failed";
+
     private static readonly TimeSpan MeasuringPause = TimeSpan.FromSeconds(1);
 
     // A write that has waited this long shows a broken disk, not a busy one.
@@ -60,7 +63,7 @@ internal sealed class SiloGauge(
     {
         var (placement, status) = (settings.Placement(), store.GetStatus());
         var failure =
-            disk.Failure is not null ? "its store has failed"
+            disk.Failure is not null ? StoreFailed
             : progress.Damage is not null ? "its data directory is damaged"
             : status.OldestPendingAge > HangLimit ? "its disk hangs"
             : progress.Refusal is not null ? "its data directory was rejected"

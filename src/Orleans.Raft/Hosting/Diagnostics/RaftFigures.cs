@@ -56,12 +56,6 @@ internal static class RaftFigures
             "Groups of the whole cluster that lack a working copy.",
             () => silo().Survey.Judge().UnderReplicated.Length
         );
-        metrics.Show(
-            "orleans-raft-without-majority",
-            "{group}",
-            "Groups of the whole cluster of which no majority runs.",
-            () => silo().Survey.Judge().WithoutMajority.Length
-        );
 
         ShowSnapshots(metrics, () => silo().Shared.Snapshots);
         ShowDamage(metrics, silo);
@@ -95,21 +89,33 @@ internal static class RaftFigures
                     .DefaultIfEmpty(new("none", 0))
         );
 
-    /// <summary>Shows the outages that need another remedy than the recovery of single groups.</summary>
+    /// <summary>Shows lost majorities. Their alerts advise recoveries, so a silo that the voters reject shows none.</summary>
     public static void ShowOutages(RaftMetrics metrics, Func<RaftSilo> silo, IClusteringVote? vote)
     {
+        metrics.Show(
+            "orleans-raft-without-majority",
+            "{group}",
+            "Groups of the whole cluster of which no majority runs.",
+            () => Read(static (findings, _) => findings.WithoutMajority.Length)
+        );
         metrics.Show(
             "orleans-raft-catalog-lost",
             "1",
             "1 while no majority of the catalog's silos runs with its data.",
-            () => Outages.OfCatalog(silo().Survey.Judge(), vote?.Survey) is null ? 0 : 1
+            () => Read(static (findings, voters) => Outages.OfCatalog(findings, voters) is null ? 0 : 1)
         );
         metrics.Show(
             "orleans-raft-membership-lost",
             "1",
             "1 while no majority of the voters runs with its copy of the membership table.",
-            () => vote?.Survey is { IsFirstStart: false, HasMajority: false } ? 1 : 0
+            () => Read(static (_, voters) => voters is { IsFirstStart: false, HasMajority: false } ? 1 : 0)
         );
+
+        int Read(Func<CopyFindings, VoterSurvey?, int> figure)
+        {
+            var (findings, voters) = (silo().Survey.Judge(), vote?.Survey);
+            return Outages.IsShutOut(findings, voters, vote?.Rejections.Count ?? 0) ? 0 : figure(findings, voters);
+        }
     }
 
     private static void ShowStores(RaftMetrics metrics, Func<RaftSilo> silo)

@@ -59,6 +59,9 @@ internal sealed record RaftHealth
     /// <inheritdoc cref="IClusteringVote.Survey"/>
     public VoterSurvey? Voters { get; init; }
 
+    /// <inheritdoc cref="IClusteringVote.Rejections"/>
+    public IReadOnlyList<(string Silo, string Reason)> RejectingVoters { get; init; } = [];
+
     /// <summary>What the groups of the whole cluster lack. It does not concern this silo's readiness.</summary>
     public CopyFindings Cluster { get; init; } = CopyFindings.None;
 

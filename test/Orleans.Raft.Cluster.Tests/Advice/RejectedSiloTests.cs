@@ -1,0 +1,33 @@
+using Orleans.Raft.Tool;
+using Xunit;
+using Xunit.Abstractions;
+
+namespace Orleans.Raft.Cluster.Tests.Advice;
+
+/// <summary>An operator who has restarted one of three silos with a wrong secret.</summary>
+public sealed class RejectedSiloTests(ITestOutputHelper output)
+{
+    [Fact]
+    public async Task Both_sides_name_the_rejection_and_neither_calls_the_other_down()
+    {
+        await using var silos = new WebSilos(output);
+        silos.Start("123", "123");
+        await silos['3'].BecomeHealthyAsync();
+        await silos.StopAsync('3');
+        silos.Settings["Orleans__Clustering__Secret"] = "another-clustering-secret";
+        silos.Start("3", "123");
+        foreach (
+            var (silo, verdict, text) in new[] { ('3', "unavailable", "s1, s2 run,"), ('1', "degraded", "s3 runs,") }
+        )
+        {
+            var status = await silos[silo]
+                .AwaitAsync(now => now.Text("summary").Contains(text, StringComparison.Ordinal));
+            Assert.Equal(verdict, status.Text("verdict"));
+            Assert.Contains("secret", status.Text("summary"), StringComparison.Ordinal);
+            Assert.DoesNotContain(status.Items("silos"), static one => one.Text("state") is "dead" or "suspect");
+            Assert.All(status.Items("problems"), static one =>
+                Assert.DoesNotMatch("recover|empty|remove", one.Text("remedy"))
+            );
+        }
+    }
+}
