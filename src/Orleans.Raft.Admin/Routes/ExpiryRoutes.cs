@@ -17,10 +17,8 @@ internal sealed class ExpiryRoutes : IAdminRoutes
         ];
 
     /// <summary>What the cluster's status says about expiry.</summary>
-    public static Finding[] Diagnose(AdminSilo admin) =>
-        admin.Services.GetService<ExpiryManagement>()?.NotablePause is { } reason
-            ? [Finding.Degraded($"Expiry is paused, because {reason}.", Remedies.ExpiryPaused())]
-            : [];
+    public static IEnumerable<Finding> Diagnose(AdminSilo admin) =>
+        admin.Services.GetService<ExpiryManagement>()?.Find() ?? [];
 
     private static IRaftExpiryManagement ManagementOf(AdminCall call) =>
         call.Silo.Services.GetService<IRaftExpiryManagement>()

@@ -1,21 +1,24 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>Serves operators.</summary>
 internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pause, ClusterClock clock)
-    : IRaftExpiryManagement
+    : IRaftExpiryManagement,
+        IHealthFindings
 {
     private const string ByOperator = "an operator has paused it";
 
-    /// <summary>Why expiry is paused; null if it is not, or if a restore has paused it and nothing expires anyway.</summary>
-    public string? NotablePause =>
-        pause.Reason is { } reason && (reason is ByOperator || Providers.Any(static one => one.All is not []))
-            ? reason
-            : null;
-
     private IEnumerable<StateExpiry> Providers =>
         services.GetServices<StateExpiry>().OrderBy(static one => one.Provider, StringComparer.Ordinal);
+
+    /// <summary>Reports a pause, unless a restore has caused it and nothing expires anyway.</summary>
+    public IEnumerable<Finding> Find() =>
+        pause.Reason is { } reason && (reason is ByOperator || Providers.Any(static one => one.All is not []))
+            ? [Finding.Degraded($"Expiry is paused, because {reason}.", Remedies.ExpiryPaused())]
+            : [];
 
     /// <inheritdoc/>
     public async Task<RaftExpiryStatus> GetStatusAsync(TimeSpan within, CancellationToken cancellationToken)

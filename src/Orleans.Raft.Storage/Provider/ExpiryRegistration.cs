@@ -23,6 +23,7 @@ internal static class ExpiryRegistration
         services.AddSingleton(CreateClock).AddSingleton(CreateShared);
         services.AddSingleton<ExpiryPeers>().AddSingleton<ExpiryPause>().AddSingleton<ExpiryManagement>();
         services.AddSingleton<IRaftExpiryManagement>(static one => one.GetRequiredService<ExpiryManagement>());
+        services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<ExpiryManagement>());
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ExpirySweeper>();
     }
 

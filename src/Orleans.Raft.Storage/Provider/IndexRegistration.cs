@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Wire;
@@ -28,6 +29,15 @@ internal static class IndexRegistration
                 provider.GetSummarizedLog<IndexBuilder>()
             )
         );
+        services.TryAddKeyedSingleton(name, (provider, _) =>
+            new IndexWatch(
+                Get<IndexGroups>(provider),
+                Get<LocalIndexes>(provider),
+                CreatePeers(provider, name)!,
+                provider.GetRequiredService<LocalRaft>(),
+                provider.GetSummarizedLog<IndexBuilder>()
+            )
+        );
         services.TryAddKeyedSingleton<IIndexReader>(name, (provider, _) =>
             new IndexReader(
                 Get<IndexGroups>(provider),
@@ -35,6 +45,9 @@ internal static class IndexRegistration
                 Watch(provider),
                 BackupLedger.Of(provider)
             )
+            {
+                Watch = IsOfCluster(provider) ? Get<IndexWatch>(provider) : null,
+            }
         );
         services.TryAddKeyedSingleton<IRaftIndexManagement>(name, (provider, _) =>
             new IndexManagement(
@@ -45,6 +58,7 @@ internal static class IndexRegistration
             )
         );
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider => new Start(provider, name));
+        services.AddSingleton<IHealthFindings>(provider => new Start(provider, name));
 
         T Get<T>(IServiceProvider provider)
             where T : notnull => provider.GetRequiredKeyedService<T>(name);
@@ -70,11 +84,19 @@ internal static class IndexRegistration
             ClusterClock.Of(services).StampAsync(token)
         );
 
-    /// <summary>Starts the builder. A silo without indexes creates none.</summary>
-    private sealed class Start(IServiceProvider services, string name) : ILifecycleParticipant<ISiloLifecycle>
+    /// <summary>Starts the watch, and the builder if the silo has indexes.</summary>
+    private sealed class Start(IServiceProvider services, string name)
+        : ILifecycleParticipant<ISiloLifecycle>,
+            IHealthFindings
     {
+        private IndexWatch? Watch =>
+            field ??= IsOfCluster(services) ? services.GetRequiredKeyedService<IndexWatch>(name) : null;
+
+        public IEnumerable<Finding> Report() => Watch?.Report() ?? [];
+
         public void Participate(ISiloLifecycle observer)
         {
+            Watch?.Participate(observer);
             if (HasBuilder(services, name))
             {
                 services.GetRequiredKeyedService<IndexBuilder>(name).Participate(observer);

@@ -77,6 +77,9 @@ internal sealed partial class LocalRaft : IAsyncDisposable
     /// <summary>The log of the silo's Raft.</summary>
     public ILogger Logger => _settings.Logger;
 
+    // Resolved on first use, since features depend on this class.
+    private IHealthFindings[] Features => field ??= [.. _services.GetServices<IHealthFindings>()];
+
     private Parts Present =>
         _parts ?? throw new RaftUnavailableException($"The silo {Silo} has not opened its store yet.");
 
@@ -133,7 +136,13 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         {
             Rejections = health.RejectingVoters,
             FewCopies = health.FewCopies,
-            Others = health.Closure is var (reason, remedy) ? [Finding.Unavailable(reason, remedy)] : [],
+            Others =
+            [
+                .. health.Closure is var (reason, remedy)
+                    ? [Finding.Unavailable(reason, remedy)]
+                    : Array.Empty<Finding>(),
+                .. IsOpen ? Features.SelectMany(static feature => feature.Find()) : [],
+            ],
         };
         return health with { Cluster = cluster, Problems = Diagnosis.Of(situation) };
     }
@@ -256,7 +265,8 @@ internal sealed partial class LocalRaft : IAsyncDisposable
 
         var (endpoints, groups, progress, former) = (NewPeers(), _lookup.Groups, _lookup.Progress, _parts);
         var raft = new RaftSilo(_settings, store, stateStore, _silos, endpoints, endpoints, groups, Finder, progress);
-        raft.Troubles.FindOwn = () => GetHealth().OwnProblem is { } problem ? [problem] : [];
+        raft.Troubles.FindOwn = () =>
+            Features.SelectMany(static feature => feature.Report()).Prepend(GetHealth().OwnProblem).OfType<Finding>();
         Opening?.Invoke(raft);
         _parts = new Parts(
             raft,

@@ -69,10 +69,7 @@ public static class RaftHealthChecksBuilderExtensions
     private static HealthCheckRegistration Check(string name, string tag, bool asksReadiness) =>
         new(
             name,
-            services => new FindingsHealthCheck(
-                new RaftHealthCheck(services.GetRequiredService<LocalRaft>(), asksReadiness),
-                asksReadiness ? [] : services.GetServices<IHealthFindings>()
-            ),
+            services => new RaftHealthCheck(services.GetRequiredService<LocalRaft>(), asksReadiness),
             HealthStatus.Unhealthy,
             ["raft", tag]
         );

@@ -6,6 +6,15 @@ internal static class Health
     /// <summary>How long healing may take after the last fault.</summary>
     public static readonly TimeSpan Limit = Seconds(300);
 
+    // Workloads and operators bring these about on purpose, in a cluster that is whole.
+    private static readonly string[] OfWorkloads =
+    [
+        Remedies.Restore("").Kind,
+        Remedies.ExpiryPaused().Kind,
+        Remedies.IndexFailing().Kind,
+        Remedies.QueuesFull().Kind,
+    ];
+
     public static Task AwaitAsync(SimCluster cluster) =>
         cluster.World.UntilAsync("the cluster does not heal", Limit, async () =>
             WhyNotWhole(cluster) ?? await WhyNotWellAsync(cluster)
@@ -118,9 +127,8 @@ internal static class Health
         );
         var level = cluster.Present.Min(static one => one.FeatureLevel);
 
-        // A cluster that waits for its restore is whole all the same.
         var problems = health.Problems.Where(one =>
-            one.Kind != Remedies.Restore("").Kind
+            !OfWorkloads.Contains(one.Kind)
             && !(
                 one.Kind == Remedies.Disputed("").Kind
                 && health.Cluster.Disputed.All(group => IsDisputed(cluster, group))

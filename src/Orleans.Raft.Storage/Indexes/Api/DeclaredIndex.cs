@@ -5,7 +5,10 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>An index or expiry in this silo's options, with its grain type resolved.</summary>
 internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 {
-    public string Name { get; } = declaration.GivenName ?? $"expiry:{grainType}:{declaration.Target.StateName}";
+    /// <summary>How the name of an expiry begins.</summary>
+    public const string ExpiryPrefix = "expiry:";
+
+    public string Name { get; } = declaration.GivenName ?? $"{ExpiryPrefix}{grainType}:{declaration.Target.StateName}";
 
     public int Version => declaration.VersionNumber;
 

@@ -27,6 +27,9 @@ internal sealed class IndexReader(
     // Queries share the wait for an index, so that those during a long build fail at once.
     private readonly ConcurrentDictionary<ulong, Deadline> _waits = new();
 
+    /// <summary>Is told how queries end; null where there is no cluster.</summary>
+    public IndexWatch? Watch { get; init; }
+
     /// <inheritdoc/>
     public async ValueTask<IndexHits> ReadAsync(
         IndexQuery query,
@@ -120,6 +123,7 @@ internal sealed class IndexReader(
                     // A restore may have begun during the query.
                     ledger?.RequireOpen();
                     _waits.TryRemove(index.Id, out _);
+                    Watch?.OnDone(index);
                     return result;
                 }
             }
@@ -127,7 +131,13 @@ internal sealed class IndexReader(
             {
                 reason = incomplete.Message;
             }
+            catch (RaftIndexNotReadyException)
+            {
+                Watch?.OnNotReady(index);
+                throw;
+            }
 
+            Watch?.OnNotReady(index);
             var (timeout, time) = groups.Budget;
             deadline ??= _waits.GetOrAdd(index.Id, Deadline.After(timeout < BuildLimit ? timeout : BuildLimit, time));
             if (!await deadline.Value.TryPauseAsync(Pauses.After(pauses), cancellationToken))

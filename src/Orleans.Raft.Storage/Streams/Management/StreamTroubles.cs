@@ -48,22 +48,25 @@ internal sealed class StreamTroubles(IEnumerable<StreamQueues> providers) : IHea
         ];
 
     /// <inheritdoc/>
-    public IEnumerable<string> Find()
+    public IEnumerable<Finding> Find()
     {
         var stuck = FindStuck();
         foreach (var one in stuck.Take(MaxNamed))
         {
-            yield return $"{one.Text} {one.Advise().Text}";
+            yield return Finding.Degraded(one.Text, one.Advise());
         }
 
         if (stuck.Length > MaxNamed)
         {
-            yield return $"Further deliveries are stuck. {Remedies.DeliveriesStuck().Text}";
+            yield return Finding.Degraded("Further deliveries are stuck.", Remedies.DeliveriesStuck());
         }
 
         if (FindFullQueues() is [_, ..] full)
         {
-            yield return $"Undelivered events leave little or no room in {string.Join(", ", full)}. {Remedies.QueuesFull().Text}";
+            yield return Finding.Degraded(
+                $"Undelivered events leave little or no room in {string.Join(", ", full)}.",
+                Remedies.QueuesFull()
+            );
         }
     }
 

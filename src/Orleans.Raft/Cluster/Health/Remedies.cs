@@ -432,6 +432,23 @@ internal static class Remedies
                 + "'orleans-raft expiry resume'."
         );
 
+    /// <summary>An expiry is stored, and no running silo declares it.</summary>
+    /// <param name="expiry">Its name, provider and version, as arguments.</param>
+    public static Remedy ExpiryUndeclared(string expiry) =>
+        new(
+            "expiry-undeclared",
+            "If the grain class was renamed, give it its former grain type with [GrainType], or declare an expiry for "
+                + $"that type. If these states are meant to stay, run 'orleans-raft index drop {expiry}'."
+        );
+
+    /// <summary>An index answers no queries, or lacks states.</summary>
+    public static Remedy IndexFailing() =>
+        new(
+            "index-failing",
+            "'orleans-raft index list' shows the progress of a build, and the states on which a selector fails. Write or "
+                + "clear those states, or deploy a corrected selector."
+        );
+
     // Streams.
 
     /// <summary>An implicit subscriber does not take an event.</summary>

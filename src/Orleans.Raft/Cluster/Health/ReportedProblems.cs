@@ -26,7 +26,10 @@ internal static class ReportedProblems
             .. OfDisks(reports, unwritable),
             .. OfCalls(reports, [.. explained, .. unwritable.Select(static one => one.Group)]),
             .. OfCuts(reports),
-            .. reports.Values.SelectMany(static report => report.Problems).Select(FindingsCodec.Read),
+            .. reports
+                .Values.SelectMany(static report => report.Problems)
+                .DistinctBy(static one => one.Message)
+                .Select(FindingsCodec.Read),
             .. from one in reports
             where
                 one.Value.Facts is { FreeBytes: < LowDiskBytes } disk && disk.FreeBytes < disk.DiskBytes * LowDiskShare

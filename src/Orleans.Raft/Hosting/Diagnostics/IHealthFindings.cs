@@ -1,8 +1,13 @@
+using Orleans.Raft.Cluster;
+
 namespace Orleans.Raft.Hosting;
 
-/// <summary>A feature's part in the health check <c>raft</c>. Each finding degrades the check, and never fails it.</summary>
+/// <summary>A feature's part in the <see cref="Diagnosis"/>. A finding degrades the check <c>raft</c>, and never fails it.</summary>
 internal interface IHealthFindings
 {
-    /// <summary>What needs attention, each with its remedy, in whole sentences.</summary>
-    IEnumerable<string> Find();
+    /// <summary>What this silo finds for its own verdict. It may read its replicas' rows.</summary>
+    IEnumerable<Finding> Find() => [];
+
+    /// <summary>What it tells all silos in its reports. That must not wait, nor name keys of the application.</summary>
+    IEnumerable<Finding> Report() => [];
 }

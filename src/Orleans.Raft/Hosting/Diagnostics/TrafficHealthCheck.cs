@@ -23,9 +23,10 @@ internal sealed class TrafficHealthCheck(LocalRaft raft) : IHealthCheck
     {
         ArgumentNullException.ThrowIfNull(context);
         var health = raft.GetHealth();
-        if (!health.IsReady)
+        if (!health.IsReady && raft.IsOpen)
         {
-            health = await raft.GetHealthWithClusterAsync(cancellationToken);
+            var cluster = await raft.Opened.Survey.JudgeAnewAsync(cancellationToken);
+            health = raft.GetHealth() with { Cluster = cluster };
         }
 
         var isInService = raft.IsOpen && raft.Opened.IsInService;
@@ -48,7 +49,7 @@ internal sealed class TrafficHealthCheck(LocalRaft raft) : IHealthCheck
             || health.Faulted.Keys.Except(lost).Any()
             || (health.Waits is not null && !health.Cluster.IsCatalogStopped)
             || (!hasCaughtUp && health.NotReady.Keys.Except(lost).Any());
-        return isUnfit ? (health with { Problems = [], FewCopies = null }).Advise()
+        return isUnfit ? (health with { FewCopies = null }).Advise()
             : !hasCaughtUp && lacksVote && health.Voters is not { HasMajority: false }
                 ? "it does not vote in the membership table yet."
             : null;

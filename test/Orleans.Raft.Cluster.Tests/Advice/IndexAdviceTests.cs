@@ -1,0 +1,47 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Orleans.Hosting;
+using Orleans.Raft.Cluster.Tests.Admin;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Tool;
+using Orleans.Runtime;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Advice;
+
+/// <summary>An operator who follows the status after a deployment has broken an index and lost an expiry.</summary>
+[Trait("Pace", "Light")]
+public sealed class IndexAdviceTests
+{
+    [Fact]
+    [Trait("Remedy", "index-failing: index list")]
+    [Trait("Remedy", "expiry-undeclared: index drop")]
+    public async Task A_selector_that_fails_and_an_expiry_that_no_silo_declares_degrade_the_verdict()
+    {
+        var passes = RaftIndex.For<Pass>(GrainType.Create("pass"), "pass");
+        RaftIndex declared = passes.ExpireAfter(TimeSpan.FromDays(1));
+        await using var scene = new AdminScene(silos: 1, founders: 1, groups: 2, (orleans, _) =>
+            orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions storage) => storage.Indexes.Add(declared))
+        );
+        var person = new Operator(scene.Url(0));
+        await scene.StartAsync(0);
+        await scene.Grains.GetGrain<IPassGrain>("open-ended").SetAsync(null);
+        var management = scene.Silos[0].GetRequiredKeyedService<IRaftIndexManagement>("shop");
+        await Until.AsyncTrue(() => management.ListAsync(), static all => all.All(static index => index.IsReady));
+        await person.BecomeHealthyAsync();
+
+        declared = passes.On("by-end", static pass => pass.ValidUntil!.Value);
+        await scene.Silos.StopAsync(0);
+        await scene.StartAsync(0);
+        var failing = await person.FindAsync("index-failing", "a selector fails on a stored state");
+        var undeclared = await person.FindAsync("expiry-undeclared", "The states 'pass' of the grain type pass");
+        var health = await scene.Silos[0].GetRequiredService<LocalRaft>().GetHealthWithClusterAsync(default);
+        Assert.Contains(failing.Text("message"), health.Advise(), StringComparison.Ordinal);
+        Assert.DoesNotContain("open-ended", health.Advise(), StringComparison.Ordinal);
+        Assert.Contains("open-ended", await person.FollowAsync(failing, "index list"), StringComparison.Ordinal);
+
+        await scene.Grains.GetGrain<IPassGrain>("open-ended").SetAsync(DateTimeOffset.UnixEpoch);
+        await person.FollowAsync(undeclared, "index drop");
+        await person.BecomeHealthyAsync();
+    }
+}
