@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Security.Cryptography;
 
 namespace Orleans.Raft;
@@ -36,6 +37,9 @@ internal class Platform
     /// </summary>
     public virtual int Limit(int constant) => constant;
 
+    /// <summary>The last time that no thread of the process ran; default if there was none.</summary>
+    public virtual ProcessPause LastPause => PauseMeter.Last;
+
     /// <summary>An identity that nothing else has.</summary>
     public virtual Guid NewGuid() => Guid.NewGuid();
 
@@ -66,4 +70,56 @@ internal class Platform
     }
 
     private static ulong NewSecureNumber() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+
+    // A thread that only sleeps needs no thread of the pool, so it wakes late only if the whole process has stood still.
+    private static class PauseMeter
+    {
+        private static readonly TimeSpan Sleep = TimeSpan.FromMilliseconds(250);
+        private static readonly Lock Gate = new();
+        private static (long At, TimeSpan Collecting) _woke = (Stopwatch.GetTimestamp(), GC.GetTotalPauseDuration());
+        private static (long End, TimeSpan Length, bool IsCollection) _last;
+
+        static PauseMeter() => new Thread(Run) { IsBackground = true, Name = "Raft pause meter" }.UnsafeStart();
+
+        // After a pause, the reader may run before that thread.
+        public static ProcessPause Last
+        {
+            get
+            {
+                lock (Gate)
+                {
+                    var (end, length, isCollection) = Measure(Stopwatch.GetTimestamp());
+                    return end == 0 ? default : new(length, Stopwatch.GetElapsedTime(end), isCollection);
+                }
+            }
+        }
+
+        private static (long, TimeSpan, bool) Measure(long now) =>
+            Stopwatch.GetElapsedTime(_woke.At, now) is var slept && slept >= 2 * Sleep
+                ? (now, slept, GC.GetTotalPauseDuration() - _woke.Collecting > slept / 2)
+                : _last;
+
+        private static void Run()
+        {
+            while (true)
+            {
+                Thread.Sleep(Sleep);
+                lock (Gate)
+                {
+                    var now = Stopwatch.GetTimestamp();
+                    (_last, _woke) = (Measure(now), (now, GC.GetTotalPauseDuration()));
+                }
+            }
+        }
+    }
+}
+
+/// <summary>A time in which no thread of the process ran.</summary>
+/// <param name="Length">How long it lasted, at most.</param>
+/// <param name="Ago">The time since its end.</param>
+/// <param name="IsCollection">The garbage collector took most of it.</param>
+internal readonly record struct ProcessPause(TimeSpan Length, TimeSpan Ago, bool IsCollection = false)
+{
+    /// <summary>The part of it that lies within some time before now.</summary>
+    public TimeSpan Within(TimeSpan span) => TimeSpan.FromTicks(Math.Clamp((span - Ago).Ticks, 0, Length.Ticks));
 }

@@ -26,6 +26,7 @@ internal sealed partial class RaftSilo
     private readonly ReplicaRequests _requests;
     private readonly SiloGauge _gauge;
     private readonly FailingCalls _calls;
+    private readonly StallWatch _stalls;
     private readonly ReplicaKeeper _keeper;
     private readonly RestoredDirectory _restored;
     private readonly MarkKeeper _marks;
@@ -57,7 +58,12 @@ internal sealed partial class RaftSilo
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
         Links = new LinkWatch(settings, members, Channels, Peers, groups, Successors);
-        Troubles = new SiloTroubles(groups, _calls = new FailingCalls(settings.Clock), Links);
+        Troubles = new SiloTroubles(
+            groups,
+            _calls = new FailingCalls(settings.Clock),
+            Links,
+            _stalls = new StallWatch(settings)
+        );
         Load = new LoadWatch(settings, states, groups, Channels, Successors);
         Admission = new Admission(Load.DebtOf);
         Shared = ShareSettings();
@@ -95,7 +101,7 @@ internal sealed partial class RaftSilo
 
         Exit = new SiloExit(settings, groups, Channels, members, Successors);
         Disk = new DiskWatch(settings, store, groups, Successors);
-        _gauge = new SiloGauge(settings, store, states, groups, Record, Disk, progress);
+        _gauge = new SiloGauge(settings, states, groups, Record, Disk, progress);
         Splits = new SiloSplits(settings, this, _gauge.Rows);
         _follower = NewFollower();
         Audit = new SiloAudit(settings, this, members);
@@ -289,6 +295,7 @@ internal sealed partial class RaftSilo
             _placement.RunAsync(_stopping.Token),
             Audit.RunAsync(_stopping.Token),
             Links.RunAsync(() => Survey.Unanswered, _stopping.Token),
+            _settings.HasFixedSilos ? Task.CompletedTask : Task.Run(() => _stalls.RunAsync(_stopping.Token)),
             _settings.HasFixedSilos ? Task.CompletedTask : Survey.RunAsync(_stopping.Token),
             _settings.HasFixedSilos ? Task.CompletedTask : Autopilot.RunAsync(_stopping.Token),
             _balancer is null ? Task.CompletedTask : BalanceAsync(_balancer)
@@ -530,7 +537,7 @@ internal sealed partial class RaftSilo
         Groups.Tick(slot);
         if (slot == 0)
         {
-            var status = _store.GetStatus();
+            var status = Disk.Status;
             Load.Watch(status);
             Admission.OnTick(Load.IsAnyInDebt);
             Disk.Watch(status);

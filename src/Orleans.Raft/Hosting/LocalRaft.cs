@@ -271,7 +271,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         _parts = new Parts(
             raft,
             new RaftManagement(_settings, raft, Finder, _silos, progress),
-            new RaftHealthReporter(Silo, raft, store, _silos, progress)
+            new RaftHealthReporter(Silo, raft, _silos, progress)
         );
         try
         {

@@ -9,6 +9,7 @@ internal sealed class SimProcess : Platform
     private readonly World _world;
     private readonly LinkedList<Action> _onKilled = [];
     private List<Action>? _held;
+    private (TimeSpan Began, TimeSpan Ended) _pause;
 
     public SimProcess(World world, string name, double clockRate = 1)
     {
@@ -34,6 +35,8 @@ internal sealed class SimProcess : Platform
     public override int HintsPerSample => 1;
 
     public override int Limit(int constant) => constant / _world.LimitDivisor;
+
+    public override ProcessPause LastPause => new(_pause.Ended - _pause.Began, _world.Now - _pause.Ended);
 
     public override Guid NewGuid() => NewGuid(version: 4);
 
@@ -100,10 +103,18 @@ internal sealed class SimProcess : Platform
         _onKilled.Clear();
     }
 
-    public void Pause() => _held ??= [];
-
-    public void Resume()
+    public void Pause()
     {
+        _pause = IsPaused ? _pause : (_world.Now, _world.Now);
+        _held ??= [];
+    }
+
+    public void Resume() => Resume(wasOnlyStarved: false);
+
+    public void Resume(bool wasOnlyStarved)
+    {
+        _pause.Ended = IsPaused && !wasOnlyStarved ? _world.Now : _pause.Ended;
+
         // Threads wake in any order, so a caller may run before the timers that are long overdue.
         _held?.ForEach(run => After(Random.Between(Millis(0.01), Millis(1)), run));
         _held = null;

@@ -177,6 +177,47 @@ internal static class VerdictScenarios
         }
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task A_process_that_keeps_stalling_is_named_and_its_disk_is_not_blamed(World world)
+    {
+        using var silos = await StartAsync(world, 3);
+        silos[1].Machine.Disk.Slowness = 20;
+        for (var round = 0; round < 3; round++, await world.WaitAsync(Seconds(2)))
+        {
+            var writing = WriteEverywhereAsync(silos);
+            while (silos[1].Local.Opened.Shared.Store.GetStatus().OldestPendingAge == TimeSpan.Zero)
+            {
+                await world.WaitAsync(Millis(1));
+            }
+
+            silos[1].Process.Pause();
+            await world.WaitAsync(Seconds(3));
+            silos[1].Process.Resume();
+            Assert.False(await silos[1].Process.CallAsync(() => Task.FromResult(silos[1].Local.GetHealth().IsStalled)));
+            await writing;
+        }
+
+        var problem = Assert.Single((await silos.HealthAsync(0)).Problems);
+        Assert.Equal(Remedies.ProcessStalls("s2").Text, problem.Remedy);
+        Assert.DoesNotContain(silos.Warnings, static line => line.Contains("disk", StringComparison.Ordinal));
+        await AssertClearsAsync(silos, world, Seconds(10));
+    }
+
+    // Work is held back as if no thread were free, while the process counts as running.
+    [Scenario(Seeds = 1)]
+    public static async Task A_starved_thread_pool_is_told_from_a_stalled_process(World world)
+    {
+        using var silos = await StartAsync(world, 3);
+        for (var round = 0; round < 3; round++, await world.WaitAsync(Seconds(2)))
+        {
+            silos[1].Process.Pause();
+            await world.WaitAsync(Seconds(3));
+            silos[1].Process.Resume(wasOnlyStarved: true);
+        }
+
+        await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, Remedies.PoolStarved("s2").Text);
+    }
+
     // The fourth silo is a worker.
     private static async Task<Scene> StartAsync(World world, int count, Action<ISiloBuilder>? more = null)
     {

@@ -279,6 +279,7 @@ internal sealed record CopyFindings(
             .. from reported in groups
             from copy in reported.Copies
             where copy.Report is { Fault.Length: > 0 } or { Damage.Length: > 0 }
+            where copy.Report.Fault != Replica.Hangs || answers[copy.Silo].Report.Stall.Length == 0
             where answers[copy.Silo].Report is { Waits.Length: 0, Facts: null or { Failure.Length: 0 } }
             select (reported.Id, copy.Silo, copy.Report.Fault == Replica.Hangs),
         ];
@@ -307,6 +308,7 @@ internal sealed record CopyFindings(
     private static string Explain(string group, PeerAnswer answer, ReplicaReport? report) =>
         answer.Report is null ? $"is unavailable: {answer.Failure}"
         : WhyNotWriting(answer.Report.Facts) is { } disk ? $"can't write, because its disk {disk}"
+        : answer.Report.Stall.Length > 0 && report?.Fault is "" or Replica.Hangs ? answer.Report.Stall
         : report is null ? $"does not run its replica of {group}"
         : $"has a replica of {group} that is not working: "
             + (

@@ -316,6 +316,23 @@ internal static class Remedies
             silo
         );
 
+    /// <summary>A silo's whole process keeps standing still.</summary>
+    public static Remedy ProcessStalls(string silo) =>
+        new(
+            "process-stalls",
+            $"Look for a processor limit, swapping, a paused virtual machine or long garbage collections on {silo}.",
+            silo
+        );
+
+    /// <summary>Work keeps waiting for a thread of a silo's pool.</summary>
+    public static Remedy PoolStarved(string silo) =>
+        new(
+            "pool-starved",
+            $"Remove calls that block threads of the pool on {silo}, such as .Result, Wait() and Thread.Sleep, or raise "
+                + "ThreadPoolMinThreads. If its processors are busy, add silos.",
+            silo
+        );
+
     /// <summary>Requests arrive faster than they are served.</summary>
     public static Remedy Overloaded() => new("overloaded", "Add silos, or limit the concurrency of the callers.");
 

@@ -7,7 +7,8 @@ namespace Orleans.Raft.Cluster;
 /// <param name="groups">Its groups.</param>
 /// <param name="calls">Knows which of its calls fail.</param>
 /// <param name="links">Knows which silos it reaches.</param>
-internal sealed class SiloTroubles(GroupRegistry groups, FailingCalls calls, LinkWatch links)
+/// <param name="stalls">Knows whether it stalls.</param>
+internal sealed class SiloTroubles(GroupRegistry groups, FailingCalls calls, LinkWatch links, StallWatch stalls)
 {
     /// <summary>Finds the silo's own faults. It runs for each report, so it must not wait.</summary>
     public Func<IEnumerable<Finding>> FindOwn { get; set; } = static () => [];
@@ -23,7 +24,8 @@ internal sealed class SiloTroubles(GroupRegistry groups, FailingCalls calls, Lin
                     (id, isWrite) => groups.TryFind(id, out var group) ? group.Client.LongestWait(isWrite) : default
                 )
             );
-            report.Problems.Add(FindOwn().Select(FindingsCodec.Encode));
+            report.Stall = stalls.Recent ?? "";
+            report.Problems.Add(FindOwn().Prepend(stalls.Problem).OfType<Finding>().Select(FindingsCodec.Encode));
         }
     }
 }

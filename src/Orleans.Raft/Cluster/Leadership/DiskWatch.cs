@@ -41,14 +41,23 @@ internal sealed partial class DiskWatch(
     /// <summary>Why the log or the state store has failed for good; null if none has.</summary>
     public string? Failure => store.GetStatus().Failure?.Message ?? _failure;
 
+    /// <summary>The log's status. The time in which the whole process stood still does not count against the disk.</summary>
+    public LogStoreStatus Status =>
+        store.GetStatus() is var status && status.OldestPendingAge is var age && age > settings.TickInterval
+            ? status with
+            {
+                OldestPendingAge = age - Platform.Current.LastPause.Within(age),
+            }
+            : status;
+
     /// <summary>
     /// True while a write has been pending for half an election timeout. After a whole timeout the followers would
     /// elect another leader.
     /// </summary>
-    public bool IsStalled => store.GetStatus().OldestPendingAge >= settings.ElectionTimeout / 2;
+    public bool IsStalled => Status.OldestPendingAge >= settings.ElectionTimeout / 2;
 
     /// <summary>True while it is stalled, unless it is merely as busy as those of all other silos.</summary>
-    public bool IsHanging => IsStalled && !IsBusyLikeOthers(store.GetStatus().OldestPendingAge);
+    public bool IsHanging => IsStalled && !IsBusyLikeOthers(Status.OldestPendingAge);
 
     /// <summary>Looks at the disk. Called with each tick.</summary>
     public void Watch(LogStoreStatus status)

@@ -8,7 +8,6 @@ namespace Orleans.Raft.Cluster;
 /// for a disk that hangs, so sizes are measured in the background, and a report has the last ones.
 /// </summary>
 /// <param name="settings">This silo.</param>
-/// <param name="store">Its log.</param>
 /// <param name="states">Its state store.</param>
 /// <param name="groups">Its groups.</param>
 /// <param name="record">Has the cluster's genesis.</param>
@@ -16,7 +15,6 @@ namespace Orleans.Raft.Cluster;
 /// <param name="progress">Knows what the silo waits for.</param>
 internal sealed class SiloGauge(
     RaftSiloSettings settings,
-    ILogStore store,
     IStateStore states,
     GroupRegistry groups,
     SiloRecord record,
@@ -61,7 +59,7 @@ internal sealed class SiloGauge(
     /// <summary>The silo as of now.</summary>
     public SiloFacts Read()
     {
-        var (placement, status) = (settings.Placement(), store.GetStatus());
+        var (placement, status) = (settings.Placement(), disk.Status);
         var failure =
             disk.Failure is not null ? StoreFailed
             : progress.Damage is not null ? "its data directory is damaged"

@@ -127,7 +127,7 @@ internal static class RaftFigures
             "orleans-raft-log-oldest-write",
             "ms",
             "Age of the oldest write to the log that is not durable yet.",
-            () => silo().Shared.Store.GetStatus().OldestPendingAge.TotalMilliseconds
+            () => silo().Disk.Status.OldestPendingAge.TotalMilliseconds
         );
         metrics.Show(
             "orleans-raft-state-debt",

@@ -7,16 +7,9 @@ namespace Orleans.Raft.Hosting;
 /// <summary>Finds what is wrong with Raft in this silo.</summary>
 /// <param name="silo">The silo's name.</param>
 /// <param name="raft">Its groups.</param>
-/// <param name="store">Its log.</param>
 /// <param name="silos">Silos that run.</param>
 /// <param name="progress">What the silo waits for.</param>
-internal sealed class RaftHealthReporter(
-    string silo,
-    RaftSilo raft,
-    ILogStore store,
-    SiloDirectory silos,
-    SiloProgress progress
-)
+internal sealed class RaftHealthReporter(string silo, RaftSilo raft, SiloDirectory silos, SiloProgress progress)
 {
     private const int MostAdvised = 4;
 
@@ -25,7 +18,7 @@ internal sealed class RaftHealthReporter(
     /// <summary>What is wrong now.</summary>
     public RaftHealth Report()
     {
-        var status = store.GetStatus();
+        var status = raft.Disk.Status;
         var faulted = new SortedDictionary<string, string>(StringComparer.Ordinal);
         var notReady = new SortedDictionary<string, string>(StringComparer.Ordinal);
         var lasting = 0;

@@ -240,6 +240,9 @@ internal enum RaftEvent
     /// <summary>A silo runs, and only other silos reach it.</summary>
     LinkCut = 181810,
 
+    /// <summary>The process or its thread pool has stood still.</summary>
+    SiloStalled = 181811,
+
     /// <summary>A split is complete.</summary>
     GroupSplit = 181700,
 

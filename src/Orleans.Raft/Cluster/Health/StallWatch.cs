@@ -1,0 +1,94 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft.Cluster;
+
+/// <summary>
+/// Notices that the silo's own code does not get to run, so that neither its disk nor its replicas are blamed.
+/// <para>
+/// Twice a second, it waits for a timer and then for a thread of the pool. If that takes an election timeout too long,
+/// the silo has <em>stalled</em>. The <see cref="Platform"/> knows whether the whole process stood still meanwhile. If it
+/// did not, the pool was starved. A single stall only explains what else is seen. Stalls that recur are a finding.
+/// </para>
+/// </summary>
+/// <param name="settings">This silo.</param>
+internal sealed partial class StallWatch(RaftSiloSettings settings)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
+
+    // Two stalls or more are a finding if they have taken so long together within the memory.
+    private static readonly TimeSpan LeastTotal = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Memory = TimeSpan.FromSeconds(30);
+
+    // A stall is mentioned for this long after its end.
+    private static readonly TimeSpan Lingering = TimeSpan.FromSeconds(10);
+
+    // The silo's own TimeProvider may be one that a test moves in jumps.
+    private readonly TimeProvider _time = Platform.Current.Time;
+    private volatile Stall[] _stalls = [];
+
+    /// <summary>The last stall, as the rest of a sentence about the silo; null if there was none lately.</summary>
+    public string? Recent =>
+        _stalls is [.., var last] && _time.GetElapsedTime(last.End) < Lingering
+            ? $"has stalled for {last.Length.TotalSeconds:0.0} s, because {last.Cause}"
+            : null;
+
+    /// <summary>The finding for stalls that recur; null if they don't.</summary>
+    public Finding? Problem =>
+        _stalls is [_, .., var last] all
+        && Recent is not null
+        && all.Sum(static one => one.Length.Ticks) >= LeastTotal.Ticks
+            ? Finding.Degraded(
+                $"Calls through {settings.Silo} are slow or fail, because it keeps stalling: {all.Length} times within "
+                    + $"{Memory.TotalSeconds} s, last for {last.Length.TotalSeconds:0.0} s, because {last.Cause}.",
+                last.IsPause ? Remedies.ProcessStalls(settings.Silo) : Remedies.PoolStarved(settings.Silo)
+            )
+            : null;
+
+    /// <summary>Watches until the silo stops.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        while (!stopping.IsCancellationRequested)
+        {
+            var began = _time.GetTimestamp();
+            await Task.Delay(Interval, _time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            // Timers run before other work, so they alone would hardly show a starved pool.
+            await Task.Yield();
+            if (_time.GetElapsedTime(began) - Interval is var late && late >= settings.ElectionTimeout)
+            {
+                Note(late, Platform.Current.LastPause);
+            }
+        }
+    }
+
+    private void Note(TimeSpan late, ProcessPause pause)
+    {
+        var isPause = pause.Within(late + Interval) >= late / 2;
+        var cause =
+            !isPause ? "its thread pool had no free thread"
+            : pause.IsCollection ? "the garbage collector stopped its process"
+            : "its whole process did not run";
+        _stalls =
+        [
+            .. _stalls.Where(one => _time.GetElapsedTime(one.End) < Memory),
+            new(_time.GetTimestamp(), late, isPause, cause),
+        ];
+        var level = Problem is null ? LogLevel.Information : LogLevel.Warning;
+        LogStalled(settings.Logger, level, settings.Silo, late.TotalMilliseconds, cause);
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.SiloStalled,
+        Message = "Raft on {Silo}: has stalled for {Milliseconds:0} ms, because {Cause}."
+    )]
+    private static partial void LogStalled(
+        ILogger logger,
+        LogLevel level,
+        string silo,
+        double milliseconds,
+        string cause
+    );
+
+    private sealed record Stall(long End, TimeSpan Length, bool IsPause, string Cause);
+}
