@@ -85,6 +85,19 @@ tests:
         exp_samples:
           - { labels: '{alertname="RaftProblem", kind="link-cut"}', value: 1 }
 
+  - name: A silo whose pod is pending fires, although it is no target
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x10
+      - series: orleans_raft_problems{job="orleans-raft", instance="s1", silo="s1", kind="silo-down"}
+        values: 1x10
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="RaftSiloDown"}', value: 1 }
+
   - name: A cluster of which no silo answers fires
     interval: 1m
     input_series:

@@ -43,9 +43,9 @@ groups:
           summary: The catalog has no majority, so the cluster can repair nothing. Most states are probably unavailable.
           remedy: >-
             If the missing silos still have their data directories, restart them with those, and nothing is lost. If
-            not, stop all silos and run 'orleans-raft recover --from-survivor DIRECTORY', with one --from-survivor for
-            each silo that still has its data. That can lose the latest writes. Then empty the directories of all other
-            silos, and start all silos.
+            not, stop all silos, make a copy of each directory that is left, and run 'orleans-raft recover
+            --from-survivor DIRECTORY', with one --from-survivor for each silo that still has its data. That can lose the
+            latest writes. Then empty the directories of all other silos, and start all silos.
 
       - alert: RaftMembershipLost
         expr: max by (job) (orleans_raft_membership_lost) > 0 unless max by (job) (orleans_raft_catalog_lost) > 0
@@ -105,6 +105,18 @@ groups:
           remedy: >-
             Start what is down, with an empty volume if its own is lost. If it runs, check the token and the addresses
             on the page of targets in Prometheus.
+
+      - alert: RaftSiloDown
+        # A pod that is pending or deleted is no target of Prometheus, so only the other silos miss it.
+        expr: |
+          max by (job) (orleans_raft_problems{kind=~"silo-down|start-again"}) > 0 unless on (job) up{job="orleans-raft"} == 0
+        for: 5m
+        labels: { severity: warning, source: silos }
+        annotations:
+          runbook: troubleshooting.html#a-silo-is-down
+          summary: A silo is down, and Prometheus has no target for it.
+          remedy: >-
+            'orleans-raft status' names the cause and its remedy.
 
       - alert: RaftPeerUnreachable
         # A silo behind a cut link or with a rejected connection runs, so RaftProblem reports that.

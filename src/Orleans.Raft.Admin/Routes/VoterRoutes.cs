@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
 
@@ -120,10 +121,26 @@ internal sealed class VoterRoutes : IAdminRoutes
         return new(409, $"{cause} Nothing was changed. {remedy}");
     }
 
+    // The answering silo has a connection to each voter that runs.
+    private static bool IsRunning(AdminSilo admin, RaftClusteringVoter voter) =>
+        admin.Services.GetService<ClusteringNode>() is not { } node
+        || IsNamed(voter, node.Name)
+        || node.Links.LinkTo(voter.Name) is { IsHeard: true } or { Rejection: not null }
+        || (admin.Local.IsOpen && admin.Local.Opened.Links.IsCut(voter.Name));
+
     private static async Task<object?> ListAsync(AdminCall call) =>
         new
         {
-            Voters = (await ReadAsync(call.Silo)).OrderBy(voter => voter.Name, StringComparer.Ordinal),
+            Voters = (await ReadAsync(call.Silo))
+                .OrderBy(voter => voter.Name, StringComparer.Ordinal)
+                .Select(voter => new
+                {
+                    voter.Name,
+                    voter.Address,
+                    voter.Replica,
+                    voter.Store,
+                    IsRunning = IsRunning(call.Silo, voter),
+                }),
             Spares = await call.Silo.Status.TryReadSparesAsync() ?? [],
         };
 

@@ -299,7 +299,10 @@ internal sealed class ClusterReader(AdminSilo silo)
             silo.Local.Silo,
             silo.Time.GetUtcNow(),
             Diagnosis.Of(WithGroups(situation, groups)),
-            GroupCounts.Of(groups),
+            GroupCounts.Of(groups) with
+            {
+                FewerThanConfigured = health.FewCopies is null ? 0 : CountFewCopies(),
+            },
             [.. groups.GroupBy(group => group.Family).Select(FamilyView.Of)],
             Forecast(silos, used, await askComings)
         );
@@ -326,6 +329,9 @@ internal sealed class ClusterReader(AdminSilo silo)
                 .SelectMany(one => one.Value.Diagnose(one.Key))
                 .Where(own => !copies.Problems.Any(known => (known.Kind, known.Silo) == (own.Kind, own.Silo))),
         ];
+
+    private int CountFewCopies() =>
+        ClusterPlanner.FindLacking(silo.Local.Opened.Catalog.Current!, silo.Local.Opened.Requests.FactorOf).Count;
 
     private SiloView[] Forecast(SiloView[] silos, GroupView[] groups, SiloComings comings)
     {

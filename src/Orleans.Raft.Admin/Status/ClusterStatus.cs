@@ -12,6 +12,9 @@ internal sealed record GroupCounts(
     int Unavailable
 )
 {
+    /// <summary>In the whole cluster, the groups that have yet to get as many replicas as are configured.</summary>
+    public int FewerThanConfigured { get; init; }
+
     public static GroupCounts Of(IReadOnlyCollection<GroupView> groups)
     {
         var by = groups.ToLookup(group => group.Health);

@@ -97,7 +97,12 @@ internal sealed class StatusCommand : IRemoteCommand
         var states = silos.CountBy(silo => silo.Text("state")).Select(state => $"{state.Value} {state.Key}");
         session.Line($"Silos    {string.Join(", ", states.DefaultIfEmpty("unknown"))}");
         session.Line(
-            $"Groups   {groups["total"]} in all, {groups["underReplicated"]} under-replicated, "
+            $"Groups   {groups["total"]} in all, "
+                + (
+                    groups.Number("fewerThanConfigured") is > 0 and var few
+                        ? $"{few} with fewer copies than configured, {groups["underReplicated"]} with a copy that does not work, "
+                        : $"{groups["underReplicated"]} under-replicated, "
+                )
                 + $"{groups["unavailable"]} unavailable, {groups["moving"]} moving"
         );
         if (disk is not null)

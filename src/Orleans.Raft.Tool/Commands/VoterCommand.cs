@@ -36,9 +36,9 @@ internal sealed class VoterCommand : IRemoteCommand
                 [.. all.Items("voters"), .. all.Items("spares")],
                 "There are no voters, because this cluster does not use UseRaftClustering.",
                 ("voter", voter => voter.Text("name")),
-                ("role", voter => voter["store"] is not null ? "voter"
-                    : voter.Is("isRunning") ? "spare"
-                    : "spare (down)"),
+                ("role", voter => (voter["store"] is null ? "spare" : "voter")
+                    // A silo of release 0.3.0 does not say whether voters run.
+                    + (voter["isRunning"] is null || voter.Is("isRunning") ? "" : " (down)")),
                 ("address", voter => voter.Text("address")),
                 ("replica", voter => Figure.Of(voter.Number("replica"))),
                 ("store", voter => voter.Text("store", "-"))

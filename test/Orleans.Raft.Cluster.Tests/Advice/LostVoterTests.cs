@@ -28,6 +28,7 @@ public sealed class LostVoterTests(ITestOutputHelper output)
 
         await silos.StopAsync('3');
         var problem = await first.FindAsync("voter-needs-new-silo");
+        Assert.Matches(@"s2 +voter +127.*\ns3 +voter \(down\)", (await first.RunAsync("voter list")).Output);
         Assert.Contains(
             "s3",
             await first.FollowAsync(await first.FindAsync("copies-lacking"), "autopilot plan"),

@@ -26,7 +26,9 @@ function verdict(view) {
     h('span.sign', icon(verdicts[word][1])),
     h('div',
       h('h1', verdicts[word][0]),
-      problems.length === 0 ? h('p', summary) : h('ul', problems.slice(0, 8).map(problem => h('li', h('b', problem.message), ' ', withCommands(problem.remedy), remedyButtons(view, problem)))),
+      problems.length === 0 ? h('p', summary) : h('ul', problems.slice(0, 8).map((problem, place, shown) => h('li', h('b', problem.message),
+        // Problems with the same remedy show it once, after the last of them.
+        !shown.slice(place + 1).some(later => later.remedy === problem.remedy) && [' ', withCommands(problem.remedy), remedyButtons(view, problem)]))),
       problems.length > 8 && h('p', `${count(problems.length - 8, 'more problem')} can be seen with `, h('code', 'orleans-raft status'))));
 }
 

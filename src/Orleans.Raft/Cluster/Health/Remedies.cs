@@ -23,7 +23,8 @@ internal static class Remedies
         new(
             "catalog-lost",
             "If the missing silos still have their data directories, restart them with those, and nothing is lost. If "
-                + $"not, stop all silos and run 'orleans-raft recover --from-survivor {directory}', with one "
+                + "not, stop all silos, make a copy of each directory that is left, and run "
+                + $"'orleans-raft recover --from-survivor {directory}', with one "
                 + "--from-survivor for each silo that still has its data. That can lose the latest writes. Then empty "
                 + "the directories of all other silos, and start all silos."
         );
