@@ -218,6 +218,28 @@ internal static class VerdictScenarios
         await silos.UntilCheckAsync(0, "raft", HealthStatus.Degraded, Remedies.PoolStarved("s2").Text);
     }
 
+    // Few faults of the mixes last long enough for the verdicts to be judged, so here all do.
+    [Scenario(Seeds = 2)]
+    public static Task LastingFaults(World world)
+    {
+        var story = new Story(world, new Mix { Silos = world.Random.OneOf(3, 5), Groups = 2 });
+        var cluster = story.Cluster;
+        return story.RunAsync(async _ =>
+        {
+            foreach (var (cuts, isFull) in ((int, bool)[])[(1, false), (2, false), (0, true), (1, true)])
+            {
+                var machines = cluster.Machines.OrderBy(_ => world.Random.Next()).ToArray();
+                cluster.Note(isFull ? Fault.FullDisk : Fault.OneWayPartition, $"{machines[0].Name}, {cuts} links cut");
+                cluster.Network.Cuts.Add((from, to) => from == machines[0] && machines[1..(1 + cuts)].Contains(to));
+                machines[^1].Disk.IsFull = isFull;
+                await world.WaitAsync(Seconds(22));
+                cluster.Network.Cuts.Clear();
+                machines[^1].Disk.IsFull = false;
+                await Health.AwaitAsync(cluster);
+            }
+        });
+    }
+
     // The fourth silo is a worker.
     private static async Task<Scene> StartAsync(World world, int count, Action<ISiloBuilder>? more = null)
     {

@@ -35,13 +35,7 @@ internal sealed partial class IndexWatch(
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer) =>
         _work.RunFrom(observer, $"{nameof(IndexWatch)} {groups.Provider}", ServiceLifecycleStage.Active, () =>
-            RoundLoop.RunAsync(
-                Interval,
-                raft.Time,
-                LookAsync,
-                exception => LogPostponed(exception, groups.Provider),
-                _work.Stopping
-            )
+            RoundLoop.RunAsync(Interval, raft.Time, LookAsync, OnFailed, _work.Stopping)
         );
 
     /// <summary>A query has been answered.</summary>
@@ -75,6 +69,14 @@ internal sealed partial class IndexWatch(
 
     private string Name(StoredIndex index) =>
         $"the index '{index.Name}' (version {index.Version}) of '{groups.Provider}'";
+
+    // A replica may be arriving or leaving, and a silo may not answer.
+    private void OnFailed(Exception exception) =>
+        LogPostponed(
+            exception is RaftException or StateElsewhereException ? LogLevel.Debug : LogLevel.Warning,
+            exception,
+            groups.Provider
+        );
 
     private async Task LookAsync(CancellationToken stopping)
     {
@@ -145,6 +147,6 @@ internal sealed partial class IndexWatch(
     private static async Task<IndexPage> PeekAsync(Replica replica, IndexRead read, CancellationToken stopping) =>
         IndexPage.Decode(replica.Group, await replica.QueryAsync(read.Encode()).WaitAsync(stopping));
 
-    [LoggerMessage(4, LogLevel.Debug, "The look at the indexes of '{Name}' is postponed")]
-    private partial void LogPostponed(Exception exception, string name);
+    [LoggerMessage(EventId = 4, Message = "The check of the indexes of '{Name}' has failed and will be repeated")]
+    private partial void LogPostponed(LogLevel level, Exception exception, string name);
 }
