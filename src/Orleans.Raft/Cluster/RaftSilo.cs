@@ -51,19 +51,14 @@ internal sealed partial class RaftSilo
     )
     {
         (_settings, _store, _states, _members, _transport) = (settings, store, states, members, transport);
-        (Progress, Groups) = (progress, groups);
+        (Progress, Groups, _calls, _stalls) = (progress, groups, new(settings.Clock), new(settings));
         Router = NewRouter();
         Channels = new ChannelHub(settings.Clock, Router, Router);
         Peers = new PeerClient(settings, members, peers, AnswerItselfAsync);
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
         Links = new LinkWatch(settings, members, Channels, Peers, groups, Successors);
-        Troubles = new SiloTroubles(
-            groups,
-            _calls = new FailingCalls(settings.Clock),
-            Links,
-            _stalls = new StallWatch(settings)
-        );
+        Troubles = new SiloTroubles(groups, _calls, Links, _stalls);
         Load = new LoadWatch(settings, states, groups, Channels, Successors);
         Admission = new Admission(Load.DebtOf);
         Shared = ShareSettings();

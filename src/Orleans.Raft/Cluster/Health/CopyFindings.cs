@@ -100,47 +100,33 @@ internal sealed record CopyFindings(
         var groups = all.Except(unregistered).Where(group => !IsStarting(group, asked ?? catalog, answers)).ToArray();
 
         // A leaving replica counts until its successor has taken over, so a move is no lack.
-        var lacking = Array.FindAll(groups, group => group.Copies.Count(IsWorking) < group.Placement.Staying().Count());
+        var lacking = Array.FindAll(groups, group =>
+            group.Copies.Count(copy => IsWorking(copy, answers)) < group.Placement.Staying().Count()
+        );
         var stopped = Array.FindAll(groups, group =>
             !HasMajority([.. group.Reports]) && (group.HasFault || isEarly?.Invoke(group.Placement) is not true)
         );
-        var unwritable = Array.FindAll(lacking, group =>
-            HasMajority([.. group.Reports])
-            && !HasMajority([
-                .. group.Copies.Where(CanWrite).Select(static copy => copy.Report).OfType<ReplicaReport>(),
-            ])
-        );
-        var silos =
-            from reported in lacking.Union(stopped)
-            from copy in reported.Copies
-            where !IsWorking(copy)
-            select (copy.Silo, Text: Explain(reported.Id.ToString(), answers[copy.Silo], copy.Report));
         var reports = ReportsOf(catalog.Silos.Select(static one => one.Silo).Union(answers.Keys), silo =>
             answers.GetValueOrDefault(silo) ?? answerOf(silo)
         );
         var silent = catalog
             .Silos.Where(one => !one.IsRetired && !answers.ContainsKey(one.Silo) && isSilent?.Invoke(one.Silo) is true)
             .Select(static one => ReportedProblems.OfSilentWorker(one.Silo));
-        return OfSilos(
-            catalog,
-            [.. all.Except(unregistered).Select(static group => group.Placement)],
-            [.. reports.Where(one => answers.ContainsKey(one.Key))]
-        ) with
+        var unwritable = lacking
+            .Where(group => IsUnwritable(group, answers))
+            .Select(static one => one.Placement)
+            .ToArray();
+        var used = all.Except(unregistered).Select(static group => group.Placement).ToArray();
+        return OfSilos(catalog, used, [.. reports.Where(one => answers.ContainsKey(one.Key))]) with
         {
             UnderReplicated = IdsOf(lacking),
             WithoutMajority = IdsOf(stopped),
-            Unwritable = IdsOf(unwritable),
+            Unwritable = [.. unwritable.Select(static placement => placement.Group)],
             Unregistered = IdsOf(unregistered),
-            Silos = silos
-                .DistinctBy(static one => one.Silo)
-                .ToImmutableSortedDictionary(static one => one.Silo, static one => one.Text, StringComparer.Ordinal),
+            Silos = FindCauses(lacking.Union(stopped), answers),
             Problems =
             [
-                .. ReportedProblems.Of(
-                    reports,
-                    IdsOf(stopped),
-                    [.. unwritable.Select(static group => group.Placement)]
-                ),
+                .. ReportedProblems.Of(reports, IdsOf(stopped), unwritable),
                 .. silent,
                 .. UnregisteredGroups.Diagnose(placements, ReportOf),
             ],
@@ -157,10 +143,6 @@ internal sealed record CopyFindings(
         };
 
         SiloReport? ReportOf(string silo) => answers[silo].Report;
-
-        bool CanWrite((string Silo, ReplicaReport? Report) copy) => WhyNotWriting(ReportOf(copy.Silo)?.Facts) is null;
-
-        bool IsWorking((string Silo, ReplicaReport? Report) copy) => Works(copy.Report) && CanWrite(copy);
     }
 
     /// <summary>
@@ -183,6 +165,33 @@ internal sealed record CopyFindings(
         facts is { IsShort: true } ? "is full"
         : facts is { IsHanging: true } ? "hangs"
         : null;
+
+    private static bool IsWorking((string Silo, ReplicaReport? Report) copy, Dictionary<string, PeerAnswer> answers) =>
+        Works(copy.Report) && WhyNotWriting(answers[copy.Silo].Report?.Facts) is null;
+
+    private static bool IsUnwritable(ReportedGroup group, Dictionary<string, PeerAnswer> answers)
+    {
+        var writing = group.Copies.Where(copy => WhyNotWriting(answers[copy.Silo].Report?.Facts) is null);
+        return HasMajority([.. group.Reports])
+            && !HasMajority([.. writing.Select(static copy => copy.Report).OfType<ReplicaReport>()]);
+    }
+
+    private static ImmutableSortedDictionary<string, string> FindCauses(
+        IEnumerable<ReportedGroup> groups,
+        Dictionary<string, PeerAnswer> answers
+    )
+    {
+        var silos = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
+        foreach (var group in groups)
+        {
+            foreach (var (silo, report) in group.Copies.Where(copy => !IsWorking(copy, answers)))
+            {
+                silos.TryAdd(silo, Explain(group.Id.ToString(), answers[silo], report));
+            }
+        }
+
+        return silos.ToImmutable();
+    }
 
     // The new group of a split needs a moment to start, and has no slots until then.
     private static bool IsStarting(ReportedGroup group, Catalog asked, Dictionary<string, PeerAnswer> answers) =>

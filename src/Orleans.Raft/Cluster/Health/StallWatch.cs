@@ -46,19 +46,24 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
             : null;
 
     /// <summary>Watches until the silo stops.</summary>
-    public async Task RunAsync(CancellationToken stopping)
-    {
-        while (!stopping.IsCancellationRequested)
-        {
-            var began = _time.GetTimestamp();
-            await Task.Delay(Interval, _time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    public Task RunAsync(CancellationToken stopping) =>
+        RoundLoop.RunAsync(
+            static token => ValueTask.FromResult(!token.IsCancellationRequested),
+            MeasureAsync,
+            exception => RoundLoop.LogFailed(settings.Logger, settings.Silo, "measuring its stalls", exception),
+            stopping
+        );
 
-            // Timers run before other work, so they alone would hardly show a starved pool.
-            await Task.Yield();
-            if (_time.GetElapsedTime(began) - Interval is var late && late >= settings.ElectionTimeout)
-            {
-                Note(late, Platform.Current.LastPause);
-            }
+    private async Task MeasureAsync(CancellationToken stopping)
+    {
+        var began = _time.GetTimestamp();
+        await Task.Delay(Interval, _time, stopping);
+
+        // Timers run before other work, so they alone would hardly show a starved pool.
+        await Task.Yield();
+        if (_time.GetElapsedTime(began) - Interval is var late && late >= settings.ElectionTimeout)
+        {
+            Note(late, Platform.Current.LastPause);
         }
     }
 

@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Recognizes groups that the application's code does not register, as after a release that added a provider was rolled back.
+/// Recognizes groups that the code does not register, as after the rollback of a release that added a provider.
 /// <para>
 /// A silo runs only the replicas of the families that it registers. Its other replicas are <em>idle</em>: their data is
 /// intact, and returns with the registration. A group that lacks its majority because of idle replicas is therefore not
