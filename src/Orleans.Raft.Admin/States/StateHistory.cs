@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
 
 namespace Orleans.Raft.Admin;
