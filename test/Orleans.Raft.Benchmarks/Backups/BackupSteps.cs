@@ -50,7 +50,7 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
                 await new BackupScheduler(Silo, _service.Peers).ClaimAndTakeAsync(notes.Turn, default);
                 return SizeSince(null);
             case BackupStep.Increment:
-                await new IncrementScheduler(Silo, _service.Peers, interval).ClaimAndTakeAsync(
+                await new IncrementScheduler(Silo, _service.Peers, interval, new(Silo, default)).ClaimAndTakeAsync(
                     notes.Chain!.Turn,
                     default
                 );
