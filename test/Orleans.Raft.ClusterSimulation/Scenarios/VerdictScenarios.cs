@@ -132,13 +132,15 @@ internal static class VerdictScenarios
         await silos.BecomeWholeAsync("audit");
         await SetAsync(silos.Group(0, 1, "audit"), "k", "v");
         isNew = false;
-        await RestartAsync(2, 1, 0);
+        await RestartAsync(0);
+        await SetAsync(silos.Group(1, 1, "audit"), "later", "v");
+        await RestartAsync(2, 1);
         var health = await silos.UntilAsync(() => silos.HealthAsync(0), static now => now.Problems.Count == 1);
         Assert.Contains("audit is not registered on s1, s2, s3", health.Problems[0].Message, StringComparison.Ordinal);
         Assert.Equal([0], await silos.ObserveAsync(0, "orleans-raft-without-majority"));
         Assert.Empty(await silos.Management(0).GetRecoveryPlansAsync());
 
-        // Each founder gets a replacement. The last one has the last copy.
+        // Each founder gets a replacement. The first one has missed a write, so its copy does not free the second.
         foreach (var silo in (int[])[2, 1, 0])
         {
             await silos.StartAsync(silo + 3);
@@ -149,10 +151,10 @@ internal static class VerdictScenarios
             await silos.UntilAsync(
                 () => silos.Management(5).CheckRemovableAsync($"s{silo + 1}"),
                 check =>
-                    silo > 0
+                    silo > 1
                         ? check.IsSafe
                         : check.Description.Contains(
-                            "permanently: no silo that stays is known to have the data of audit/0"
+                            "permanently: no silo that stays is known to have all data of audit/0"
                         )
             );
         }

@@ -171,9 +171,9 @@ internal sealed partial class ReplicaKeeper(
         if (!settings.Families.TryGetValue(id.Name, out var family) || !finder.TryGet(id.Name, out var created))
         {
             LogFamilyNotRegistered(id, settings.Silo, FamilySettings.RegistrationOf(id.Name));
-            if (log.Reader.LastIndex > 0 && !progress.IdleGroups.Contains(id))
+            if (log.Reader.LastIndex is > 0 and var last && log.Reader.TryGetTerm(last, out var term))
             {
-                progress.IdleGroups = progress.IdleGroups.Add(id);
+                progress.IdleGroups = progress.IdleGroups.SetItem(id, new(term, last));
             }
 
             return;

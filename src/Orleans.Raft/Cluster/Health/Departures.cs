@@ -77,16 +77,17 @@ internal static class Departures
             yield return $"it has {replicas} replicas";
         }
 
-        // Such groups can't move, so their copies get fewer with each silo that is replaced.
+        // Such groups can't move, so their copies get fewer with each silo that is replaced. A copy that stopped earlier
+        // lacks later writes, so the most up-to-date log must stay. A silo that does not answer may have any.
         var last = held[true]
             .Where(placement =>
-                HasData(silo, placement)
-                && !placement.Staying().Any(one => one.Silo != silo && HasData(one.Silo, placement))
+                (seen[silo].Report is null ? (0L, 1L) : EndOf(silo, placement)) is { Item2: > 0 } end
+                && !placement.Staying().Any(one => one.Silo != silo && EndOf(one.Silo, placement).CompareTo(end) >= 0)
             )
             .Select(static placement => placement.Group);
         if (last.Any())
         {
-            yield return $"no silo that stays is known to have the data of {Words.List(last)}, which is not registered any more. "
+            yield return $"no silo that stays is known to have all data of {Words.List(last)}, which is not registered any more. "
                 + "Register it until the replicas have moved, or stop this silo without its removal to give the data up";
         }
 
@@ -106,8 +107,10 @@ internal static class Departures
                 + "RaftClusteringOptions.Voters";
         }
 
-        bool HasData(string name, GroupPlacement placement) =>
-            seen[name].Report?.Facts?.IdleGroups.Contains(placement.Group.ToString()) is true;
+        (long, long) EndOf(string name, GroupPlacement placement) =>
+            seen[name].Report?.Facts?.IdleGroups.FirstOrDefault(one => one.Group == $"{placement.Group}") is { } idle
+                ? (idle.Term, idle.Index)
+                : default;
     }
 
     /// <summary>What a departure that is permitted means for <see cref="UnregisteredGroups"/>; empty if nothing.</summary>

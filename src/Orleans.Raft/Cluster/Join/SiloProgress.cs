@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Orleans.Raft.Core;
 
 namespace Orleans.Raft.Cluster;
 
@@ -28,8 +29,8 @@ internal sealed class SiloProgress
     /// <summary>Describes the damaged directory that this process has emptied for these stores; else null.</summary>
     public string? Renewal { get; set; }
 
-    /// <summary>The groups of which the silo has data, although it does not register their families.</summary>
-    public ImmutableList<RaftGroupId> IdleGroups { get; set; } = [];
+    /// <summary>The last entry of each group of which the silo has data, although it does not register its family.</summary>
+    public ImmutableDictionary<RaftGroupId, EntryId> IdleGroups { get; set; } = [];
 
     /// <summary>The silo has introduced itself and has made every replica that the catalog gives it.</summary>
     public bool IsSettled { get; set; }

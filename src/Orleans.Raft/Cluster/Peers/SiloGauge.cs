@@ -95,7 +95,17 @@ internal sealed class SiloGauge(
             FreeBytes = volume?.Free ?? 0,
             IsShort = status.Shortage is not null,
             IsHanging = status.OldestPendingAge >= DiskWatch.LongestBusy * settings.ElectionTimeout,
-            IdleGroups = { progress.IdleGroups.Select(static group => group.ToString()) },
+            IdleGroups =
+            {
+                progress
+                    .IdleGroups.OrderBy(static one => one.Key, RaftGroupId.Order)
+                    .Select(static one => new IdleGroup
+                    {
+                        Group = one.Key.ToString(),
+                        Term = one.Value.Term,
+                        Index = one.Value.Index,
+                    }),
+            },
             Vote = settings.Vote?.Report(),
             Directory = settings.FullDirectory,
         };
