@@ -56,6 +56,8 @@ internal sealed partial class StallWatch(RaftSiloSettings settings)
 
     private async Task MeasureAsync(CancellationToken stopping)
     {
+        // The first question starts the platform's measuring thread, which must precede a pause or a lack of descriptors.
+        _ = Platform.Current.LastPause;
         var began = _time.GetTimestamp();
         await Task.Delay(Interval, _time, stopping);
 
