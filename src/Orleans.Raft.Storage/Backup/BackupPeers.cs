@@ -92,14 +92,17 @@ internal sealed class BackupPeers(BackupSilo silo)
     /// <param name="cancellationToken">Ends the search.</param>
     /// <exception cref="RaftException">The choice is not clear, the newest mark is lost, or a silo could not
     /// look.</exception>
-    public Task<MarkChoice> FindAtAsync(
+    public async Task<MarkChoice> FindAtAsync(
         RaftBackupQuery query,
         bool isForRestore,
         CancellationToken cancellationToken
-    ) =>
-        MarkChoice.FindAsync(query with { ServiceId = silo.ServiceId }, isForRestore ? null : silo.Cluster, time =>
+    )
+    {
+        var choice = await MarkChoice.FindAsync(query with { ServiceId = silo.ServiceId }, isForRestore ? null : silo.Cluster, time =>
             ReadTracesAsync(time, cancellationToken)
         );
+        return isForRestore ? choice.RequireData() : choice;
+    }
 
     /// <summary>The copies of one backup, usable ones first. For an increment, those of its full backup.</summary>
     /// <exception cref="RaftException">No running silo has it, or there is no id and several have the name.</exception>

@@ -44,11 +44,13 @@ internal static class Mark
             Cluster = cluster,
             AcceptOlder = acceptsOlder,
         };
-        var choice = await LocalWork.RunAsync(() =>
-            MarkChoice.FindAsync(query, options.IsForRestore ? null : (Guid?)own?["cluster"], until =>
+        var choice = await LocalWork.RunAsync(async () =>
+        {
+            var found = await MarkChoice.FindAsync(query, options.IsForRestore ? null : (Guid?)own?["cluster"], until =>
                 BackupTrace.ReadAllAsync(sink, until, session.Interrupted)
-            )
-        );
+            );
+            return options.IsForRestore ? found.RequireData() : found;
+        });
         if (choice.Mark is not { } mark)
         {
             var all = (await BackupCommand.ListAsync(sink, name: null, session)).Items("backups");

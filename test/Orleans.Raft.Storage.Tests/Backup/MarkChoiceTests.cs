@@ -59,6 +59,17 @@ public sealed class MarkChoiceTests
     }
 
     [Fact]
+    public void The_empty_backups_of_a_replacement_hide_no_lost_ones_and_are_restored_only_by_name()
+    {
+        var empty = Chain(2, 50, records: 0);
+        var unreadable = new BackupTrace(Cluster: null, At(20)) { Lost = new(At(20), "It is archived.") };
+        var hidden = Assert.Throws<RaftException>(() => MarkChoice.Of([unreadable, empty], new(), own: null));
+        Assert.Contains("It is archived.", hidden.Message, StringComparison.Ordinal);
+        Assert.Throws<RaftException>(() => MarkChoice.Of([empty], new(), own: null).RequireData());
+        Assert.NotNull(MarkChoice.Of([empty], new() { Cluster = $"{Id(2)}" }, own: null).RequireData().Mark);
+    }
+
+    [Fact]
     public void A_name_must_fit_one_cluster() =>
         Assert.All(["0000000", "00000003"], named =>
             Assert.Throws<RaftException>(() => MarkChoice.Of([Chain(1, 10)], new() { Cluster = named }, own: null))

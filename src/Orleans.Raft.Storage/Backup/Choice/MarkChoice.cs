@@ -24,6 +24,20 @@ internal sealed record MarkChoice(RaftBackup? Mark)
     /// </summary>
     public Lineage? Descendant { get; init; }
 
+    /// <summary>Whether only a cluster that never had data was found, and the query does not name it.</summary>
+    private bool IsBlank { get; init; }
+
+    /// <summary>The choice for a restore, which must not succeed with nothing.</summary>
+    /// <exception cref="RaftException">The mark is of a cluster that never had data, and was not asked for.</exception>
+    public MarkChoice RequireData() =>
+        IsBlank && Mark is { } mark
+            ? throw new RaftException(
+                $"The only backups up to that time are empty: those of the cluster {Lineage.Show(mark.Cluster)}, which never "
+                    + "had data. Check that this is the place of the lost cluster's backups, and that it is mounted. To "
+                    + "restore an empty backup all the same, name its cluster with --cluster."
+            )
+            : this;
+
     /// <summary>Chooses, and looks again wherever the choice leads to an earlier cluster.</summary>
     /// <param name="query">What is asked for.</param>
     /// <param name="own">The asking cluster, if it wants its own data. A cluster that is to be restored does
@@ -82,6 +96,7 @@ internal sealed record MarkChoice(RaftBackup? Mark)
         var choice = new MarkChoice(chosen?.Mark)
         {
             Descendant = chosen is { Mark: null, Origin: not null } ? chosen : null,
+            IsBlank = chosen is { IsEmpty: true } && query.Cluster is null && !IsExact(chosen.Mark, query.Time),
         };
 
         // A backup whose manifest cannot be read may be of any cluster.
@@ -90,7 +105,9 @@ internal sealed record MarkChoice(RaftBackup? Mark)
             .Select(static one => one.Lost)
             .Append(chosen?.Lost)
             .MaxBy(static one => one?.Time);
-        var reached = chosen?.Mark?.Time ?? chosen?.Begun?.Since ?? DateTimeOffset.MinValue;
+
+        // The empty backups of a replacement must not hide that those of the lost cluster can't be read.
+        var reached = (choice.IsBlank ? null : chosen?.Mark?.Time ?? chosen?.Begun?.Since) ?? DateTimeOffset.MinValue;
         return !(lost?.Time > reached) || IsExact(chosen?.Mark, query.Time) ? choice
             : query.AcceptOlder && (choice.Mark is not null || choice.Descendant is not null)
                 ? choice with
