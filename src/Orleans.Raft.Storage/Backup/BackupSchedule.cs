@@ -162,7 +162,11 @@ internal static class BackupSchedule
             )
             .OrderByDescending(static one => one.Time);
         var families = new HashSet<string>(StringComparer.Ordinal);
-        return good.Where((one, place) => one.Parts.Count(part => families.Add(part.Name)) > 0 && place > 0);
+        return good.Where((one, place) => one.Parts.Count(part => IsFirst(one, part.Name)) > 0 && place > 0);
+
+        // One in which a check has found a fault stays, since it may only lack a key, but does not replace an older one.
+        bool IsFirst(RaftBackup one, string family) =>
+            notes.IsUnusable(one.Name) ? !families.Contains(family) : families.Add(family);
     }
 
     private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;

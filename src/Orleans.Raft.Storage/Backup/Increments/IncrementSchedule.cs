@@ -65,15 +65,12 @@ internal static class IncrementSchedule
 
     /// <summary>
     /// Whether the schedule must keep a full backup with its increments: it is extending that chain, or has promised
-    /// one of its marks (docs/internals/safety.md#backup-retention).
+    /// one of its marks (docs/internals/safety.md#backup-retention). A note of damage does not end the promise, since a
+    /// volume that was away for a moment causes one too.
     /// </summary>
     public static bool IsPromised(RaftBackup full, BackupNotes notes, DateTimeOffset now, TimeSpan? keep) =>
         full.Name == notes.Chain?.Last?.Base
-        || (
-            full is { Problem: null, IsScheduled: true }
-            && !notes.IsDamaged(full.Name)
-            && now - (full.Chain?.Until ?? full.Time) <= keep
-        );
+        || (full is { Problem: null, IsScheduled: true } && now - (full.Chain?.Until ?? full.Time) <= keep);
 
     /// <summary>Why increments are overdue, as sentences; null if they are not.</summary>
     public static string? WhyOverdue(ChainNotes chain, DateTimeOffset now, TimeSpan uptime, TimeSpan interval)
