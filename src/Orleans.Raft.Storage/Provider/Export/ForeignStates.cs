@@ -69,7 +69,7 @@ internal sealed partial class ForeignStates(
     public async Task<RaftImportProgress> ExportAsync<T>(
         IRaftStorageCatalog source,
         (IGrainStorage Storage, GrainType GrainType, string StateName) target,
-        IAsyncEnumerable<GrainId> imported,
+        (IAsyncEnumerable<GrainId> Grains, Func<GrainId, CancellationToken, Task<bool?>> Exists) imported,
         CancellationToken cancellationToken
     )
     {
@@ -88,17 +88,19 @@ internal sealed partial class ForeignStates(
             );
         }
 
-        var cleared = (await ImportRun.RunAsync(imported, ClearAsync, progress: null, cancellationToken)).Cleared;
+        var cleared = (await ImportRun.RunAsync(imported.Grains, ClearAsync, progress: null, cancellationToken)).Cleared;
         return written with { Read = written.Read + cleared, Cleared = cleared };
 
         async Task<ImportOutcome> WriteAsync(RaftStateRecord record, CancellationToken stopping)
         {
             // The target accepts a write only with its own ETag.
             var state = await ReadAsync(record.GrainId, stopping);
-            var original = state.State = record.GetState<T>();
+            state.State = record.GetState<T>();
             await storage.WriteStateAsync(name, record.GrainId, state, stopping);
             var copy = (await ReadAsync(record.GrainId, stopping)).State;
-            return StateComparison.FindChanged(original, copy, options.TransientMembers) is { Count: > 0 } changed
+
+            // Not the object that was written, whose lazy members the target's serializer may have filled.
+            return StateComparison.FindChanged(record.GetState<T>(), copy, options.TransientMembers) is { Count: > 0 } changed
                 ? throw new RaftException(
                     $"State '{name}' of grain {record.GrainId} was written to the target, which has lost or changed "
                         + $"{string.Join(", ", changed.Keys)}. Make the target's serializer store that, and export again. "
@@ -114,12 +116,19 @@ internal sealed partial class ForeignStates(
                 throw new ArgumentException($"The grain {grain} is not of the type '{type}'.", nameof(imported));
             }
 
-            if (
-                await source.ReadAsync(grain, name, RaftReadOptions.Linearizable, stopping) is not null
-                || await ReadAsync(grain, stopping) is not { RecordExists: true } state
-            )
+            var exists = await imported.Exists(grain, stopping);
+            if (exists is true || await ReadAsync(grain, stopping) is not { RecordExists: true } state)
             {
                 return ImportOutcome.Kept;
+            }
+
+            if (exists is null)
+            {
+                throw new RaftException(
+                    $"State '{name}' of grain {grain} is in the target, and provider '{provider}' has no trace of it, so it was "
+                        + "not cleared there. If its import never completed, leave it out of the imported grains. If all of them "
+                        + "were imported, it has expired or DeleteStateOnClear has removed it: pass clearUntraced. Then export again."
+                );
             }
 
             await storage.ClearStateAsync(name, grain, state, stopping);

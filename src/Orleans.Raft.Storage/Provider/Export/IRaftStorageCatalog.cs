@@ -99,11 +99,14 @@ public interface IRaftStorageCatalog
     /// <param name="grainType">The type of the grains, as in their <see cref="GrainId.Type"/>.</param>
     /// <param name="stateName">Name of the state, as in the grain's <c>[PersistentState]</c>.</param>
     /// <param name="imported">The grains whose states were imported from the target, or written to it by an earlier
-    /// export. Those that have no state here are cleared in the target. Empty for a target without such states.</param>
+    /// export. Those that were cleared here are cleared in the target. Empty for a target without such states.</param>
+    /// <param name="clearUntraced">True to also clear those of which this provider has no trace, as after an expiry or
+    /// with <c>DeleteStateOnClear</c>. Otherwise such a state ends the copy, since it may never have been imported.</param>
     /// <param name="cancellationToken">Ends the copy in the middle.</param>
     /// <returns>How many states were written to the target, and how many were cleared there.</returns>
     /// <exception cref="RaftException">The target has lost a member that is not among
-    /// <see cref="Configuration.RaftGrainStorageOptions.TransientMembers"/>, or a group could not answer.</exception>
+    /// <see cref="Configuration.RaftGrainStorageOptions.TransientMembers"/>, a state has no trace here, or a group could not
+    /// answer.</exception>
     /// <exception cref="ArgumentException">This provider has no such state at all, in which case the target is unchanged,
     /// or one of <paramref name="imported"/> has another grain type.</exception>
     Task<RaftImportProgress> ExportToAsync<T>(
@@ -111,6 +114,7 @@ public interface IRaftStorageCatalog
         GrainType grainType,
         string stateName,
         IAsyncEnumerable<GrainId> imported,
+        bool clearUntraced = false,
         CancellationToken cancellationToken = default
     ) => throw new NotSupportedException($"{GetType()} does not export to other grain storages.");
 

@@ -148,13 +148,22 @@ internal sealed class RaftStorageCatalog(
         GrainType grainType,
         string stateName,
         IAsyncEnumerable<GrainId> imported,
+        bool clearUntraced = false,
         CancellationToken cancellationToken = default
     )
     {
         ArgumentNullException.ThrowIfNull(target);
         ArgumentNullException.ThrowIfNull(imported);
         ArgumentException.ThrowIfNullOrEmpty(stateName);
-        return Foreign.ExportAsync<T>(this, (target, grainType, stateName), imported, cancellationToken);
+        return Foreign.ExportAsync<T>(this, (target, grainType, stateName), (imported, ExistsAsync), cancellationToken);
+
+        // Null if not even the record of a clear is there.
+        async Task<bool?> ExistsAsync(GrainId grain, CancellationToken stopping)
+        {
+            var location = await router.LocateAsync(grain, stateName, stopping);
+            var record = await router.ReadAsync(location, RaftReadOptions.Linearizable, stopping);
+            return record?.Exists ?? (clearUntraced ? false : null);
+        }
     }
 
     /// <inheritdoc/>

@@ -60,6 +60,20 @@ public sealed class ForeignStatesTests
     }
 
     [Fact]
+    public async Task An_export_clears_a_state_that_was_never_imported_only_on_request()
+    {
+        await using var services = await ImportBothAsync();
+        var carol = GrainId.Create(Alice.Type, IdSpan.Create("carol"));
+        await _other.WriteStateAsync("s", carol, new GrainState<Cart>(new("the only copy")));
+        var error = await Assert.ThrowsAsync<RaftException>(() => ExportAsync(services, "s", Alice, carol));
+        Assert.Contains($"{carol}", error.Message, StringComparison.Ordinal);
+        Assert.Contains(carol, _other.Rows.Keys);
+
+        await Catalog(services).ExportToAsync<Cart>(_other, Alice.Type, "s", new[] { carol }.ToAsyncEnumerable(), clearUntraced: true);
+        Assert.DoesNotContain(carol, _other.Rows.Keys);
+    }
+
+    [Fact]
     public async Task An_export_with_a_wrong_name_or_a_grain_of_another_type_clears_nothing()
     {
         await using var services = await ImportBothAsync();
