@@ -98,8 +98,13 @@ internal sealed class BackupPeers(BackupSilo silo)
         CancellationToken cancellationToken
     )
     {
-        var choice = await MarkChoice.FindAsync(query with { ServiceId = silo.ServiceId }, isForRestore ? null : silo.Cluster, time =>
-            ReadTracesAsync(time, cancellationToken)
+        var choice = await MarkChoice.FindAsync(
+            query with
+            {
+                ServiceId = silo.ServiceId,
+            },
+            isForRestore ? null : silo.Cluster,
+            time => ReadTracesAsync(time, cancellationToken)
         );
         return isForRestore ? choice.RequireData() : choice;
     }

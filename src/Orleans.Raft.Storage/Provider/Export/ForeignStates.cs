@@ -88,7 +88,9 @@ internal sealed partial class ForeignStates(
             );
         }
 
-        var cleared = (await ImportRun.RunAsync(imported.Grains, ClearAsync, progress: null, cancellationToken)).Cleared;
+        var cleared = (
+            await ImportRun.RunAsync(imported.Grains, ClearAsync, progress: null, cancellationToken)
+        ).Cleared;
         return written with { Read = written.Read + cleared, Cleared = cleared };
 
         async Task<ImportOutcome> WriteAsync(RaftStateRecord record, CancellationToken stopping)
@@ -100,7 +102,9 @@ internal sealed partial class ForeignStates(
             var copy = (await ReadAsync(record.GrainId, stopping)).State;
 
             // Not the object that was written, whose lazy members the target's serializer may have filled.
-            return StateComparison.FindChanged(record.GetState<T>(), copy, options.TransientMembers) is { Count: > 0 } changed
+            return
+                StateComparison.FindChanged(record.GetState<T>(), copy, options.TransientMembers)
+                    is { Count: > 0 } changed
                 ? throw new RaftException(
                     $"State '{name}' of grain {record.GrainId} was written to the target, which has lost or changed "
                         + $"{string.Join(", ", changed.Keys)}. Make the target's serializer store that, and export again. "

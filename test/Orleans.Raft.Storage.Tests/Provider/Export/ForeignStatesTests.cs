@@ -69,7 +69,8 @@ public sealed class ForeignStatesTests
         Assert.Contains($"{carol}", error.Message, StringComparison.Ordinal);
         Assert.Contains(carol, _other.Rows.Keys);
 
-        await Catalog(services).ExportToAsync<Cart>(_other, Alice.Type, "s", new[] { carol }.ToAsyncEnumerable(), clearUntraced: true);
+        await Catalog(services)
+            .ExportToAsync<Cart>(_other, Alice.Type, "s", new[] { carol }.ToAsyncEnumerable(), clearUntraced: true);
         Assert.DoesNotContain(carol, _other.Rows.Keys);
     }
 
