@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Orleans.Raft.Tool;
 using Xunit;
 using Xunit.Abstractions;
@@ -21,7 +22,11 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
         await silos['1'].FindAsync("start-silos", "Start s2, s3.");
         var (code, log) = await silos.StopAsync('1');
         Assert.Equal(0, code);
-        Assert.DoesNotContain("   at Orleans.", log, StringComparison.Ordinal);
+
+        // The signal may also cancel Orleans' own load publisher, which starts in the same stage and logs that.
+        const string Canceled =
+            @"'DeploymentLoadPublisher' failed to start.*\n +System.OperationCanceledException.*(\n +at .*)+";
+        Assert.DoesNotContain("   at Orleans.", Regex.Replace(log, Canceled, ""), StringComparison.Ordinal);
         silos.Start("123", "123");
         await silos['1'].BecomeHealthyAsync();
         var count = await silos.ExpectAsync('1', Counter, HttpStatusCode.OK, HttpMethod.Post);
