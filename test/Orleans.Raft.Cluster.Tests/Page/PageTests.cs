@@ -58,7 +58,8 @@ public sealed class PageTests : IDisposable
         await browser.OpenAsync(new Uri(sample.Client.BaseAddress!, "/admin"));
         await WaitForTextAsync(browser, "#verdict", "is healthy");
         await browser.ClickAsync("nav a[href='#/silos']");
-        await WaitForTextAsync(browser, "main section:last-child", "Replace…");
+        await WaitForTextAsync(browser, "main", "Replace…");
+        await WaitForTextAsync(browser, "main section:last-child", "Round trips between silos");
     }
 
     private static Task WaitForTextAsync(Browser browser, string selector, string text) =>
