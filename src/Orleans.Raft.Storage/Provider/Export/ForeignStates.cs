@@ -65,7 +65,7 @@ internal sealed partial class ForeignStates(
         }
     }
 
-    /// <summary>Copies states out, and clears those in the target that were imported and no longer exist here.</summary>
+    /// <summary>Copies states out, and clears those in the target that were imported and have been cleared here.</summary>
     public async Task<RaftImportProgress> ExportAsync<T>(
         IRaftStorageCatalog source,
         (IGrainStorage Storage, GrainType GrainType, string StateName) target,
@@ -102,15 +102,8 @@ internal sealed partial class ForeignStates(
             var copy = (await ReadAsync(record.GrainId, stopping)).State;
 
             // Not the object that was written, whose lazy members the target's serializer may have filled.
-            return
-                StateComparison.FindChanged(record.GetState<T>(), copy, options.TransientMembers)
-                    is { Count: > 0 } changed
-                ? throw new RaftException(
-                    $"State '{name}' of grain {record.GrainId} was written to the target, which has lost or changed "
-                        + $"{string.Join(", ", changed.Keys)}. Make the target's serializer store that, and export again. "
-                        + DeclareTransient
-                )
-                : ImportOutcome.Written;
+            var changed = StateComparison.FindChanged(record.GetState<T>(), copy, options.TransientMembers);
+            return changed is { Count: > 0 } ? throw Lost(name, record.GrainId, changed.Keys) : ImportOutcome.Written;
         }
 
         async Task<ImportOutcome> ClearAsync(GrainId grain, CancellationToken stopping)
@@ -128,11 +121,7 @@ internal sealed partial class ForeignStates(
 
             if (exists is null)
             {
-                throw new RaftException(
-                    $"State '{name}' of grain {grain} is in the target, and provider '{provider}' has no trace of it, so it was "
-                        + "not cleared there. If its import never completed, leave it out of the imported grains. If all of them "
-                        + "were imported, it has expired or DeleteStateOnClear has removed it: pass clearUntraced. Then export again."
-                );
+                throw Untraced(name, grain);
             }
 
             await storage.ClearStateAsync(name, grain, state, stopping);
@@ -146,6 +135,20 @@ internal sealed partial class ForeignStates(
             return state;
         }
     }
+
+    private static RaftException Lost(string name, GrainId grain, IEnumerable<string> members) =>
+        new(
+            $"State '{name}' of grain {grain} was written to the target, which has lost or changed "
+                + $"{string.Join(", ", members)}. Make the target's serializer store that, and export again. "
+                + DeclareTransient
+        );
+
+    private RaftException Untraced(string name, GrainId grain) =>
+        new(
+            $"State '{name}' of grain {grain} is in the target, and provider '{provider}' has no trace of it, so it was "
+                + "not cleared there. If its import never completed, leave it out of the imported grains. If all of them "
+                + "were imported, it has expired or DeleteStateOnClear has removed it: pass clearUntraced. Then export again."
+        );
 
     private ReadOnlyMemory<byte> Serialize<T>(T state, StateSerializer writer, string id)
     {
