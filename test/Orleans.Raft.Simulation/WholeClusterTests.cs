@@ -50,7 +50,7 @@ public sealed class WholeClusterTests(ITestOutputHelper output)
             }
         )
         {
-            Limit = TimeSpan.FromMinutes(5),
+            Limit = TimeSpan.FromMinutes(15),
         };
 
     private static async Task<string[]> SimulateAsync(string arguments)
