@@ -153,15 +153,15 @@ internal static class VerdictScenarios
                 check =>
                     silo > 1
                         ? check.IsSafe
-                        : check.Description.Contains(
-                            "permanently: no silo that stays is known to have all data of audit/0"
-                        )
+                        : check.Description.Contains("permanently: no silo that stays is known to have all data of")
+                            && check.Description.Contains("audit/1")
             );
         }
 
         isNew = true;
         await RestartAsync(0, 1, 2, 3, 4, 5);
         await silos.UntilAsync(() => GetAsync(silos.Group(5, 1, "audit"), "k"), static value => value == "v");
+        await silos.UntilAsync(() => GetAsync(silos.Group(5, 1, "audit"), "later"), static value => value == "v");
         await silos.UntilAsync(() => silos.Management(5).CheckRemovableAsync("s1"), static check => check.IsSafe);
 
         async Task RestartAsync(params int[] order)
