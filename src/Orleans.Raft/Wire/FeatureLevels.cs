@@ -73,8 +73,17 @@ internal static class FeatureLevels
     /// <summary>If a restore or a split leaves an outbox lane beyond its limits, they count from there.</summary>
     public const int OversizedLanes = 12;
 
+    /// <summary>The catalog records a move of a provider's states from or to another provider.</summary>
+    public const int Moves = 13;
+
+    /// <summary>Indexes take values that are longer than a term.</summary>
+    public const int LongValues = 13;
+
+    /// <summary>The catalog drops a family of groups that no silo registers.</summary>
+    public const int Drops = 13;
+
     /// <summary>The highest that these binaries know.</summary>
-    public const int Known = OversizedLanes;
+    public const int Known = Drops;
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>
