@@ -223,3 +223,22 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 20m
         exp_samples: []
+
+  - name: A certificate that is not renewed warns first, and is critical once it has expired
+    interval: 1m
+    input_series:
+      - series: up{job="orleans-raft", instance="s1"}
+        values: 1x20
+      - series: orleans_raft_problems{job="orleans-raft", instance="s1", silo="s1", kind="certificate-expires"}
+        values: 1x9 stale
+      - series: orleans_raft_problems{job="orleans-raft", instance="s1", silo="s1", kind="certificate-expired"}
+        values: _x10 1x10
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="RaftCertificateExpires", severity="warning"}', value: 1 }
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="RaftCertificateExpired", severity="critical"}', value: 1 }

@@ -74,7 +74,7 @@ groups:
 
       - alert: RaftProblem
         # The kinds of problem that have no alert of their own.
-        expr: max by (job, kind) (orleans_raft_problems{kind=~"calls-fail|expiry-paused|expiry-undeclared|index-failing|link-cut|pool-starved|process-stalls|rejected|restart-first|unregistered|worker-silent"}) > 0
+        expr: max by (job, kind) (orleans_raft_problems{kind=~"authority-missing|calls-fail|certificate-files|expiry-paused|expiry-undeclared|index-failing|link-cut|pool-starved|process-stalls|rejected|restart-first|unregistered|worker-silent"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -82,6 +82,28 @@ groups:
           summary: The status reports a problem of the kind {{ $labels.kind }}.
           remedy: >-
             'orleans-raft status' names the cause and its remedy.
+
+      - alert: RaftCertificateExpires
+        # The silos judge the time that is left by the certificate's whole life, which may be a day or years.
+        expr: max by (job) (orleans_raft_problems{kind="certificate-expires"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          runbook: troubleshooting.html#a-certificate-expires-or-is-rejected
+          summary: A silo's certificate, or that of its authority, expires soon.
+          remedy: >-
+            Renew the certificate, and replace its files. The silos use them within seconds. A certificate that is set
+            in code needs a rolling restart.
+
+      - alert: RaftCertificateExpired
+        expr: max by (job) (orleans_raft_problems{kind="certificate-expired"}) > 0
+        labels: { severity: critical }
+        annotations:
+          runbook: troubleshooting.html#a-certificate-expires-or-is-rejected
+          summary: A silo's certificate has expired, so a silo or client that restarts cannot join.
+          remedy: >-
+            Stop no other silo. Renew the certificate, and replace its files, which needs no restart. If it is set in
+            code, restart its silo with the new one, or all silos together if several have expired.
 
       - alert: RaftCopiesLacking
         expr: max by (job) (orleans_raft_under_replicated) > 0

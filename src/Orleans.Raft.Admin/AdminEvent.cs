@@ -12,4 +12,5 @@ internal enum AdminEvent
     SiloSilent = 7,
     NoSample = 8,
     Uncounted = 18,
+    NotEncrypted = 50,
 }

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -28,6 +29,7 @@ internal sealed partial class AdminServer(IServiceProvider services, ILogger<Adm
         }
 
         var address = BindingAddress.Parse(url);
+        var files = services.GetRequiredService<TlsFiles>();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Services.AddRoutingCore().AddSingleton<IHostLifetime, NoLifetime>();
         builder.WebHost.UseKestrelCore().UseUrls($"{address.Scheme}://{address.Host}:{address.Port}");
@@ -36,8 +38,12 @@ internal sealed partial class AdminServer(IServiceProvider services, ILogger<Adm
             builder
                 .WebHost.UseKestrelHttpsConfiguration()
                 .ConfigureKestrel(kestrel =>
-                    kestrel.ConfigureHttpsDefaults(https => https.ServerCertificate = silo.Options.Certificate)
+                    kestrel.ConfigureHttpsDefaults(https => Secure(https, silo.Options, files))
                 );
+        }
+        else if (files.Current is not null && !AdminSettings.IsLoopback(address.Host))
+        {
+            LogNotEncrypted(url);
         }
 
         _web = builder.Build();
@@ -72,6 +78,25 @@ internal sealed partial class AdminServer(IServiceProvider services, ILogger<Adm
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _web, null)?.DisposeAsync() ?? default;
 
     public void Dispose() => ((IDisposable?)Interlocked.Exchange(ref _web, null))?.Dispose();
+
+    // Callers prove themselves with tokens here, so that a browser needs no certificate.
+    private static void Secure(HttpsConnectionAdapterOptions https, RaftAdminOptions options, TlsFiles files)
+    {
+        https.ServerCertificate = options.Certificate;
+        if (options.Certificate is null)
+        {
+            https.ServerCertificateSelector = (_, _) => files.Current!.Context.TargetCertificate;
+            https.OnAuthenticate = (_, server) => files.Apply(server);
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)AdminEvent.NotEncrypted,
+        Level = LogLevel.Warning,
+        Message = "RaftAdminOptions.Url is {Url}, so tokens and states are not encrypted on that port, although the silo "
+            + "has a certificate. Write https instead of http."
+    )]
+    private partial void LogNotEncrypted(string url);
 
     [LoggerMessage(
         EventId = (int)AdminEvent.Listening,

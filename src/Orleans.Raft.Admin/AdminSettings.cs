@@ -28,7 +28,7 @@ internal static class AdminSettings
             ],
             services.GetServices<IPostConfigureOptions<RaftAdminOptions>>()
         ).Create(Options.DefaultName);
-        return FindMistake(options) is { } mistake
+        return FindMistake(options, services.GetService<TlsFiles>()?.Current is not null) is { } mistake
             ? throw new OrleansConfigurationException($"{nameof(RaftAdminOptions)}.{mistake}")
             : options;
     }
@@ -58,7 +58,7 @@ internal static class AdminSettings
         || (IPAddress.TryParse(host, out var address) && IPAddress.IsLoopback(address));
 
     /// <summary>What is wrong with the options, beginning with the option's name; null if they are valid.</summary>
-    public static string? FindMistake(RaftAdminOptions options)
+    public static string? FindMistake(RaftAdminOptions options, bool hasTlsFiles = false)
     {
         var tokens = options.Tokens().ToArray();
         if (tokens.FirstOrDefault(token => !IsToken(token.Value)).Name is { } weak)
@@ -74,11 +74,12 @@ internal static class AdminSettings
 
         return options.JobTimeout < TimeSpan.FromSeconds(1) || options.JobTimeout > TimeSpan.FromDays(30)
                 ? $"{nameof(options.JobTimeout)} is {options.JobTimeout}; it must be between one second and 30 days."
-            : options.Url is { } url && FindMistake(url, options) is { } mistake ? $"Url is '{url}', {mistake}"
+            : options.Url is { } url && FindMistake(url, options, hasTlsFiles) is { } mistake
+                ? $"Url is '{url}', {mistake}"
             : null;
     }
 
-    private static string? FindMistake(string url, RaftAdminOptions options)
+    private static string? FindMistake(string url, RaftAdminOptions options, bool hasTlsFiles)
     {
         const string Form = "which is not of the form http://HOST:PORT, where HOST is localhost, an IP address or *.";
         BindingAddress address;
@@ -94,7 +95,8 @@ internal static class AdminSettings
         var isAddress = address.Host is "localhost" or "*" || IPAddress.TryParse(address.Host, out _);
         return address.Scheme is not ("http" or "https") || !isAddress || address.Port is < 1 or > IPEndPoint.MaxPort
                 ? Form
-            : address.Scheme == "https" && options.Certificate is null ? "which needs RaftAdminOptions.Certificate."
+            : address.Scheme == "https" && options.Certificate is null && !hasTlsFiles
+                ? "which needs RaftAdminOptions.Certificate, or the files of Orleans:Raft:Tls."
             : options.Tokens().Any() ? null
             : !IsLoopback(address.Host)
                 ? "which other machines can reach. Set RaftAdminOptions.Token, or listen on localhost."

@@ -16,7 +16,10 @@ public sealed class RaftAdminOptions
     /// </summary>
     public string? Url { get; set; }
 
-    /// <summary>The server's certificate; required if <see cref="Url"/> starts with <c>https</c>.</summary>
+    /// <summary>
+    /// The server's certificate if <see cref="Url"/> starts with <c>https</c>. The default, null, takes that of
+    /// <see cref="RaftTlsOptions"/>.
+    /// </summary>
     [Redact]
     public X509Certificate2? Certificate { get; set; }
 

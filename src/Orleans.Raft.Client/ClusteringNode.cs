@@ -48,7 +48,10 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
             settings.Secret,
             () => _voter?.Self ?? new PeerIdentity(Name, Guid.Empty, 0, Guid.Empty),
             settings.IsSilo ? string.Join(',', settings.Voters.Keys) : ""
-        );
+        )
+        {
+            AlternateSecret = settings.AlternateSecret,
+        };
 
         // A client is never a voter: it needs a link also to a voter that has the client's name.
         Links = new VoterDirectory(

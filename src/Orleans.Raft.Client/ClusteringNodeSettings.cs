@@ -27,6 +27,9 @@ internal sealed record ClusteringNodeSettings
     /// <summary>The shared secret. Both ends of a connection prove that they know it.</summary>
     public string Secret { get; init; } = "";
 
+    /// <inheritdoc cref="RaftClusteringOptions.AlternateSecret"/>
+    public string AlternateSecret { get; init; } = "";
+
     /// <summary>How long an operation of the table may take.</summary>
     public TimeSpan OperationTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
@@ -58,6 +61,7 @@ internal sealed record ClusteringNodeSettings
             IsSilo = isSilo,
             OwnSilo = ownSilo,
             Secret = options.Secret,
+            AlternateSecret = options.AlternateSecret,
             OperationTimeout = options.OperationTimeout,
             ClientTls = options.ClientTls,
         };

@@ -55,6 +55,7 @@ public static class RaftClusteringClientBuilderExtensions
                 isSilo: false
             ));
             services.TryAddSingleton(TimeProvider.System);
+            ClusteringTls.AddTo(services);
             services.AddSingleton<IGatewayListProvider>(static services => new RaftGatewayListProvider(
                 new ClusteringNode(
                     ClusteringNodeSettings.From(

@@ -63,6 +63,14 @@ public sealed class RaftClusteringOptions
     public string Secret { get; set; } = "";
 
     /// <summary>
+    /// A second secret that a voter accepts, so that <see cref="Secret"/> can be changed by rolling restarts. A process
+    /// always proves <see cref="Secret"/> when it connects.
+    /// </summary>
+    /// <value>Default: empty: only <see cref="Secret"/> is accepted.</value>
+    [Redact]
+    public string AlternateSecret { get; set; } = "";
+
+    /// <summary>
     /// Time between two heartbeats of the leading voter; at least 10 ms, at most a fifth of
     /// <see cref="ElectionTimeout"/>.
     /// </summary>
@@ -86,11 +94,11 @@ public sealed class RaftClusteringOptions
     public TimeSpan OperationTimeout { get; set; } = DefaultOperationTimeout;
 
     /// <summary>Certificate and checks of a voter as a TLS server.</summary>
-    /// <value>Default: none, no TLS. Set it on all voters, and <see cref="ClientTls"/> on all silos and clients, or
-    /// nowhere.</value>
+    /// <value>Default: the files of <see cref="RaftTlsOptions"/>, or else no TLS. Set it on all voters, and
+    /// <see cref="ClientTls"/> on all silos and clients, or nowhere.</value>
     public SslServerAuthenticationOptions? ServerTls { get; set; }
 
     /// <summary>Certificate and checks of a silo or client that connects to voters.</summary>
-    /// <value>Default: none, no TLS.</value>
+    /// <value>Default: the files of <see cref="RaftTlsOptions"/>, or else no TLS.</value>
     public SslClientAuthenticationOptions? ClientTls { get; set; }
 }

@@ -19,6 +19,7 @@ internal static class RaftClusteringSection
         options.DataDirectory = section[nameof(options.DataDirectory)] ?? options.DataDirectory;
         options.BindAddress = section[nameof(options.BindAddress)] ?? options.BindAddress;
         options.Secret = section[nameof(options.Secret)] ?? options.Secret;
+        options.AlternateSecret = section[nameof(options.AlternateSecret)] ?? options.AlternateSecret;
         options.HeartbeatInterval = Time(section, nameof(options.HeartbeatInterval), options.HeartbeatInterval);
         options.ElectionTimeout = Time(section, nameof(options.ElectionTimeout), options.ElectionTimeout);
         options.OperationTimeout = Time(section, nameof(options.OperationTimeout), options.OperationTimeout);

@@ -43,7 +43,12 @@ public sealed partial class PackageTests
         Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.4.0.snupkg")));
 
         Assert.Equal(
-            ["Google.Protobuf", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Orleans.Server"],
+            [
+                "Google.Protobuf",
+                "Microsoft.Extensions.Diagnostics.HealthChecks",
+                "Microsoft.Orleans.Connections.Security",
+                "Microsoft.Orleans.Server",
+            ],
             raftNeeds.Keys
         );
         Assert.Equal(["Microsoft.Orleans.Streaming", "Orleans.Raft"], clientNeeds.Keys);

@@ -26,6 +26,9 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
 
     public DiskView? Disk { get; init; }
 
+    /// <inheritdoc cref="RaftSiloStatus.CertificateExpires"/>
+    public DateTimeOffset? CertificateExpires { get; init; }
+
     /// <summary>True once it has been down for <c>RaftOptions.DeadAfter</c>, until it returns.</summary>
     public bool IsLost { get; init; }
 
@@ -70,6 +73,7 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
             Started = figures?.Started,
             IsDraining = silo.IsDraining,
             Zone = silo.Zone,
+            CertificateExpires = silo.CertificateExpires,
             Disk = silo is { FreeBytes: { } free, DiskBytes: > 0 and var total }
                 ? new(figures?.DataBytes, free, total)
                 : null,

@@ -33,6 +33,7 @@ public static class RaftStreamClientBuilderExtensions
         }
 
         services.TryAddSingleton<OtherTypeEvents>();
+        services.AddTlsFiles();
         services.AddKeyedSingleton(name, (provider, _) => new ClientStreamAdapter(provider, name));
         return builder.AddPersistentStreams(
             name,

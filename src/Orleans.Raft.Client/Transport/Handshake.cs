@@ -54,7 +54,10 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
     private const byte FromClient = 1;
     private const byte FromServer = 2;
 
-    private readonly byte[] _key = SHA256.HashData(Encoding.UTF8.GetBytes("Orleans.Raft clustering 1\n" + secret));
+    private readonly byte[] _key = KeyOf(secret);
+
+    /// <summary>A second secret that the accepting side admits, and then answers with; empty for none.</summary>
+    public string AlternateSecret { get; init; } = "";
 
     /// <summary>
     /// The protocol version of this end. A voter uses an earlier version only before it converts its data.
@@ -90,14 +93,14 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
 
         var mine = RandomNumberGenerator.GetBytes(NonceBytes);
         var hello = EncodeHello(self(), expected, mine);
-        await stream.WriteAsync(Seal(hello, FromClient, theirs, mine), cancellationToken).ConfigureAwait(false);
+        await stream.WriteAsync(Seal(_key, hello, FromClient, theirs, mine), cancellationToken).ConfigureAwait(false);
         var welcome = await ReadAsync(
                 stream,
                 "a welcome (it closes without a word on a wrong secret)",
                 cancellationToken
             )
             .ConfigureAwait(false);
-        var answer = Hello.Decode(Open(welcome, FromServer, theirs, mine, out _));
+        var answer = Hello.Decode(Open(welcome, [_key], FromServer, theirs, mine).Content);
         if (FindDifference(answer, self()) is { } difference)
         {
             throw new TransportException(difference, TransportFailure.OtherVoters);
@@ -138,11 +141,11 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         }.ToByteArray();
         await stream.WriteAsync(challenge, cancellationToken).ConfigureAwait(false);
         var sealedHello = await ReadAsync(stream, "a handshake", cancellationToken).ConfigureAwait(false);
-        var (hello, theirs) = ReadHello(sealedHello, mine);
+        var (hello, theirs, key) = ReadHello(sealedHello, mine);
         var me = self();
         var refusal = Refuse(hello, me) ?? admit(hello.Peer);
         var welcome = EncodeHello(me, hello.Peer.Silo, mine, refusal ?? "");
-        await stream.WriteAsync(Seal(welcome, FromServer, mine, theirs), cancellationToken).ConfigureAwait(false);
+        await stream.WriteAsync(Seal(key, welcome, FromServer, mine, theirs), cancellationToken).ConfigureAwait(false);
         return refusal is null ? hello.Peer : throw new TransportException($"{hello.Peer} was refused: {refusal}");
     }
 
@@ -187,11 +190,13 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         );
     }
 
-    private (Hello Hello, byte[] Nonce) ReadHello(byte[] message, byte[] mine)
+    private (Hello Hello, byte[] Nonce, byte[] Key) ReadHello(byte[] message, byte[] mine)
     {
         try
         {
-            return (Hello.Decode(Open(message, FromClient, mine, null, out var theirs)), theirs);
+            byte[][] keys = string.IsNullOrEmpty(AlternateSecret) ? [_key] : [_key, KeyOf(AlternateSecret)];
+            var (content, theirs, key) = Open(message, keys, FromClient, mine, null);
+            return (Hello.Decode(content), theirs, key);
         }
         catch (WireFormatException failure)
         {
@@ -239,36 +244,45 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
     private static bool IsSame(string name, string other) =>
         string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
 
-    private byte[] Seal(byte[] content, byte role, byte[] serverNonce, byte[] clientNonce) =>
+    private static byte[] KeyOf(string secret) =>
+        SHA256.HashData(Encoding.UTF8.GetBytes("Orleans.Raft clustering 1\n" + secret));
+
+    private static byte[] Seal(byte[] key, byte[] content, byte role, byte[] serverNonce, byte[] clientNonce) =>
         new Schema.Sealed
         {
             Content = UnsafeByteOperations.UnsafeWrap(content),
-            Proof = UnsafeByteOperations.UnsafeWrap(Prove(content, role, serverNonce, clientNonce)),
+            Proof = UnsafeByteOperations.UnsafeWrap(Prove(key, content, role, serverNonce, clientNonce)),
         }.ToByteArray();
 
-    private ReadOnlyMemory<byte> Open(
+    private static (ReadOnlyMemory<byte> Content, byte[] Nonce, byte[] Key) Open(
         byte[] message,
+        byte[][] keys,
         byte role,
         byte[] serverNonce,
-        byte[]? clientNonce,
-        out byte[] nonce
+        byte[]? clientNonce
     )
     {
         var read = SchemaBytes.Read<Schema.Sealed>(message);
         var (content, proof) = (read.Content.Memory, read.Proof.Memory);
-        nonce = clientNonce ?? SchemaBytes.Read<Schema.Hello>(content).Nonce.ToByteArray();
-        return
-            nonce.Length == NonceBytes
-            && CryptographicOperations.FixedTimeEquals(Prove(content.Span, role, serverNonce, nonce), proof.Span)
-            ? content
+        var nonce = clientNonce ?? SchemaBytes.Read<Schema.Hello>(content).Nonce.ToByteArray();
+        return nonce.Length == NonceBytes && Array.Find(keys, IsProven) is { } proven
+            ? (content, nonce, proven)
             : throw new TransportException(
                 "The other end does not prove that it knows the secret.",
                 TransportFailure.Distrust
             );
+
+        bool IsProven(byte[] key) =>
+            CryptographicOperations.FixedTimeEquals(Prove(key, content.Span, role, serverNonce, nonce), proof.Span);
     }
 
-    private byte[] Prove(ReadOnlySpan<byte> content, byte role, byte[] serverNonce, byte[] clientNonce) =>
-        HMACSHA256.HashData(_key.AsSpan(), [role, .. serverNonce, .. clientNonce, .. content]);
+    private static byte[] Prove(
+        byte[] key,
+        ReadOnlySpan<byte> content,
+        byte role,
+        byte[] serverNonce,
+        byte[] clientNonce
+    ) => HMACSHA256.HashData(key.AsSpan(), [role, .. serverNonce, .. clientNonce, .. content]);
 
     private byte[] EncodeHello(PeerIdentity me, string expected, byte[] nonce, string refusal = "") =>
         new Schema.Hello

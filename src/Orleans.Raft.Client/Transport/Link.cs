@@ -272,7 +272,11 @@ internal sealed partial class Link(
         catch (IOException failure)
             when (tls is not null && failure is not TransportException { Kind: not TransportFailure.Other })
         {
-            throw new TransportException(failure.Message, TransportFailure.Distrust, failure);
+            var hint = tls.ClientCertificateContext?.TargetCertificate is { } own
+                ? $"The voter has probably rejected this process's certificate '{own.Subject}', which is issued by "
+                    + $"'{own.Issuer}' and valid until {Authorities.Show(own.NotAfter)}. "
+                : "";
+            throw new TransportException(hint + failure.Message, TransportFailure.Distrust, failure);
         }
     }
 

@@ -38,6 +38,7 @@ internal sealed class TransportException(string message, TransportFailure kind =
         var cause = failure.GetBaseException();
         var text = cause == failure ? failure.Message : $"{failure.Message} ({cause.Message})";
         var kind = failure is AuthenticationException ? TransportFailure.Distrust : TransportFailure.Other;
-        return new TransportException($"TLS failed: {text.TrimEnd('.')}. {hint}", kind, failure);
+        var advice = cause is CertificateException ? "" : $" {hint}";
+        return new TransportException($"TLS failed: {text.TrimEnd('.')}.{advice}", kind, failure);
     }
 }

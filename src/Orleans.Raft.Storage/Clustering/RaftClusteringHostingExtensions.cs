@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
@@ -66,6 +67,8 @@ public static class RaftClusteringHostingExtensions
             services.TryAddSingleton(TimeProvider.System);
             services.AddRaftEngine();
             services.AddPortGuard();
+            ClusteringTls.AddTo(services);
+            services.AddSingleton<CodedCertificate>(static services => () => CertificateOf(Options(services)));
             services.AddPlacementSource();
             services.AddSingleton(static services => new ClusteringVoters(
                 [.. Options(services).Voters.Keys],
@@ -155,6 +158,12 @@ public static class RaftClusteringHostingExtensions
         );
         return new ClusteringNode(settings, opener, services.GetRequiredService<TimeProvider>(), loggers);
     }
+
+    private static X509Certificate2? CertificateOf(RaftClusteringOptions options) =>
+        options.ServerTls?.ServerCertificateContext?.TargetCertificate
+        ?? options.ServerTls?.ServerCertificate as X509Certificate2
+        ?? options.ClientTls?.ClientCertificateContext?.TargetCertificate
+        ?? options.ClientTls?.ClientCertificates?.OfType<X509Certificate2>().FirstOrDefault();
 
     private static RaftClusteringOptions Options(IServiceProvider services) =>
         services.GetRequiredService<IOptions<RaftClusteringOptions>>().Value;

@@ -34,7 +34,7 @@ public static class RaftEngineHostingExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(services);
-        RocksLibrary.LoadIfSingleFile();
+        RocksLibrary.LoadEarly();
         services.AddOptions<RaftEngineOptions>();
         if (configure is not null)
         {

@@ -112,6 +112,14 @@ internal sealed class StatusCommand : IRemoteCommand
             );
         }
 
+        var secured = silos.Where(silo => silo["certificateExpires"] is not null);
+        if (secured.MinBy(silo => silo.Time("certificateExpires"), StringComparer.Ordinal) is { } first)
+        {
+            session.Line(
+                $"TLS      the first certificate to expire is that of {first.Text("name")}, at {first.Time("certificateExpires")}"
+            );
+        }
+
         SiloCommand.PrintTable(session, silos);
         foreach (var silo in silos.Where(silo => silo["downSince"] is not null))
         {

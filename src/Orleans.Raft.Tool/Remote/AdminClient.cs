@@ -11,17 +11,22 @@ namespace Orleans.Raft.Tool;
 /// </summary>
 internal sealed class AdminClient : IDisposable
 {
-    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
+    // A busy machine may need long to connect. With several addresses, each first gets a short try, so that a silo whose
+    // machine is off does not delay every command.
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(25);
+    private static readonly TimeSpan FirstConnectTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan ChangeTimeout = TimeSpan.FromSeconds(120);
 
     private readonly Uri[] _consoles;
     private readonly HttpClient _http;
+    private readonly HttpClient _firstTry;
+    private readonly TlsSettings _tls;
     private readonly CancellationToken _interrupted;
     private int _current;
 
-    /// <exception cref="CommandException">The addresses or the token are missing or invalid.</exception>
-    public AdminClient(string? urls, string? token, CancellationToken interrupted)
+    /// <exception cref="CommandException">The addresses, the token or a certificate are missing or invalid.</exception>
+    public AdminClient(string? urls, string? token, CancellationToken interrupted, TlsSettings? tls = null)
     {
         var parts = (urls ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
         (_consoles, _interrupted, token) = (Array.ConvertAll(parts, Parse), interrupted, token?.Trim() ?? "");
@@ -35,16 +40,36 @@ internal sealed class AdminClient : IDisposable
             );
         }
 
-        var handler = new SocketsHttpHandler
-        {
-            AllowAutoRedirect = false,
-            ConnectTimeout = ConnectTimeout,
-            UseProxy = !_consoles.All(console => console.IsLoopback),
-        };
-        _http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
-        _http.DefaultRequestHeaders.Authorization =
-            token.Length == 0 ? null : new AuthenticationHeaderValue("Bearer", token);
+        _tls = tls ?? new();
+        var secured = _consoles.Any(console => console.Scheme == "https") ? _tls.ToOptions() : new();
+        _http = NewClient(ConnectTimeout);
+        _firstTry = _consoles.Length == 1 ? _http : NewClient(FirstConnectTimeout);
+
+        HttpClient NewClient(TimeSpan connectTimeout) =>
+            new(
+                new SocketsHttpHandler
+                {
+                    AllowAutoRedirect = false,
+                    ConnectTimeout = connectTimeout,
+                    UseProxy = !_consoles.All(console => console.IsLoopback),
+                    SslOptions = secured,
+                }
+            )
+            {
+                Timeout = Timeout.InfiniteTimeSpan,
+                DefaultRequestHeaders =
+                {
+                    Authorization = token.Length == 0 ? null : new AuthenticationHeaderValue("Bearer", token),
+                },
+            };
     }
+
+    /// <summary>What to tell the user before the first request; null if the token stays secret.</summary>
+    public string? Warning =>
+        Token is not null
+        && Array.Find(_consoles, console => console is { Scheme: "http", IsLoopback: false }) is { } open
+            ? $"warning: the token is sent to {open.Host} without encryption. Use an https address."
+            : null;
 
     public string? Token => _http.DefaultRequestHeaders.Authorization?.Parameter;
 
@@ -64,7 +89,7 @@ internal sealed class AdminClient : IDisposable
 
     /// <summary>A new client for each of the addresses.</summary>
     public AdminClient[] Split() =>
-        Array.ConvertAll(_consoles, console => new AdminClient(console.AbsoluteUri, Token, _interrupted));
+        Array.ConvertAll(_consoles, console => new AdminClient(console.AbsoluteUri, Token, _interrupted, _tls));
 
     /// <summary>Sends or receives a file, without a time limit, at the silo that has answered last.</summary>
     /// <exception cref="HttpRequestException">It has failed.</exception>
@@ -77,7 +102,11 @@ internal sealed class AdminClient : IDisposable
         return response.EnsureSuccessStatusCode();
     }
 
-    public void Dispose() => _http.Dispose();
+    public void Dispose()
+    {
+        _firstTry.Dispose();
+        _http.Dispose();
+    }
 
     private static string WithQuery(string route, (string Name, string? Value)[] arguments)
     {
@@ -102,16 +131,19 @@ internal sealed class AdminClient : IDisposable
 
         // From silos that cannot serve a read now. They count only if no other silo does better.
         (JsonNode? Starting, CommandException? Refusal) fallback = default;
-        for (var tried = 0; tried < _consoles.Length; tried++)
+        Queue<(int Place, HttpClient Http)> tries = new(
+            _consoles.Select((_, step) => ((_current + step) % _consoles.Length, _firstTry))
+        );
+        while (tries.TryDequeue(out var next))
         {
-            var console = _consoles[_current];
+            var console = _consoles[_current = next.Place];
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_interrupted);
             limit.CancelAfter(isChange ? ChangeTimeout : ReadTimeout);
             using var request = new HttpRequestMessage(method, new Uri(console, $"api/v1/{route}"));
             request.Content = body?.Invoke();
             try
             {
-                using var response = await _http.SendAsync(request, limit.Token);
+                using var response = await next.Http.SendAsync(request, limit.Token);
                 var answer = Read(console, response, await response.Content.ReadAsStringAsync(limit.Token), isChange);
                 if (isChange || !answer.Is("isStarting"))
                 {
@@ -124,25 +156,50 @@ internal sealed class AdminClient : IDisposable
             {
                 fallback.Refusal = exception;
             }
+            catch (OperationCanceledException exception)
+                when (exception.InnerException is TimeoutException && next.Http != _http)
+            {
+                tries.Enqueue((next.Place, _http));
+            }
             catch (Exception exception)
                 when (exception is HttpRequestException or OperationCanceledException
                     && !_interrupted.IsCancellationRequested
                 )
             {
-                var failure =
-                    $"{console} does not answer: {(exception is HttpRequestException ? exception.GetBaseException().Message : "timed out")}.";
+                var (failure, mayHaveArrived) = await ExplainAsync(console, exception);
                 failures.Add(
-                    isChange && MayHaveArrived(exception)
-                        ? throw new CommandException(ExitCode.Unknown, failure)
-                        : failure
+                    isChange && mayHaveArrived ? throw new CommandException(ExitCode.Unknown, failure) : failure
                 );
             }
-
-            _current = (_current + 1) % _consoles.Length;
         }
 
         var silence = $"{string.Join(' ', failures)} Any other silo can answer instead.";
         return fallback.Starting ?? throw fallback.Refusal ?? new CommandException(ExitCode.Unreachable, silence);
+    }
+
+    private async Task<(string Text, bool MayHaveArrived)> ExplainAsync(Uri console, Exception exception)
+    {
+        var (cause, mayHaveArrived) = (exception.GetBaseException(), MayHaveArrived(exception));
+        var text =
+            $"{console} does not answer: {(exception is HttpRequestException ? cause.Message.TrimEnd('.') : "timed out")}.";
+        return exception switch
+        {
+            _ when cause is CertificateException => ($"{console} is not trusted: {cause.Message}.", false),
+            HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => (
+                $"TLS with {console} failed: {cause.Message.TrimEnd('.')}. The port may speak http, or need --client-cert.",
+                false
+            ),
+            // With TLS 1.3, a server rejects a client's certificate only after the request has been sent.
+            HttpRequestException when mayHaveArrived && console.Scheme == "https" => (
+                $"{text} It may {(_tls.CertificateFile is null ? "need a" : "have rejected the")} certificate of --client-cert.",
+                true
+            ),
+            HttpRequestException when mayHaveArrived && await TlsSettings.IsSpokenAtAsync(console, _interrupted) => (
+                $"{console} speaks TLS. Write https instead of http.",
+                false
+            ),
+            _ => (text, mayHaveArrived),
+        };
     }
 
     // A timeout within a cancellation is that of connecting.

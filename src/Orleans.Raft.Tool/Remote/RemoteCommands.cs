@@ -25,6 +25,7 @@ internal sealed class RemoteCommands(Terminal terminal)
 {
     public const string UrlVariable = "ORLEANS_RAFT_URL";
     public const string TokenVariable = "ORLEANS_RAFT_TOKEN";
+    public const string PasswordVariable = "ORLEANS_RAFT_CLIENT_PASSWORD";
 
     private readonly Option<string> _url = new("--url")
     {
@@ -39,6 +40,20 @@ internal sealed class RemoteCommands(Terminal terminal)
         Description = $"The token. Default: {TokenVariable}, which other users of the machine cannot see.",
         Recursive = true,
     };
+
+    private readonly Option<string> _caFile = Shared(
+        "--ca-file",
+        "The authorities whose certificates an https address may have."
+    );
+    private readonly Option<string> _serverName = Shared(
+        "--server-name",
+        "The name in the console's certificate, if the address has another."
+    );
+    private readonly Option<string> _clientCert = Shared(
+        "--client-cert",
+        "The file of a certificate to show, as PEM or PKCS#12."
+    );
+    private readonly Option<string> _clientKey = Shared("--client-key", "The file of its key, if that is separate.");
 
     private readonly Option<bool> _json = Flag("--json", "Print JSON instead of text.", isRecursive: true);
 
@@ -81,7 +96,8 @@ internal sealed class RemoteCommands(Terminal terminal)
         parsed.GetValue(_url) ?? Environment.GetEnvironmentVariable(UrlVariable);
 
     /// <summary>Lets the shared options stand anywhere in a command line.</summary>
-    public void AddOptionsTo(Command root) => Array.ForEach<Option>([_url, _token, _json], root.Options.Add);
+    public void AddOptionsTo(Command root) =>
+        Array.ForEach<Option>([_url, _token, _caFile, _serverName, _clientCert, _clientKey, _json], root.Options.Add);
 
     /// <summary>Makes a command.</summary>
     /// <param name="name">Its word.</param>
@@ -104,6 +120,18 @@ internal sealed class RemoteCommands(Terminal terminal)
         return command;
     }
 
+    private static Option<string> Shared(string name, string description) =>
+        new(name) { Description = $"{description} Default: {VariableOf(name)}.", Recursive = true };
+
+    private static string VariableOf(string option) =>
+        $"ORLEANS_RAFT_{option[2..].Replace('-', '_').ToUpperInvariant()}";
+
+    private static string? ValueOf(ParseResult parsed, Option<string> option) =>
+        (parsed.GetValue(option) ?? Environment.GetEnvironmentVariable(VariableOf(option.Name)))
+            is { Length: > 0 } value
+            ? value
+            : null;
+
     private async Task<int> RunAsync(
         ParseResult parsed,
         Func<Session, Task<int>> run,
@@ -118,8 +146,20 @@ internal sealed class RemoteCommands(Terminal terminal)
                 : new AdminClient(
                     UrlOf(parsed),
                     parsed.GetValue(_token) ?? Environment.GetEnvironmentVariable(TokenVariable),
-                    interrupted
+                    interrupted,
+                    new(
+                        ValueOf(parsed, _caFile),
+                        ValueOf(parsed, _serverName),
+                        ValueOf(parsed, _clientCert),
+                        ValueOf(parsed, _clientKey),
+                        Environment.GetEnvironmentVariable(PasswordVariable)
+                    )
                 );
+            if (client?.Warning is { } warning)
+            {
+                await terminal.Errors.WriteLineAsync($"orleans-raft: {warning}");
+            }
+
             return await run(new Session(this, parsed, client, terminal, parsed.GetValue(_json), interrupted));
         }
         catch (CommandException exception) when (exception.ExitCode == ExitCode.Misused)

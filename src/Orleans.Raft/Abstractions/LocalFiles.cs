@@ -33,4 +33,27 @@ internal static class LocalFiles
         OperatingSystem.IsWindows()
             ? Directory.CreateDirectory(path)
             : Directory.CreateDirectory(path, OwnerOnly | UnixFileMode.UserExecute);
+
+    /// <summary>
+    /// Whether every user of the machine can enter a directory and one of its folders. The group's permissions do not
+    /// count: Kubernetes grants them to a pod's <c>fsGroup</c>.
+    /// </summary>
+    public static bool IsOpenToAll(string path)
+    {
+        try
+        {
+            var directory = new DirectoryInfo(path);
+            return !OperatingSystem.IsWindows()
+                && directory.Exists
+                && IsOpen(directory)
+                && directory.EnumerateDirectories().Any(IsOpen);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            // Opening the directory reports that.
+            return false;
+        }
+
+        static bool IsOpen(DirectoryInfo one) => one.UnixFileMode.HasFlag(UnixFileMode.OtherExecute);
+    }
 }

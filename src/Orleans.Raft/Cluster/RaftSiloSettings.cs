@@ -46,6 +46,9 @@ internal sealed record RaftSiloSettings
     /// <summary>The settings that decide where replicas go, as of now.</summary>
     public Func<PlacementSettings> Placement { get; init; } = static () => PlacementSettings.Default;
 
+    /// <summary>The silo's certificate as of now; null if it has none.</summary>
+    public Func<Wire.CertificateReport?> Certificate { get; init; } = static () => null;
+
     /// <summary>This silo's part in the membership table; null unless the silos hold that table themselves.</summary>
     public IClusteringVote? Vote { get; init; }
 

@@ -185,6 +185,10 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         )
         {
             _settings = _settings with { Files = engine.At(StoreSettings) };
+            if (LocalFiles.IsOpenToAll(_settings.DataDirectory))
+            {
+                LogOpenToAll(Logger, _settings.FullDirectory);
+            }
         }
 
         try
@@ -290,6 +294,7 @@ internal sealed partial class LocalRaft : IAsyncDisposable
         if (former is null)
         {
             RaftFigures.Show(_settings.Metrics, () => Opened);
+            RaftFigures.ShowCertificate(_settings.Metrics, _services.GetRequiredService<CertificateWatch>());
             RaftFigures.ShowProblems(_settings.Metrics, () => Judge(Opened.Survey.Judge()).Problems);
             RaftFigures.ShowOutages(_settings.Metrics, () => Opened, _settings.Vote);
             _settings.Vote?.Describe(_settings.FullDirectory, () => Opened.Record.Genesis is not null);
@@ -322,6 +327,13 @@ internal sealed partial class LocalRaft : IAsyncDisposable
 
         public GroupFinder Finder { get; }
     }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.DirectoryOpenToAll,
+        Level = LogLevel.Warning,
+        Message = "Every user of this machine may read the data directory {Directory}. Close it with 'chmod o-rwx'."
+    )]
+    private static partial void LogOpenToAll(ILogger logger, string directory);
 
     /// <summary>What there is once the stores are open.</summary>
     private sealed record Parts(RaftSilo Opened, RaftManagement Management, RaftHealthReporter Health);

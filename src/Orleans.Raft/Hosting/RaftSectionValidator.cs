@@ -33,7 +33,8 @@ internal sealed partial class RaftSectionValidator(
             typeof(RaftOptions),
             "Admin",
             "Backup",
-            "Engine"
+            "Engine",
+            "Tls"
         );
 
     /// <summary>Adds the check of a provider's section, which has Orleans' own keys beside the options.</summary>

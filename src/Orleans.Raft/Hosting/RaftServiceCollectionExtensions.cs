@@ -57,6 +57,12 @@ public static class RaftServiceCollectionExtensions
             provider.GetRequiredService<RaftHost>()
         );
         services.AddPortGuard();
+        services.AddTlsFiles();
+        services.AddSingleton(static provider => new CertificateWatch(
+            provider.GetRequiredService<TlsFiles>(),
+            provider.GetService<CodedCertificate>(),
+            provider.GetRequiredService<TimeProvider>()
+        ));
         services.AddPlacementSource();
         services.AddSingleton<IConfigureOptions<SiloConnectionOptions>, SilentConnections>();
         services.AddSingleton<SiloDirectory>();

@@ -43,6 +43,7 @@ internal static class RaftSettings
             DataDirectory = options.DataDirectory ?? Path.Combine(DataRoot, silo.Name),
             Placement = services.GetRequiredService<PlacementSource>().Read,
             Vote = services.GetService<IClusteringVote>(),
+            Certificate = services.GetRequiredService<CertificateWatch>().Report,
             HasConfiguredDirectory = options is { InMemory: false, DataDirectory: not null },
             InitialSilos = [.. options.InitialSilos],
             Voters = voters?.SeenBy(silo.Name) ?? [],

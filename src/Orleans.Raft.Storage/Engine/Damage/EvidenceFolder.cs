@@ -25,7 +25,7 @@ internal sealed class EvidenceFolder(WalPaths paths, TimeProvider time)
     {
         lock (_gate)
         {
-            Directory.CreateDirectory(_path);
+            LocalFiles.CreatePrivateDirectory(_path);
             Array.ForEach(Oldest(Directory.GetFiles(_path, "*.txt"), MaxReports), File.Delete);
             var name = string.Concat(
                 subject.Take(100).Select(static one => char.IsAsciiLetterOrDigit(one) ? one : '-')
@@ -74,6 +74,7 @@ internal sealed class EvidenceFolder(WalPaths paths, TimeProvider time)
         }
 
         // Only now, because a full volume has room for it, and an attempt that fails deletes no earlier evidence.
+        LocalFiles.CreatePrivateDirectory(_path);
         Directory.CreateDirectory(folder);
         File.WriteAllText(Path.Combine(folder, "damage.txt"), damage + Environment.NewLine);
         foreach (var old in Oldest(Directory.GetDirectories(_path, "*-store").Except([folder]), MaxStores))

@@ -26,7 +26,8 @@ internal sealed class PhysicalFileSystem : IFileSystem
 
         try
         {
-            Directory.CreateDirectory(path);
+            // RocksDB creates its files with the umask, so it is the directories that keep other users out.
+            LocalFiles.CreatePrivateDirectory(path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

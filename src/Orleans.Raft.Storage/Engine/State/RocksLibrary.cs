@@ -11,6 +11,10 @@ namespace Orleans.Raft.Storage.Engine;
 /// assembly's file and in the application's base directory, once. In a program that is published as a single file,
 /// assemblies have no file, and .NET extracts native libraries to a directory of its own. So the base directory is
 /// pointed there for the duration of that one search.
+/// <para>
+/// Before those places it searches the current directory, where any user may have put a library, and it takes no path. So
+/// if there is such a file, the process changes to the library's own directory for that search.
+/// </para>
 /// </summary>
 internal static class RocksLibrary
 {
@@ -23,12 +27,12 @@ internal static class RocksLibrary
     private static bool IsSingleFile => typeof(Native).Assembly.Location.Length == 0;
 
     /// <summary>
-    /// Loads the library now if that needs the base directory. Called while services are registered, when no other
-    /// thread of the host reads that directory yet. A failure is reported by <see cref="EnsureLoaded"/>.
+    /// Loads the library now if that changes the base directory or the current one. Called at a program's start or while
+    /// services are registered, when no other thread reads them yet. A failure is reported by <see cref="EnsureLoaded"/>.
     /// </summary>
-    public static void LoadIfSingleFile()
+    public static void LoadEarly()
     {
-        if (IsSingleFile)
+        if (!Failure.IsValueCreated && (IsSingleFile || FindShadowingDirectory() is not null))
         {
             _ = Failure.Value;
         }
@@ -55,8 +59,14 @@ internal static class RocksLibrary
     {
         var directory = IsSingleFile ? FindDirectory() : null;
         var baseDirectory = AppContext.GetData(BaseDirectoryKey);
+        var shadowing = FindShadowingDirectory();
         try
         {
+            if (shadowing is not null)
+            {
+                Directory.SetCurrentDirectory(directory ?? AppContext.BaseDirectory);
+            }
+
             if (directory is not null)
             {
                 // RocksDbSharp reads it as a URI, and ignores a path with a blank or a backslash.
@@ -76,6 +86,46 @@ internal static class RocksLibrary
             {
                 AppContext.SetData(BaseDirectoryKey, baseDirectory);
             }
+
+            if (shadowing is not null)
+            {
+                Directory.SetCurrentDirectory(shadowing);
+            }
+        }
+    }
+
+    // The current directory, if RocksDbSharp could find a library there that is not the program's own.
+    private static string? FindShadowingDirectory()
+    {
+        string current;
+        try
+        {
+            current = Directory.GetCurrentDirectory();
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            // Then RocksDbSharp can't search it either.
+            return null;
+        }
+
+        string[] folders = ["runtimes", "native", "amd64", "arm64"];
+        return
+            current != Path.TrimEndingDirectorySeparator(AppContext.BaseDirectory)
+            && (folders.Any(folder => Directory.Exists(Path.Join(current, folder))) || MayHaveLibrary(current))
+            ? current
+            : null;
+    }
+
+    private static bool MayHaveLibrary(string directory)
+    {
+        try
+        {
+            return Directory.EnumerateFileSystemEntries(directory, "*rocksdb*").Any();
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            // A file can be loaded from a directory that can be entered, and not listed.
+            return Directory.Exists(Path.Join(directory, "."));
         }
     }
 

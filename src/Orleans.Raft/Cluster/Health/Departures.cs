@@ -30,6 +30,16 @@ internal static class Departures
                 + (isAnyCut ? " that reach each other" : "");
         }
 
+        foreach (
+            var reason in CertificateFindings.WhyNotStop(
+                seen.Silos.Select(static one => (one.Key, one.Value.Report)),
+                silo
+            )
+        )
+        {
+            yield return reason;
+        }
+
         var (known, own) = FindVoters(seen, silo);
         var working = seen
             .Silos.Values.Where(static other =>

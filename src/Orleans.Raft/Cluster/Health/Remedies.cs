@@ -95,6 +95,30 @@ internal static class Remedies
                 + "and restart it."
         );
 
+    /// <summary>A certificate is in the last part of its life.</summary>
+    public static Remedy CertificateExpires() =>
+        new(
+            "certificate-expires",
+            "Renew the certificate, and replace its files. The silos use them within seconds. A certificate that is set "
+                + "in code needs a rolling restart."
+        );
+
+    /// <summary>A certificate has expired.</summary>
+    public static Remedy CertificateExpired() =>
+        new(
+            "certificate-expired",
+            "Stop no other silo. Renew the certificate, and replace its files, which needs no restart. If it is set in "
+                + "code, restart its silo with the new one, or all silos together if several have expired."
+        );
+
+    /// <summary>A silo keeps its former certificate, because the new files are wrong.</summary>
+    public static Remedy CertificateFiles() =>
+        new("certificate-files", "Correct the files. The former certificate and authorities stay in use until then.");
+
+    /// <summary>Silos lack the authority of another silo's certificate.</summary>
+    public static Remedy AuthorityMissing(string silos) =>
+        new("authority-missing", $"Add that authority to the AuthorityFile of {silos}. That needs no restart.");
+
     /// <summary>Groups have no majority, and a silo that runs has their data in replicas that have stopped.</summary>
     public static Remedy RestartFirst(string silos) =>
         new(

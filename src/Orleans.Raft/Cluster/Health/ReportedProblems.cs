@@ -26,6 +26,7 @@ internal static class ReportedProblems
             .. OfDisks(reports, unwritable),
             .. OfCalls(reports, [.. explained, .. unwritable.Select(static one => one.Group)]),
             .. OfCuts(reports),
+            .. CertificateFindings.Of(reports.Select(static one => (one.Key, (SiloReport?)one.Value))),
             .. reports
                 .Values.SelectMany(static report => report.Problems)
                 .DistinctBy(static one => one.Message)

@@ -107,6 +107,7 @@ internal sealed class SiloGauge(
                     }),
             },
             Vote = settings.Vote?.Report(),
+            Certificate = settings.Certificate(),
             Directory = settings.FullDirectory,
         };
     }

@@ -75,6 +75,15 @@ internal static class RaftFigures
             && !findings.Silos.ContainsKey(peer);
     }
 
+    /// <summary>Shows how long the silo's certificate is still valid.</summary>
+    public static void ShowCertificate(RaftMetrics metrics, CertificateWatch certificate) =>
+        metrics.ShowIfKnown(
+            "orleans-raft-certificate-time-left",
+            "s",
+            "Time until this silo's certificate, or one that it depends on, expires.",
+            certificate.SecondsLeft
+        );
+
     /// <summary>Shows the findings of the <see cref="Diagnosis"/>.</summary>
     public static void ShowProblems(RaftMetrics metrics, Func<IEnumerable<Finding>> find) =>
         metrics.ShowByTag(

@@ -103,6 +103,9 @@ internal sealed class RaftManagement(
                     IsDead = binding is { IsDead: true },
                     DiskBytes = disk?.DiskBytes,
                     FreeBytes = disk?.FreeBytes,
+                    CertificateExpires = report?.Facts?.Certificate is { } certificate
+                        ? DateTimeOffset.FromUnixTimeSeconds(certificate.Expires)
+                        : null,
                 };
             }),
         ];

@@ -54,6 +54,12 @@ public sealed record RaftSiloStatus(
     [Id(5)]
     public long? FreeBytes { get; init; }
 
+    /// <summary>
+    /// When its TLS certificate, or one that it depends on, expires; null if it does not answer or has none.
+    /// </summary>
+    [Id(50)]
+    public DateTimeOffset? CertificateExpires { get; init; }
+
     /// <summary>One line: <c>s1 Active 127.0.0.1:11111@3 leads=6 replicas=17</c>.</summary>
     public string Describe() =>
         string.Create(

@@ -255,6 +255,15 @@ internal enum RaftEvent
     /// <summary>A replica does not run, because its state machine can't serve a family that has been split.</summary>
     SplitRefused = 181703,
 
+    /// <summary>The TLS files were read, and are in use.</summary>
+    CertificateUsed = 181850,
+
+    /// <summary>The TLS files have changed, and are wrong.</summary>
+    CertificateNotUsed = 181851,
+
+    /// <summary>Every user of the machine may read the data directory.</summary>
+    DirectoryOpenToAll = 181852,
+
     /// <summary>A configuration key names no option.</summary>
     UnknownSetting = 181080,
 

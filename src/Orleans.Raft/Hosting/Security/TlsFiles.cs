@@ -1,0 +1,203 @@
+using System.Net.Security;
+using System.Security.Cryptography;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Raft.Replication;
+
+namespace Orleans.Raft;
+
+/// <summary>
+/// Keeps a process's certificate and authorities up to date with the files of <see cref="RaftTlsOptions"/>, for all its
+/// ports (docs/internals/safety.md#certificates).
+/// <para>
+/// The files are read every second, because no notification covers all the ways in which they are replaced. They are
+/// written one after the other, so a new version counts only when two readings agree. It replaces the present version as a
+/// whole, and only if it passes the checks of a start. Each new connection takes the present version; open ones stay.
+/// </para>
+/// </summary>
+internal sealed partial class TlsFiles : IDisposable
+{
+    /// <summary>The section of <see cref="RaftTlsOptions"/>.</summary>
+    public const string Section = "Orleans:Raft:Tls";
+
+    /// <summary>The time between two readings.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private readonly RaftTlsOptions _options;
+    private readonly bool _isSilo;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly ITimer? _timer;
+    private volatile TlsIdentity? _current;
+    private volatile string? _trouble;
+    private int _isReading;
+
+    // Hashes of the files in use, and of those that were read last; or why those could not be read.
+    private string _used = "";
+    private string _seen = "";
+
+    /// <exception cref="OrleansConfigurationException">The options are incomplete, or the files are wrong.</exception>
+    public TlsFiles(RaftTlsOptions options, bool isSilo, TimeProvider time, ILogger<TlsFiles> logger)
+    {
+        (_options, _isSilo, _time, _logger) = (options, isSilo, time, logger);
+        string?[] given =
+        [
+            options.CertificateFile,
+            options.AuthorityFile,
+            options.KeyFile,
+            options.Password,
+            options.SiloDnsName,
+        ];
+        if (given.All(string.IsNullOrEmpty))
+        {
+            return;
+        }
+
+        if (given.Take(2).Any(string.IsNullOrEmpty))
+        {
+            throw new OrleansConfigurationException(
+                $"{Section} needs both CertificateFile and AuthorityFile. To run without TLS, remove all its settings."
+            );
+        }
+
+        if (
+            !string.IsNullOrEmpty(options.SiloDnsName)
+            && Uri.CheckHostName(options.SiloDnsName) is UriHostNameType.Unknown
+        )
+        {
+            throw new OrleansConfigurationException(
+                $"{Section}:SiloDnsName is '{options.SiloDnsName}', which is no DNS name."
+            );
+        }
+
+        try
+        {
+            Use(ReadAll());
+        }
+        catch (Exception failure) when (failure is InvalidDataException or CryptographicException)
+        {
+            throw new OrleansConfigurationException($"{Section}: {failure.Message}", failure);
+        }
+
+        _timer = time.CreateTimer(_ => Reload(), state: null, Interval, Interval);
+    }
+
+    /// <summary>The version in use; null if the process has no such files.</summary>
+    public TlsIdentity? Current => _current;
+
+    /// <summary>Why the files as they are now are not used; null if they are.</summary>
+    public string? Trouble => _trouble;
+
+    /// <summary>For the clustering port. Its properties follow the files, and each handshake copies them.</summary>
+    public SslServerAuthenticationOptions Server { get; } =
+        new()
+        {
+            ClientCertificateRequired = true,
+            RemoteCertificateValidationCallback = static (_, peer, chain, errors) =>
+                Authorities.Accept(peer, chain, errors, name: null),
+        };
+
+    /// <summary>For connections to the clustering port, likewise.</summary>
+    public SslClientAuthenticationOptions Client { get; } = new();
+
+    /// <inheritdoc cref="RaftTlsOptions.SiloDnsName"/>
+    public string? SiloDnsName => _options.SiloDnsName;
+
+    /// <summary>Gives the server's side of a handshake the present certificate, and accepts peers with these usages.</summary>
+    public void Apply(SslServerAuthenticationOptions server, params string[] usages)
+    {
+        var identity = _current!;
+        server.ServerCertificateSelectionCallback = null;
+        server.ServerCertificateContext = identity.Context;
+        server.CertificateChainPolicy = identity.Trusted.Trust(usages);
+
+        // A resumed session would go on with the certificates of its first handshake.
+        server.AllowTlsResume = false;
+    }
+
+    /// <summary>Gives the client's side of a handshake the present certificate and authorities.</summary>
+    public void Apply(SslClientAuthenticationOptions client)
+    {
+        var identity = _current!;
+        client.TargetHost = SiloDnsName ?? "";
+        client.ClientCertificateContext = identity.Context;
+        client.CertificateChainPolicy = identity.Trusted.Trust(Authorities.ServerUsage);
+        client.AllowTlsResume = false;
+    }
+
+    public void Dispose() => _timer?.Dispose();
+
+    private static string HashOf(CertificateFile[] files) =>
+        string.Concat(files.Select(static file => Convert.ToHexString(SHA256.HashData(file.Bytes))));
+
+    private CertificateFile[] ReadAll() =>
+        [
+            .. new[] { _options.CertificateFile, _options.AuthorityFile, _options.KeyFile }
+                .Where(static path => !string.IsNullOrEmpty(path))
+                .Select(static path => CertificateFile.Read(path!)),
+        ];
+
+    private void Use(CertificateFile[] files)
+    {
+        var identity = _current = TlsIdentity.Of(files, _options, _isSilo, _time.GetUtcNow());
+        Apply(Server, Authorities.ClientUsage);
+        Apply(Client);
+        Client.RemoteCertificateValidationCallback ??= (_, peer, chain, errors) =>
+            Authorities.Accept(peer, chain, errors, SiloDnsName);
+        _used = HashOf(files);
+        LogUsed(
+            identity.Chain[0].Subject,
+            Authorities.Show(identity.Chain.Min(static one => one.NotAfter)),
+            string.Join("', '", identity.Trusted.Certificates.Select(static one => one.Subject))
+        );
+    }
+
+    private void Reload()
+    {
+        // A volume may hang for longer than the interval.
+        if (Interlocked.Exchange(ref _isReading, 1) == 1)
+        {
+            return;
+        }
+
+        var (before, hash) = (_seen, (string?)null);
+        try
+        {
+            var files = ReadAll();
+            _seen = hash = HashOf(files);
+            if (hash != _used && hash == before)
+            {
+                Use(files);
+            }
+
+            _trouble = hash == _used ? null : _trouble;
+        }
+        catch (Exception failure)
+        {
+            // Catches every exception: one that left a timer's callback would end the process.
+            _seen = hash ?? failure.Message;
+            if (_seen == before && _trouble != failure.Message)
+            {
+                LogNotUsed(_trouble = failure.Message);
+            }
+        }
+        finally
+        {
+            Volatile.Write(ref _isReading, 0);
+        }
+    }
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.CertificateUsed,
+        Level = LogLevel.Information,
+        Message = "TLS uses the certificate '{Subject}', which is valid until {Expires}, and trusts '{Trusted}'."
+    )]
+    private partial void LogUsed(string subject, string expires, string trusted);
+
+    [LoggerMessage(
+        EventId = (int)RaftEvent.CertificateNotUsed,
+        Level = LogLevel.Warning,
+        Message = "The TLS files have changed and are not used, so the former certificate and authorities stay: {Reason}"
+    )]
+    private partial void LogNotUsed(string reason);
+}
