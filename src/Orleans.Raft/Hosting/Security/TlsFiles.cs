@@ -11,8 +11,9 @@ namespace Orleans.Raft;
 /// ports (docs/internals/safety.md#certificates).
 /// <para>
 /// The files are read every second, because no notification covers all the ways in which they are replaced. They are
-/// written one after the other, so a new version counts only when two readings agree. It replaces the present version as a
-/// whole, and only if it passes the checks of a start. Each new connection takes the present version; open ones stay.
+/// written one after the other, so a new version counts only when two readings agree. It replaces the present version
+/// as a whole, and only if it passes the checks of a start. Each new connection takes the present version, and open
+/// ones stay.
 /// </para>
 /// </summary>
 internal sealed partial class TlsFiles : IDisposable
