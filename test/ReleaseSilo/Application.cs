@@ -52,6 +52,9 @@ internal static class Application
                 )
                 .AddRaftJournalStorage(static options => options.Groups = 1)
                 .UseJsonJournalFormat(new DefaultJsonTypeInfoResolver());
+#if HOLDS
+            orleans.Configure<RaftOptions>(raft => raft.HoldUpgrade = builder.Configuration["HOLD"] is not null);
+#endif
             configure?.Invoke(orleans);
         });
         return builder.Build();
@@ -125,6 +128,10 @@ internal static class Application
             case "votes":
                 var report = await services.GetRequiredService<HealthCheckService>().CheckHealthAsync();
                 return report.Status is HealthStatus.Healthy ? "yes" : null;
+#if HOLDS
+            case "finish":
+                return $"{await grains.GetGrain<IRaftManagementGrain>(0).FinishUpgradeAsync()}";
+#endif
             case "level":
                 // The public API does not tell the feature level.
                 var factory = services.GetRequiredService<IRaftGroupFactory>();

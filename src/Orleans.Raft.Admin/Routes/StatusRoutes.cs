@@ -2,12 +2,13 @@ using Microsoft.AspNetCore.Http;
 
 namespace Orleans.Raft.Admin;
 
-/// <summary>The verdict, the caller's rights, the last hour and the metrics.</summary>
+/// <summary>The verdict, the end of an upgrade, the caller's rights, the last hour and the metrics.</summary>
 internal sealed class StatusRoutes : IAdminRoutes
 {
     public IEnumerable<AdminRoute> Routes =>
         [
             AdminRoute.Get("status", ReadStatusAsync),
+            AdminRoute.Post("upgrade/finish", FinishUpgradeAsync),
             AdminRoute.Get("access", call => Task.FromResult<object?>(Describe(call.Caller))),
             AdminRoute.Get("history", ReadHistoryAsync),
             AdminRoute.Get("metrics", call =>
@@ -24,6 +25,13 @@ internal sealed class StatusRoutes : IAdminRoutes
                 Problems = [.. status.Problems.Select(one => one with { Message = one.WithoutKeys ?? one.Message })],
             }
             : status;
+    }
+
+    private static async Task<object?> FinishUpgradeAsync(AdminCall call)
+    {
+        await call.Silo.Status.RequireCatalogAsync(call.Aborted);
+        var isNew = await call.Silo.Management.FinishUpgradeAsync();
+        return new { Message = isNew ? "The upgrade is finished." : "There is no upgrade to finish." };
     }
 
     private static object Describe(Caller caller) =>

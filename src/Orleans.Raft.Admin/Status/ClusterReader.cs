@@ -23,8 +23,9 @@ internal sealed class ClusterReader(AdminSilo silo)
         var serviceId = silo.Services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         try
         {
+            var upgrade = silo.Local.Opened.Upgrade.ReadAsync(silo.Local.Opened.Catalog.Current);
             var status = await ReadStartedAsync(serviceId, cancellationToken);
-            return status with { Silos = [.. status.Silos.Where(one => !HasLeft(one))] };
+            return status with { Silos = [.. status.Silos.Where(one => !HasLeft(one))], Upgrade = await upgrade };
         }
         catch (RaftUnavailableException exception)
         {

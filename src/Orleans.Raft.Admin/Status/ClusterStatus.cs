@@ -66,6 +66,9 @@ internal sealed record ClusterStatus(
     /// <summary>The answering silo does not know the cluster yet, so another silo may have a better verdict.</summary>
     public bool IsStarting { get; init; }
 
+    /// <summary>Null unless an upgrade is under way, or held.</summary>
+    public UpgradeState? Upgrade { get; init; }
+
     public Verdict Verdict => Problems.Select(problem => problem.Severity).DefaultIfEmpty().Max();
 
     public string Summary =>

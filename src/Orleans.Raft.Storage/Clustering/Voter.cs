@@ -664,6 +664,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             ReplacementDelay = settings.ReplacementDelay,
             AnyLeadsFirst = true,
             HasFixedSilos = true,
+            FeatureLevel = FeatureLevels.OfVoters,
             LastResort =
                 "empty the clustering directories of all silos and start them together: the silos then create a "
                 + "new membership table. If their other data is lost too, see 'orleans-raft status'",

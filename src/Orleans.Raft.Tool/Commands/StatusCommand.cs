@@ -120,6 +120,11 @@ internal sealed class StatusCommand : IRemoteCommand
             );
         }
 
+        if (status["upgrade"] is { } upgrade)
+        {
+            session.Line($"Upgrade  {upgrade.Text("message")}");
+        }
+
         SiloCommand.PrintTable(session, silos);
         foreach (var silo in silos.Where(silo => silo["downSince"] is not null))
         {

@@ -150,6 +150,9 @@ internal sealed partial class RaftSilo
     /// <summary>Finds out whether a silo can be stopped or removed.</summary>
     public DepartureChecks Departures => new(_settings, Control, Roster, _members, Peers);
 
+    /// <summary>Describes and finishes an upgrade.</summary>
+    public HeldUpgrade Upgrade => new(_settings, Control, Peers);
+
     /// <summary>Writes down what operators ask for.</summary>
     public ClusterRequests Requests { get; }
 

@@ -20,6 +20,9 @@ internal sealed record RaftSiloSettings
     /// <summary>The feature level that the silo announces. A simulated silo of an earlier release has a lower one.</summary>
     public int FeatureLevel { get; init; } = FeatureLevels.Known;
 
+    /// <summary>The silo announces no higher level than the cluster has (<see cref="HeldUpgrade"/>).</summary>
+    public bool HoldsUpgrade { get; init; }
+
     /// <summary>Silos of different services never begin a cluster together.</summary>
     public required string ServiceId { get; init; }
 

@@ -321,6 +321,15 @@ public sealed class RaftOptions
     public bool ResumeIrreplaceableReplicas { get; set; }
 
     /// <summary>
+    /// Keeps the cluster at the data formats that it has, so that all silos can go back to the previous release of
+    /// Orleans.Raft. Set it together with the new release. Features that need a new format wait for
+    /// <c>orleans-raft upgrade finish</c>, or <c>IRaftManagementGrain.FinishUpgradeAsync</c>. A silo with this option does
+    /// not become ready in a cluster of a release before 0.3.0.
+    /// </summary>
+    /// <value>False: the formats change when the last silo has been upgraded.</value>
+    public bool HoldUpgrade { get; set; }
+
+    /// <summary>
     /// How long a silo that came back with an empty directory runs before the replicas that it lost are replaced by new
     /// ones. Long enough for an operator to notice a directory that was mounted wrongly.
     /// </summary>

@@ -59,6 +59,7 @@ internal static class RaftSettings
             ElectionTicks = options.ElectionTicks,
             RequestTimeout = options.RequestTimeout,
             ReplacementDelay = options.ReplacementDelay,
+            HoldsUpgrade = options.HoldUpgrade,
             ResumesIrreplaceableReplicas = options.ResumeIrreplaceableReplicas,
             LeaderBalancingInterval = options.LeaderBalancing ? options.LeaderBalancingInterval : null,
             SleepAfterTicks = options.Hibernation ? 2 * options.ElectionTicks : 0,

@@ -85,6 +85,17 @@ internal static class FeatureLevels
     /// <summary>The highest that these binaries know.</summary>
     public const int Known = Drops;
 
+    /// <summary>The lowest level at which an upgrade can be held.</summary>
+    public const int OldestHeld = OversizedLanes;
+
+    /// <summary>
+    /// What the voters of the membership table announce. No later level concerns their group, so it needs no holding.
+    /// </summary>
+    public const int OfVoters = OversizedLanes;
+
+    /// <summary>The features that wait for <see cref="Known"/> in a cluster of <see cref="OldestHeld"/>.</summary>
+    public const string Newest = "moving states from or to another provider, long values in indexes, and dropping groups";
+
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>
         level <= Known

@@ -36,7 +36,8 @@ internal static class ApplicationSilos
         string[] names,
         Func<ProviderSilo, Task> use,
         string options = "",
-        Dictionary<string, string>? settings = null
+        Dictionary<string, string>? settings = null,
+        string? assembly = null
     )
     {
         // The ports differ from those in the data, as on other machines.
@@ -50,7 +51,7 @@ internal static class ApplicationSilos
                 Path.Combine(directory, name),
                 voters
             ))
-            .Select(arguments => new ProviderSilo(arguments) { Assembly = SiloPrograms.Application, Options = options })
+            .Select(arguments => new ProviderSilo(arguments) { Assembly = assembly ?? SiloPrograms.Application, Options = options })
             .ToList();
         foreach (var (name, value) in settings ?? [])
         {

@@ -9,8 +9,8 @@ using static Orleans.Raft.Cluster.Tests.Upgrade.ApplicationSilos;
 namespace Orleans.Raft.Cluster.Tests.Upgrade;
 
 /// <summary>
-/// An application of the latest release moves to this build, with all features under load. Its vouchers
-/// (<c>test/ReleaseSilo/Vouchers.cs</c>) answer with four numbers: found by a query, offers that have not expired,
+/// An application of the latest release moves to this build, back, and forward again, with all features under load. Its
+/// vouchers (<c>test/ReleaseSilo/Vouchers.cs</c>) answer with four numbers: found by a query, offers that have not expired,
 /// accepted events, and dead letters.
 /// </summary>
 [Trait("Pace", "Alone")]
@@ -22,7 +22,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
         var (old, current) = (await Release.Latest.BuildApplicationAsync(), SiloPrograms.Application);
         using var data = new TemporaryDirectory();
         var sink = new RaftBackupDirectory(Path.Combine(data.Path, "backups"));
-        var (sent, issued, mark) = (0, 0, "");
+        var (sent, issued, held, mark) = (0, 0, "", "");
         await using (var cluster = new ProviderCluster(output, "vouchers", old))
         {
             var silos = cluster.Silos;
@@ -31,11 +31,13 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
                 Array.ForEach(silos, silo => silo.Variables[name] = value);
             }
 
+            Array.ForEach(silos, static silo => silo.Variables["RELEASE_SILO_HOLD"] = "true");
+
             await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
             {
                 await AnswersAsync(silos[0], "level", "-", $"{Release.Latest.FeatureLevel}");
                 var first = await Marks.NextAsync(sink);
-                (sent, issued) = await UpgradeUnderLoadAsync(cluster, old, current);
+                (sent, issued, held) = await UpgradeUnderLoadAsync(cluster, sink, old, current);
 
                 // The next number may have been taken without an answer.
                 await ContinuesAsync(silos[0], "chain", ++sent);
@@ -54,32 +56,59 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             await HasVouchersAsync(silo, issued);
             await ContinuesAsync(silo, "chain", sent + 1);
         });
+
+        // The previous release restores what this build has written while the upgrade was held.
+        await RunAsync(output, data.Path, ["earlier"], options: "vouchers", assembly: old, use: async silo =>
+        {
+            await AnswersAsync(silo, "level", "-", $"{Release.Latest.FeatureLevel}");
+            Assert.Equal(new ProviderAnswer("done", null, held), await silo.DoAsync("restore", held, null, $"{sink}"));
+            await Until.AsyncTrue(
+                () => silo.DoAsync("indexes", "-", null, null),
+                static answer => answer.Text?.Split('/') is [not "0" and var states, var found, "0"] && states == found
+            );
+        });
     }
 
-    private static async Task<(int Sent, int Issued)> UpgradeUnderLoadAsync(
+    private static async Task<(int Sent, int Issued, string Held)> UpgradeUnderLoadAsync(
         ProviderCluster cluster,
+        RaftBackupDirectory sink,
         string old,
         string current
     )
     {
-        var silos = cluster.Silos;
+        var (silos, held) = (cluster.Silos, "");
         var chain = new ApplicationLoad(silos, "send", "chain");
         var vouchers = new ApplicationLoad(silos, "issue", "owner") { Pace = TimeSpan.FromMilliseconds(250) };
         await chain.DuringAsync(() => vouchers.DuringAsync(UpgradeAsync));
-        return (chain.Counts.Single().Count, vouchers.Counts.Single().Count);
+        return (chain.Counts.Single().Count, vouchers.Counts.Single().Count, held);
 
         async Task UpgradeAsync()
         {
             await AdvancesAsync();
+            await RollAsync(current, 0, 1, 2);
+            held = (await Marks.NextAsync(sink)).Name;
+            await RollAsync(old, 0, 1, 2);
+            await AnswersAsync(silos[0], "level", "-", $"{Release.Latest.FeatureLevel}");
+            await RollAsync(current, 0, 1);
+            await Until.AsyncTrue(
+                () => silos[0].DoAsync("finish", "-", null, null),
+                static answer => answer.Text?.Contains("An_earlier_release_still_runs", StringComparison.Ordinal) is true
+            );
+            await RollAsync(current, 2);
+            await AnswersAsync(silos[0], "finish", "-", $"{false}");
+            await Assert.AllAsync(silos, static silo => AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}"));
+            await AdvancesAsync();
+        }
 
-            // One silo goes back midway, with what this build has written to its disk.
-            foreach (var (silo, build) in new[] { (0, current), (1, current), (0, old), (2, current), (0, current) })
+        async Task RollAsync(string build, params int[] order)
+        {
+            foreach (var silo in order)
             {
                 await cluster.RestartAsync(silos[silo], build);
-                await AdvancesAsync();
+                await chain.AdvancesAsync(3);
             }
 
-            await Assert.AllAsync(silos, static silo => AnswersAsync(silo, "level", "-", $"{FeatureLevels.Known}"));
+            await AdvancesAsync();
         }
 
         // Five vouchers include a dead letter and offers that expire.

@@ -94,6 +94,7 @@ public sealed class RaftOptionsTests
             ["MaxConcurrentSnapshots"] = "3",
             ["SnapshotBytesPerSecond"] = "2000000",
             ["ReplacementDelay"] = "00:00:21",
+            ["HoldUpgrade"] = "true",
             ["ResumeIrreplaceableReplicas"] = "true",
         };
         var bound = Validate(values);

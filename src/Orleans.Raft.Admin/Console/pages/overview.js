@@ -1,8 +1,8 @@
 import { h } from '../dom.js';
-import { get } from '../api.js';
+import { get, post } from '../api.js';
 import { bytes, count, number } from '../format.js';
 import { clusterCharts, lastHour, loadHistory } from '../history.js';
-import { card, href, icon, tone, withCommands } from '../parts.js';
+import { action, card, confirm, href, icon, tone, withCommands } from '../parts.js';
 import { remedyButtons } from '../remedies.js';
 import { diskUse, recentJobs, siloTable } from '../tables.js';
 
@@ -32,6 +32,15 @@ function verdict(view) {
       problems.length > 8 && h('p', `${count(problems.length - 8, 'more problem')} can be seen with `, h('code', 'orleans-raft status'))));
 }
 
+const upgrade = view => view.status.upgrade && card('Upgrade', h('p.padded', withCommands(view.status.upgrade.message)),
+  view.status.upgrade.canFinish && action(view, 'Finish…', () => confirm(view, {
+    title: 'Finish the upgrade?',
+    text: 'Afterwards, no silo can go back to an earlier release of Orleans.Raft.',
+    verb: 'Finish',
+    isDangerous: true,
+    run: () => post('upgrade/finish'),
+  }), 'risky'));
+
 function summary({ silos, groups, disk }) {
   const inState = (...states) => silos.filter(silo => states.includes(silo.state)).length;
   return h('div.summary',
@@ -59,6 +68,7 @@ export default {
   load,
   render: (data, view) => [
     verdict(view),
+    h('div', upgrade(view)),
     summary(view.status),
     recentJobs(view, data.jobs),
     card(null, siloTable(view.status)),

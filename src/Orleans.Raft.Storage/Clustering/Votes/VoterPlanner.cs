@@ -31,7 +31,7 @@ internal static class VoterPlanner
                 is {
                     IsPlaced: false,
                     Seen.Report: null,
-                    Binding: { IsRetired: false, FeatureLevel: < FeatureLevels.Known }
+                    Binding: { IsRetired: false, FeatureLevel: < FeatureLevels.OfVoters }
                 }
         );
         var plan = Decide(picture, unchangedFor) with { SetAside = left?.Name };

@@ -87,7 +87,7 @@ internal static class CatalogChanges
         }
     }
 
-    // The steps of FeatureLevels.Autopilot.
+    // The steps from FeatureLevels.Autopilot on.
     private static string? TryApplyPlanned(ref Catalog catalog, CatalogStep step)
     {
         switch (step)
@@ -115,6 +115,12 @@ internal static class CatalogChanges
                 return TryKeep(ref catalog, keep);
             case CatalogStep.Note note:
                 catalog = catalog with { Events = [.. catalog.Events.TakeLast(PlanEvent.Kept - 1), note.Event] };
+                return null;
+            case CatalogStep.FinishUpgrade { Known: var level }:
+                catalog = catalog with
+                {
+                    Silos = [.. catalog.Silos.Select(silo => silo.IsRetired ? silo : silo with { FeatureLevel = level })],
+                };
                 return null;
             default:
                 throw new UnreachableException();

@@ -68,6 +68,11 @@ internal sealed partial class StoreIntroduction(
             return;
         }
 
+        if (await ChooseLevelAsync(stopping) is not { } level)
+        {
+            return;
+        }
+
         var incarnation = store.Identity;
         if (record.Value.Introduced != incarnation.OpenCounter)
         {
@@ -78,7 +83,7 @@ internal sealed partial class StoreIntroduction(
         var command = new MetaCommand.Announce(
             new SiloBinding(default, settings.Silo, incarnation.StoreId, incarnation.OpenCounter, settings.Process)
             {
-                FeatureLevel = settings.FeatureLevel,
+                FeatureLevel = level,
             },
             isOther ? binding!.Store : default
         );
@@ -163,6 +168,33 @@ internal sealed partial class StoreIntroduction(
     /// catalog contains its introduction.
     /// </summary>
     public void OnFollowed() => progress.IsSettled |= _hasSeenItself;
+
+    // Null while the silo has to wait.
+    private async Task<int?> ChooseLevelAsync(CancellationToken stopping)
+    {
+        if (!settings.HoldsUpgrade || record.Value.Genesis.FeatureLevel >= settings.FeatureLevel)
+        {
+            return settings.FeatureLevel;
+        }
+
+        // After a start the local catalog may be very old.
+        if (await control.TryReadAsync(stopping) is not { } current)
+        {
+            return null;
+        }
+
+        var level = Math.Max(current.FeatureLevel, record.Value.Genesis.FeatureLevel);
+        if (level < FeatureLevels.OldestHeld)
+        {
+            Wait(
+                $"RaftOptions.HoldUpgrade is set, and a cluster of feature level {level} can't be held. Upgrade all "
+                    + "silos to release 0.3.0 first, or remove the option"
+            );
+            return null;
+        }
+
+        return level;
+    }
 
     private bool IsOther(SiloBinding? binding) =>
         !HadReplicas && binding is not null && binding.Store != store.Identity.StoreId;

@@ -194,6 +194,15 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     [Alias("SplitGroup")]
     Task<int> SplitGroupAsync(string name, int index) => throw new NotSupportedException();
 
+    /// <summary>
+    /// Finishes an upgrade that <c>RaftOptions.HoldUpgrade</c> has held. The cluster then writes this release's formats,
+    /// and its silos can no longer go back to an earlier release.
+    /// </summary>
+    /// <returns>False if there was nothing to finish.</returns>
+    /// <exception cref="RaftException">A silo in service runs an earlier release, or does not answer.</exception>
+    [Alias("FinishUpgrade")]
+    Task<bool> FinishUpgradeAsync() => throw new NotSupportedException();
+
     /// <summary>Silos and groups as a table for a terminal.</summary>
     [Alias("Describe")]
     Task<string> DescribeAsync();

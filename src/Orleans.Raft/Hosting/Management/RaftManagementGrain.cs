@@ -102,6 +102,8 @@ internal sealed class RaftManagementGrain(LocalRaft raft, ClientGuard guard)
         (await raft.Opened.Splits.RequestAsync(raft.Groups.GetGroup(name, index).Id, CancellationToken.None)).Index;
 
     /// <inheritdoc/>
+    public Task<bool> FinishUpgradeAsync() => raft.Opened.Upgrade.FinishAsync(CancellationToken.None);
+
     public async Task<string> DescribeAsync() =>
         StatusTable.Of(await raft.Management.GetSilosAsync(), await raft.Management.GetStatusAsync());
 

@@ -18,8 +18,11 @@ internal static class CommandCodec
     /// </summary>
     public const int CatalogChangesFormat = 2;
 
+    /// <summary>The same for an entry with <see cref="CatalogStep.FinishUpgrade"/>, which no feature level precedes.</summary>
+    public const int FinishedUpgradeFormat = 3;
+
     /// <summary>The highest format that this code reads.</summary>
-    public const int Format = CatalogChangesFormat;
+    public const int Format = FinishedUpgradeFormat;
 
     private const int FormatField = 1;
     private const int CommandsField = 2;

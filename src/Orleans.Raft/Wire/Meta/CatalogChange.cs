@@ -89,6 +89,9 @@ internal abstract record CatalogStep
         public override int Level => FeatureLevels.Splits;
     }
 
+    /// <summary>Notes that all silos in service know a level, although some have announced a lower one.</summary>
+    internal sealed record FinishUpgrade(int Known) : CatalogStep;
+
     /// <summary>Lets a leaving replica stay (docs/internals/safety.md#autopilot).</summary>
     internal sealed record Keep(RaftGroupId Group, ReplicaId Replica) : CatalogStep;
 

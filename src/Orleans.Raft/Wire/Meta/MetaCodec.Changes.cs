@@ -20,8 +20,21 @@ internal static partial class MetaCodec
     public static bool IsChange(ReadOnlyMemory<byte> command) => command.Span is [ChangeTag, ..];
 
     /// <summary>The least format of an entry with this command. Older binaries stop before such an entry.</summary>
-    public static int EntryFormatOf(ReadOnlyMemory<byte> command) =>
-        IsChange(command) ? CommandCodec.CatalogChangesFormat : CommandCodec.FirstFormat;
+    public static int EntryFormatOf(ReadOnlyMemory<byte> command)
+    {
+        try
+        {
+            return !IsChange(command) ? CommandCodec.FirstFormat
+                : ReadChange(command).Steps.OfType<CatalogStep.FinishUpgrade>().Any()
+                    ? CommandCodec.FinishedUpgradeFormat
+                : CommandCodec.CatalogChangesFormat;
+        }
+        catch (WireFormatException)
+        {
+            // All replicas refuse it alike, and the proposer gets the reason from them.
+            return CommandCodec.CatalogChangesFormat;
+        }
+    }
 
     /// <summary>Encodes a catalog as the state of a replica, which binaries that would lose fields can't load.</summary>
     public static byte[] EncodeSaved(Catalog value) =>
@@ -106,6 +119,7 @@ internal static partial class MetaCodec
                 Keep = new() { Group = keep.Group.ToString(), Replica = ToSchema(keep.Replica) },
             },
             CatalogStep.Note note => new() { Note = ToSchema(note.Event) },
+            CatalogStep.FinishUpgrade finish => new() { FinishUpgrade = (uint)finish.Known },
             _ => throw new UnreachableException(),
         };
 
@@ -146,6 +160,9 @@ internal static partial class MetaCodec
                 ToReplica(read.Keep.Replica)
             ),
             Schema.CatalogStep.StepOneofCase.Note => new CatalogStep.Note(ToValue(read.Note)),
+            Schema.CatalogStep.StepOneofCase.FinishUpgrade => new CatalogStep.FinishUpgrade(
+                read.FinishUpgrade.ToCount()
+            ),
             Schema.CatalogStep.StepOneofCase.None => throw SchemaBytes.Unexpected("a step", "none"),
         };
 }
