@@ -21,6 +21,7 @@ const buttons = {
   'silo remove': onSilo('Remove', remove, 'risky'),
   'silo can-stop': (_, problem) => problem.silo && link(`Show ${problem.silo}`, 'silos', { name: problem.silo }),
   'group recover': () => link('Groups to recover', 'groups', { health: 'unavailable' }),
+  'group drop': () => link('Groups to drop', 'groups', { health: 'unregistered' }),
   'group': group,
   'autopilot': () => link('Autopilot', 'autopilot'),
   'backup': backups,

@@ -20,6 +20,7 @@ internal sealed class GroupCommand : IRemoteCommand
     private readonly Argument<string> _lost = GroupArgument(
         Word("group", "The group to recover. Without it and --all, only the plans are listed.", isOptional: true)
     );
+    private readonly Argument<string> _dropped = Word("family", "The name of the groups, such as orders.");
     private readonly Argument<string> _silo = Word("silo", "The silo's name.");
     private readonly Option<string> _family = Text("--family", "Only the groups of this provider or state machine.");
     private readonly Option<string> _on = Text("--silo", "Only the groups that have a replica on this silo.");
@@ -49,7 +50,7 @@ internal sealed class GroupCommand : IRemoteCommand
     public int Order => 30;
 
     public Command Create(RemoteCommands commands) =>
-        new("group", "Shows, moves, splits, verifies and recovers Raft groups.")
+        new("group", "Shows, moves, splits, verifies, recovers and drops Raft groups.")
         {
             commands.Make("list", "Lists the groups.", [_family, _on, _problems], ListAsync),
             commands.Make("show", "Shows a group and its replicas.", [_group], async session =>
@@ -113,7 +114,24 @@ internal sealed class GroupCommand : IRemoteCommand
                 [_group, _entry, _command, commands.Yes],
                 SkipAsync
             ),
+            commands.Make(
+                "drop",
+                "Deletes all groups of a provider or state machine that no silo registers any more. This can't be undone.",
+                [_dropped, commands.Yes, commands.NoWait],
+                DropAsync
+            ),
         };
+
+    private async Task<int> DropAsync(Session session)
+    {
+        var route = $"families/{session.Segment(_dropped)}/drop";
+        var plan = await session.Client.GetAsync(route);
+        await session.ConfirmAsync(
+            plan.Text("description"),
+            $"Its copies take {Figure.Bytes(plan.Number("bytes"))} together."
+        );
+        return await session.RunJobAsync(session.Client.PostAsync(route, ("confirmation", plan.Text("confirmation"))));
+    }
 
     private static Argument<string> GroupArgument(Argument<string> argument)
     {

@@ -153,6 +153,9 @@ internal sealed partial class RaftSilo
     /// <summary>Describes and finishes an upgrade.</summary>
     public HeldUpgrade Upgrade => new(_settings, Control, Peers);
 
+    /// <summary>Deletes families that no silo registers.</summary>
+    public FamilyDrops Drops => new(_settings, Control, _members, Peers);
+
     /// <summary>Writes down what operators ask for.</summary>
     public ClusterRequests Requests { get; }
 
@@ -387,6 +390,7 @@ internal sealed partial class RaftSilo
                 Catalog = Catalog.Answer(request.Catalog, request.TakesDelta, request.WantsVersion),
             },
             PeerRequest.QuestionOneofCase.Forward => await Peers.ForwardAsync(request.Forward),
+            PeerRequest.QuestionOneofCase.Family => await _keeper.DescribeAsync(request.Family),
             PeerRequest.QuestionOneofCase.Findings => await Survey.ShareAsync(),
             PeerRequest.QuestionOneofCase.Barrier => await Backups.AnswerAsync(request),
             _ => await _requests.AnswerAsync(request),

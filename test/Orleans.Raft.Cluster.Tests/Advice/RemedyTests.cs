@@ -30,6 +30,7 @@ public sealed partial class RemedyTests
         "states.js",
         // Refusals of a request.
         "BackupSilo.cs",
+        "CatalogDrops.cs",
         "ClusterPlanner.Requests.cs",
         "GroupRecoveries.cs",
         "GroupRoutes.cs",
@@ -38,6 +39,8 @@ public sealed partial class RemedyTests
         "StateRoutes.cs",
         "SurvivorRecovery.cs",
         "VoterRoutes.cs",
+        // A remark of a healthy status.
+        "HeldUpgrade.cs",
         // Exceptions for grains.
         "EventOperation.cs",
         "IndexGroups.cs",

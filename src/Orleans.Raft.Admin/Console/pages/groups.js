@@ -19,12 +19,15 @@ const orders = {
   lag: (left, right) => right.lag - left.lag,
 };
 
+const dropRoute = group => `families/${encodeURIComponent(group.family)}/drop`;
+
 async function load({ parameters: { id } }) {
   const slash = id?.lastIndexOf('/');
   const route = id ? groupRoute({ family: id.slice(0, slash), index: Number(id.slice(slash + 1)) }) : 'groups';
   const [jobs, found] = await Promise.all([get('jobs'), get(route)]);
   const recovery = found.health === 'unavailable' && await get('recovery-plans').catch(error => ({ plans: [{ group: id, description: error.message }] }));
-  return id ? { jobs, group: found, plan: recovery.plans?.find(plan => plan.group === id) } : { jobs, ...found };
+  const drop = found.health === 'unregistered' && await get(dropRoute(found)).catch(error => ({ description: error.message }));
+  return id ? { jobs, group: found, drop, plan: recovery.plans?.find(plan => plan.group === id) } : { jobs, ...found };
 }
 
 const verify = (view, route, name) => confirm(view, {
@@ -117,7 +120,17 @@ const recover = (view, group, plan) => confirm(view, {
   run: () => post(`${groupRoute(group)}/recover`, { confirmation: plan.confirmation }),
 });
 
-function renderOne({ jobs, group, plan }, view) {
+const dropFamily = (view, group, drop) => confirm(view, {
+  title: `Drop ${group.family}?`,
+  text: [drop.description, `Its copies take ${bytes(drop.bytes)} together.`],
+  phrase: group.family,
+  verb: 'Drop',
+  isDangerous: true,
+  run: () => post(dropRoute(group), { confirmation: drop.confirmation }),
+  then: () => { location.hash = href('groups'); },
+});
+
+function renderOne({ jobs, group, plan, drop }, view) {
   const route = groupRoute(group);
   const free = view.status.silos.filter(silo => silo.state === 'live' && silo.isHolder && !group.replicas.some(replica => replica.silo === silo.name)).map(silo => silo.name);
   return [
@@ -143,6 +156,7 @@ function renderOne({ jobs, group, plan }, view) {
         run: values => post(`${route}/add-replica`, values),
       }))),
     h('div', plan && card('Recovery', h('p.padded', plan.description), plan.confirmation && action(view, 'Recover…', () => recover(view, group, plan), 'risky'))),
+    h('div', drop && card('Not registered', h('p.padded', drop.description), drop.confirmation && view.access.canReadStates && action(view, 'Drop…', () => dropFamily(view, group, drop), 'risky'))),
     recentJobs(view, jobs),
     card(null, facts(
       ['Health', badge(group.health)],

@@ -116,6 +116,9 @@ internal static class CatalogChanges
             case CatalogStep.Note note:
                 catalog = catalog with { Events = [.. catalog.Events.TakeLast(PlanEvent.Kept - 1), note.Event] };
                 return null;
+            case CatalogStep.Drop drop:
+                catalog = CatalogDrops.With(catalog, drop.Family);
+                return null;
             case CatalogStep.FinishUpgrade { Known: var level }:
                 catalog = catalog with
                 {
@@ -189,7 +192,8 @@ internal static class CatalogChanges
             return $"the groups {family.Name} need {family.ReplicationFactor} different silos, and at least one";
         }
 
-        catalog = known with { Families = known.Families.Add(family with { Incarnation = known.Version }) };
+        var used = known.Dropped.FirstOrDefault(dropped => dropped.Name == family.Name)?.UsedNumbers ?? 0;
+        catalog = known with { Families = known.Families.Add(family with { Incarnation = known.Version, UsedNumbers = used }) };
         return null;
     }
 

@@ -81,10 +81,10 @@ internal sealed partial class CatalogFollower(
         }
 
         introduction.Check(known);
-        await keeper.FollowAsync(known, stopping);
+        var live = await keeper.FollowAsync(known, stopping);
         introduction.OnFollowed();
-        splits?.Follow(known, stopping);
-        await skipper.FollowAsync(known, stopping);
+        splits?.Follow(live, stopping);
+        await skipper.FollowAsync(live, stopping);
         await introduction.RunAsync(known, stopping);
         if (introduction.IsDone)
         {

@@ -23,7 +23,7 @@ internal static class CatalogGroups
     {
         if (family.OriginOf(index) is { } split)
         {
-            var first = split.Silos.Select(static (silo, i) => new GroupMember(new ReplicaId(i + 1), silo));
+            var first = split.Silos.Select((silo, i) => new GroupMember(new ReplicaId(family.UsedNumbers + i + 1), silo));
             return new GroupDescriptor(new RaftGroupId(family.Name, index), family.Incarnation, [.. first]);
         }
 
@@ -31,7 +31,7 @@ internal static class CatalogGroups
         for (var i = 0; i < family.ReplicationFactor; i++)
         {
             var position = (index + i) % family.Silos.Length;
-            members[i] = new GroupMember(new ReplicaId(position + 1), family.Silos[position]);
+            members[i] = new GroupMember(new ReplicaId(family.UsedNumbers + position + 1), family.Silos[position]);
         }
 
         return new GroupDescriptor(new RaftGroupId(family.Name, index), family.Incarnation, members);

@@ -28,6 +28,9 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
         return known is null;
     }
 
+    /// <summary>Forgets a family that was dropped.</summary>
+    public void Remove(string name) => _created.TryRemove(name, out _);
+
     /// <summary>Finds a family that the cluster has.</summary>
     public bool TryGet(string name, [NotNullWhen(true)] out CatalogFamily? family) =>
         _created.TryGetValue(name, out family);

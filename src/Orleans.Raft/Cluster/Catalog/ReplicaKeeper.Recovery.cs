@@ -10,7 +10,8 @@ internal sealed partial class ReplicaKeeper
 {
     /// <summary>
     /// Waits until this silo runs no replica that a recovery has removed. Lost silos that return together may have a
-    /// majority of the group as it was, and would serve their own grains from it. Returns null, or why the wait failed.
+    /// majority of the group as it was, and would serve their own grains from it. The same holds for a family that was
+    /// dropped. Returns null, or why the silo must not serve.
     /// </summary>
     public async Task<string?> AwaitRecoveriesAsync(CancellationToken cancellationToken)
     {
@@ -32,7 +33,10 @@ internal sealed partial class ReplicaKeeper
             }
         }
 
-        return null;
+        await deadline.UntilAsync(() => !UsesDropped(), settings.TickInterval, cancellationToken);
+        return !_outlived.IsEmpty ? $"Raft on {settings.Silo}: {progress.Failure}."
+            : UsesDropped() ? $"Raft on {settings.Silo}: could not delete its copy of dropped groups in time. Start it again."
+            : null;
     }
 
     private bool IsRemovedByRecovery(Replica replica) =>

@@ -66,7 +66,7 @@ internal sealed partial class ReplicaKeeper(
     public async Task OpenOthersAsync(CancellationToken cancellationToken)
     {
         var generations = new HashSet<long> { record.Log.Generation };
-        var opened = new List<(RaftGroupId Id, GroupLog Log, GroupRecord Note)>();
+        var opened = new List<StoredGroup>();
         foreach (var id in store.Groups.Where(id => id != CatalogGroups.MetaId).ToArray())
         {
             var log = await store.OpenAsync(id, cancellationToken);
@@ -78,33 +78,21 @@ internal sealed partial class ReplicaKeeper(
             }
 
             generations.Add(log.Generation);
-            opened.Add((id, log, MetaCodec.ReadGroupRecord(log.Metadata)));
-            finder.Add(opened[^1].Note.Family);
+            (IsHeldBack(id.Name) ? _heldBack : opened).Add(new(id, log, MetaCodec.ReadGroupRecord(log.Metadata)));
         }
 
-        // Only now, because any of the records may be the one that knows the latest splits.
-        foreach (var (id, log, note) in opened)
-        {
-            AddGroup(
-                CatalogGroups.Describe(id, Math.Max(note.Family.Incarnation, note.RecoveredAt), note.Members),
-                log,
-                note.Replica,
-                note.Skipped,
-                note.Damaged
-            );
-        }
+        Open(opened, isLate: false);
 
-        foreach (var family in finder.Created)
-        {
-            AddClients(family, id => CatalogGroups.Group(family, id.Index));
-        }
-
-        await DeleteOrphansAsync(generations);
+        // Rows of snapshots that never became current, and of states that a snapshot replaced
+        // (docs/internals/safety.md#snapshots).
+        await DeleteRowsAsync(generation => !generations.Contains(generation));
     }
 
     /// <summary>Brings this silo's groups and replicas to the catalog's desired state.</summary>
-    public async Task FollowAsync(Catalog known, CancellationToken cancellationToken)
+    /// <returns>The catalog without the families that were dropped, or may have been.</returns>
+    public async Task<Catalog> FollowAsync(Catalog known, CancellationToken cancellationToken)
     {
+        known = await FollowDropsAsync(known, cancellationToken);
         foreach (var family in known.Families)
         {
             if (finder.Add(family) || !groups.TryFind(new RaftGroupId(family.Name, family.Groups - 1), out _))
@@ -138,6 +126,7 @@ internal sealed partial class ReplicaKeeper(
         }
 
         await FollowAuditsAsync(known);
+        return known;
     }
 
     /// <summary>
@@ -171,6 +160,7 @@ internal sealed partial class ReplicaKeeper(
         if (!settings.Families.TryGetValue(id.Name, out var family) || !finder.TryGet(id.Name, out var created))
         {
             LogFamilyNotRegistered(id, settings.Silo, FamilySettings.RegistrationOf(id.Name));
+            _idle = _idle.SetItem(id, log);
             if (log.Reader.LastIndex is > 0 and var last && log.Reader.TryGetTerm(last, out var term))
             {
                 progress.IdleGroups = progress.IdleGroups.SetItem(id, new(term, last));
@@ -220,16 +210,40 @@ internal sealed partial class ReplicaKeeper(
         DistrustIfDamaged(replica);
     }
 
+    private void Open(List<StoredGroup> stored, bool isLate)
+    {
+        // First, because any of the records may be the one that knows the latest splits.
+        stored.ForEach(one => finder.Add(one.Note.Family));
+        foreach (var (id, log, note) in stored)
+        {
+            var descriptor = CatalogGroups.Describe(id, Math.Max(note.Family.Incarnation, note.RecoveredAt), note.Members);
+            var group = factory.NewGroup(descriptor);
+            (group.Skipped, group.Damaged) = (note.Skipped, note.Damaged);
+            StartReplica(group, log, note.Replica);
+            if (isLate && (progress.Refusal is not null || progress.Void.Contains(id, note.Replica)))
+            {
+                // The silo has already stopped its other replicas for this reason.
+                group.Replica?.PostFault(progress.Refusal ?? $"Replica {id} on {settings.Silo} is a restored copy.");
+            }
+
+            groups.Add([group]);
+        }
+
+        foreach (var family in finder.Created)
+        {
+            AddClients(family, id => CatalogGroups.Group(family, id.Index));
+        }
+    }
+
     private void AddGroup(
         GroupDescriptor descriptor,
         GroupLog log,
         ReplicaId replica,
-        ImmutableArray<SkippedCommand> skipped,
-        ReplicaId damaged = default
+        ImmutableArray<SkippedCommand> skipped
     )
     {
         var group = factory.NewGroup(descriptor);
-        (group.Skipped, group.Damaged) = (skipped, damaged);
+        group.Skipped = skipped;
         StartReplica(group, log, replica);
         groups.Add([group]);
     }
@@ -244,13 +258,11 @@ internal sealed partial class ReplicaKeeper(
                 .Select(id => factory.NewGroup(describe(id))),
         ]);
 
-    // Deletes rows of snapshots that never became current, and of states that a snapshot replaced
-    // (docs/internals/safety.md#snapshots).
-    private async Task DeleteOrphansAsync(HashSet<long> generations)
+    private async Task DeleteRowsAsync(Func<long, bool> isOrphan)
     {
         try
         {
-            foreach (var orphan in states.Generations.Where(generation => !generations.Contains(generation)).ToArray())
+            foreach (var orphan in states.Generations.Where(isOrphan).ToArray())
             {
                 await states.DeleteAsync(orphan);
             }
@@ -275,7 +287,7 @@ internal sealed partial class ReplicaKeeper(
             var placement = known.PlacementOf(new RaftGroupId(family.Name, index))!;
             if (
                 FindOwn(known, placement.Group) is not { } own
-                || own.Replica.Value > family.Silos.Length
+                || own.Replica.Value > family.FirstNumbersOf(index)
                 || groups.TryFind(placement.Group, out _)
             )
             {

@@ -246,12 +246,13 @@ internal static class Remedies
     // Copies.
 
     /// <summary>Silos have replicas of a family that their code does not register.</summary>
+    /// <param name="family">Its name.</param>
     /// <param name="registration">The call that registers it.</param>
-    public static Remedy Unregistered(string registration) =>
+    public static Remedy Unregistered(string family, string registration) =>
         new(
             "unregistered",
             $"If a deployment or its rollback is under way, finish it. To use the data, let all silos call {registration}. "
-                + "Until then, these groups keep no silo from stopping or leaving."
+                + $"Until then, these groups keep no silo from stopping or leaving. To delete the data, run 'orleans-raft group drop {family}'."
         );
 
     /// <summary>The autopilot leaves a group alone, because its replicas were placed by hand.</summary>

@@ -73,7 +73,7 @@ internal sealed class VoidReplicas
     {
         if (catalog.PlacementOf(entry.Group) is not { } placement)
         {
-            return (entry, null);
+            return (catalog.Dropped.Any(drop => drop.Name == entry.Group.Name) ? null : entry, null);
         }
 
         var staying = placement.StayingOn(silo);

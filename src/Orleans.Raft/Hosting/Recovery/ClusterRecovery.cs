@@ -53,7 +53,8 @@ internal sealed class ClusterRecovery
             throw Refused($"The directories of {other.Silo} and {_control.Silo} belong to different clusters");
         }
 
-        var catalog = _control.ReadCatalog();
+        // The silos may have carried out drops that this catalog has not heard of, or the other way round.
+        var catalog = silos.SelectMany(static silo => silo.Record.Dropped).Aggregate(_control.ReadCatalog(), CatalogDrops.With);
         _restored = [.. silos.Where(silo => IsRestored(silo, catalog)).Select(static silo => silo.Silo)];
         _catalog = Complete(catalog);
         foreach (var group in CatalogGroups.All(_catalog).ToArray())
@@ -176,6 +177,7 @@ internal sealed class ClusterRecovery
             .SelectMany(static silo => silo.Groups)
             .Select(static group => group.Record)
             .OfType<GroupRecord>()
+            .Where(record => !IsDropped(record, catalog))
             .ToArray();
         var bindings = _silos.Select(static silo => new SiloBinding(
             default,
@@ -193,7 +195,8 @@ internal sealed class ClusterRecovery
                     .Max() + 1,
             FeatureLevel = Math.Max(
                 catalog.FeatureLevel,
-                records.Any(static record => !record.Family.Splits.IsEmpty)
+                !catalog.Dropped.IsEmpty ? FeatureLevels.Drops
+                : records.Any(static record => !record.Family.Splits.IsEmpty)
                     ? FeatureLevels.Splits
                     : FeatureLevels.Holders
             ),
@@ -307,9 +310,13 @@ internal sealed class ClusterRecovery
         [
             .. _silos.SelectMany(silo =>
                 silo.Groups.Where(group => group.Id == id && !group.Replica.IsNone && !group.HasGap)
+                    .Where(group => !IsDropped(group.Record, _catalog))
                     .Select(group => new Copy(silo, group))
             ),
         ];
+
+    private static bool IsDropped(GroupRecord? record, Catalog catalog) =>
+        record is not null && catalog.Dropped.Any(drop => drop.Covers(record.Family));
 
     private sealed record Copy(SurvivorDirectory Silo, SurvivingGroup Group)
     {

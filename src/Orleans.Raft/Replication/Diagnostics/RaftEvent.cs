@@ -138,6 +138,9 @@ internal enum RaftEvent
     /// <summary>A replica left its group and was erased.</summary>
     ReplicaErased = 181051,
 
+    /// <summary>The replicas of a dropped family were erased.</summary>
+    FamilyDropped = 181940,
+
     /// <summary>A request for a replica's next step failed.</summary>
     RequestFailed = 181052,
 

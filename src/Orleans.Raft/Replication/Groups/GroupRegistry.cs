@@ -88,6 +88,16 @@ internal sealed class GroupRegistry
             .TrySetResult();
     }
 
+    /// <summary>Forgets groups that were dropped. They have no replicas, so their slots stop ticking them.</summary>
+    public void Remove(IEnumerable<RaftGroupId> ids)
+    {
+        foreach (var id in ids)
+        {
+            _groups.TryRemove(id, out _);
+            _held.TryRemove(id, out _);
+        }
+    }
+
     /// <summary>Waits until something can be found that comes with new groups.</summary>
     /// <param name="find">Looks for it, at once and after each <see cref="Add"/>; null while it is not there. What it
     /// throws ends the wait.</param>

@@ -92,6 +92,13 @@ internal abstract record CatalogStep
     /// <summary>Notes that all silos in service know a level, although some have announced a lower one.</summary>
     internal sealed record FinishUpgrade(int Known) : CatalogStep;
 
+    /// <summary>Removes a family and all that the catalog knows of its groups.</summary>
+    internal sealed record Drop(DroppedFamily Family) : CatalogStep
+    {
+        /// <inheritdoc/>
+        public override int Level => FeatureLevels.Drops;
+    }
+
     /// <summary>Lets a leaving replica stay (docs/internals/safety.md#autopilot).</summary>
     internal sealed record Keep(RaftGroupId Group, ReplicaId Replica) : CatalogStep;
 

@@ -35,7 +35,7 @@ internal sealed partial record CatalogFamily
     public GroupSplit? OriginOf(int index) => index < Groups ? null : Splits[index - Groups];
 
     /// <summary>The highest number that a first replica of a group can have.</summary>
-    public int FirstNumbersOf(int index) => (OriginOf(index)?.Silos ?? Silos).Length;
+    public int FirstNumbersOf(int index) => UsedNumbers + (OriginOf(index)?.Silos ?? Silos).Length;
 
     /// <summary>Whether a group is the source or the target of a split that is under way.</summary>
     public bool IsSplitting(int index) => Unfinished.Any(one => one.Split.Source == index || one.Target == index);

@@ -119,6 +119,7 @@ internal static partial class MetaCodec
                 Keep = new() { Group = keep.Group.ToString(), Replica = ToSchema(keep.Replica) },
             },
             CatalogStep.Note note => new() { Note = ToSchema(note.Event) },
+            CatalogStep.Drop drop => new() { Drop = ToSchema(drop.Family) },
             CatalogStep.FinishUpgrade finish => new() { FinishUpgrade = (uint)finish.Known },
             _ => throw new UnreachableException(),
         };
@@ -163,6 +164,7 @@ internal static partial class MetaCodec
             Schema.CatalogStep.StepOneofCase.FinishUpgrade => new CatalogStep.FinishUpgrade(
                 read.FinishUpgrade.ToCount()
             ),
+            Schema.CatalogStep.StepOneofCase.Drop => new CatalogStep.Drop(ToValue(read.Drop)),
             Schema.CatalogStep.StepOneofCase.None => throw SchemaBytes.Unexpected("a step", "none"),
         };
 }

@@ -32,6 +32,7 @@ internal static partial class MetaCodec
             ControlFactor = (uint)value.ControlFactor,
             Targets = { value.Targets.Select(ToSchema) },
             Events = { value.Events.Select(ToSchema) },
+            Dropped = { value.Dropped.Select(ToSchema) },
         }.ToByteArray();
 
     /// <summary>Encodes a placement.</summary>
@@ -51,6 +52,8 @@ internal static partial class MetaCodec
             IsRecovering = value.IsRecovering,
             Introduced = (ulong)(value.Introduced + 1 ?? 0),
             Copies = value.Copies.ToSchema(),
+            Dropped = { value.Dropped.Select(ToSchema) },
+            Unregistered = { value.Unregistered },
             Damaged = ToSchema(value.Damaged),
         }.ToByteArray();
 
@@ -89,6 +92,8 @@ internal static partial class MetaCodec
                 IsRecovering = read.IsRecovering,
                 Introduced = read.Introduced == 0 ? null : read.Introduced.ToNumber() - 1,
                 Copies = CopyNotes.Of(read.Copies),
+                Dropped = [.. read.Dropped.Select(ToValue)],
+                Unregistered = [.. read.Unregistered],
                 Damaged = ToReplica(read.Damaged),
             });
 
@@ -146,6 +151,7 @@ internal static partial class MetaCodec
             ControlFactor = read.ControlFactor.ToCount(),
             Targets = [.. read.Targets.Select(ToValue)],
             Events = [.. read.Events.Select(ToValue)],
+            Dropped = [.. read.Dropped.Select(ToValue)],
         };
 
     private static Schema.SiloBinding ToSchema(SiloBinding value) =>
@@ -193,6 +199,7 @@ internal static partial class MetaCodec
             Silos = { value.Silos },
             SlotRule = (uint)value.SlotRule,
             Splits = { value.Splits.Select(ToSchema) },
+            UsedNumbers = (uint)value.UsedNumbers,
         };
 
     private static CatalogFamily ToValue(Schema.CatalogFamily read) =>
@@ -206,7 +213,19 @@ internal static partial class MetaCodec
         {
             SlotRule = (SlotRule)read.SlotRule.ToCount(),
             Splits = read.Splits.Count == 0 ? [] : [.. read.Splits.Select(ToValue)],
+            UsedNumbers = read.UsedNumbers.ToCount(),
         };
+
+    private static Schema.DroppedFamily ToSchema(DroppedFamily value) =>
+        new()
+        {
+            Name = value.Name,
+            Incarnation = (ulong)value.Incarnation,
+            UsedNumbers = (uint)value.UsedNumbers,
+        };
+
+    private static DroppedFamily ToValue(Schema.DroppedFamily read) =>
+        new(read.Name, read.Incarnation.ToNumber(), read.UsedNumbers.ToCount());
 
     private static Schema.PlacedReplica ToSchema(PlacedReplica value) =>
         new()

@@ -80,6 +80,19 @@ internal sealed partial record CatalogFamily(
 
     /// <summary>Its splits, the oldest first. Each has added one group.</summary>
     public ImmutableArray<GroupSplit> Splits { get; init; } = [];
+
+    /// <summary>The highest replica number in dropped families of its name. Its own numbers are counted from there.</summary>
+    public int UsedNumbers { get; init; }
+}
+
+/// <summary>What remains of the last family of a name that was dropped (docs/internals/safety.md#drops).</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Incarnation">Its incarnation. A later family of the name has a higher one.</param>
+/// <param name="UsedNumbers">The highest replica number that its groups have had.</param>
+internal sealed record DroppedFamily(string Name, long Incarnation, int UsedNumbers)
+{
+    /// <summary>Whether a family is this one, or an earlier one of its name.</summary>
+    public bool Covers(CatalogFamily family) => family.Name == Name && family.Incarnation <= Incarnation;
 }
 
 /// <summary>A replica as the meta group has placed it.</summary>
@@ -161,6 +174,9 @@ internal sealed record Catalog(
     public ImmutableDictionary<RaftGroupId, GroupAudit> Audits { get; init; } =
         ImmutableDictionary<RaftGroupId, GroupAudit>.Empty;
 
+    /// <summary>The families that were dropped, one for each name.</summary>
+    public ImmutableArray<DroppedFamily> Dropped { get; init; } = [];
+
     /// <summary>A family's replication factor; null while it is the one with which it was created.</summary>
     public FamilyTarget? TargetOf(string family) => Targets.FirstOrDefault(target => target.Family == family);
 }
@@ -229,6 +245,12 @@ internal sealed record MetaRecord(
 
     /// <summary>What is noted about restored copies, of this directory and of others.</summary>
     public CopyNotes Copies { get; init; } = CopyNotes.None;
+
+    /// <summary>The drops that the silo has carried out.</summary>
+    public ImmutableArray<DroppedFamily> Dropped { get; init; } = [];
+
+    /// <summary>Families that the silo has run without, and that may therefore have been dropped.</summary>
+    public ImmutableArray<string> Unregistered { get; init; } = [];
 
     /// <summary>The silo's replica while it is in quarantine; else none, or an earlier replica.</summary>
     public ReplicaId Damaged { get; init; }
