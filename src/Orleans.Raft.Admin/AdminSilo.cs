@@ -160,6 +160,7 @@ internal sealed partial class AdminSilo
             SiloTopic.History => History.Read(),
             SiloTopic.Comings => _watch.ReadComings(),
             SiloTopic.Groups => _watch.ReadGroups(),
+            SiloTopic.Usage => _watch.ReadUsage(_figures.Folders),
             SiloTopic.Jobs => Jobs.List(),
             SiloTopic.Job => Jobs.Find(argument)?.View,
             SiloTopic.CancelJob => Jobs.Find(argument)?.Cancel(),
@@ -224,4 +225,5 @@ internal enum SiloTopic
     Transfer,
     TakeJobState,
     Diagnostics,
+    Usage,
 }

@@ -84,6 +84,13 @@ internal sealed partial class GroupCensus(
         }
     }
 
+    /// <summary>What the rows were used for at the last counts.</summary>
+    public Dictionary<RaftGroupId, GroupUsage> ReadUsage()
+    {
+        var current = Read().Counts;
+        return _counts.Where(one => current.ContainsKey(one.Key.ToString())).ToDictionary(one => one.Key, one => one.Value.Usage);
+    }
+
     // Null during a split, when both groups have some of the rows. Other families keep their state in other forms.
     private int? SlotsOf(RaftSilo opened, RaftGroupId id) =>
         raft.HasSlots(id.Name)
@@ -133,10 +140,12 @@ internal sealed partial class GroupCensus(
     {
         var (began, bytes, states) = (raft.Time.GetTimestamp(), 0L, 0L);
         var hasStates = StateStore.IsProvider(services, replica.Group.Name);
+        var usage = new GroupUsage(replica.Group.Name, hasStates);
         using var view = opened.OpenView(replica);
         foreach (var row in GenerationRows.Scan(view, default, default))
         {
             stopping.ThrowIfCancellationRequested();
+            usage.Add(row);
             bytes += row.Key.Length + row.Value.Length;
             states += hasStates && RecordRow.IsRecord(row.Key) && RecordRow.Decode(row.Value).Exists ? 1 : 0;
         }
@@ -144,6 +153,7 @@ internal sealed partial class GroupCensus(
         var content = new GroupContent(bytes, hasStates ? states : null, raft.Time.GetUtcNow());
         return new(
             content,
+            usage,
             slots,
             view.Applied.Position.Index,
             opened.EstimateBytes(replica),
@@ -159,5 +169,5 @@ internal sealed partial class GroupCensus(
     )]
     private static partial void LogUncounted(ILogger logger, Exception exception, RaftGroupId group);
 
-    private sealed record Count(GroupContent Content, int Slots, long Index, long Estimate, long At, TimeSpan Took);
+    private sealed record Count(GroupContent Content, GroupUsage Usage, int Slots, long Index, long Estimate, long At, TimeSpan Took);
 }

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Admin;
@@ -12,12 +13,15 @@ internal sealed class SiloWatch(IServiceProvider services, LocalRaft raft, ILogg
     private readonly GroupCensus _census = new(services, raft, logger, stopping);
     private readonly GroupRates _rates = new(raft.Time);
     private readonly ProcessUse _process = new(raft.Time);
+    private volatile StateUsage[] _busiest = [];
+    private long _sampledAt = raft.Time.GetTimestamp();
 
     private IClusterMembershipService Membership => field ??= services.GetRequiredService<IClusterMembershipService>();
 
     /// <summary>Follows Orleans' membership until the silo stops.</summary>
     public async Task FollowAsync()
     {
+        SampleBusiest();
         await foreach (var membership in Membership.MembershipUpdates.WithCancellation(stopping))
         {
             ReadComings(membership);
@@ -29,6 +33,7 @@ internal sealed class SiloWatch(IServiceProvider services, LocalRaft raft, ILogg
     {
         ReadComings();
         _rates.Sample(raft.Opened.Groups.All);
+        SampleBusiest();
         return levels with { ProcessorPercent = _process.TakeProcessorPercent(), MemoryBytes = Environment.WorkingSet };
     }
 
@@ -45,4 +50,17 @@ internal sealed class SiloWatch(IServiceProvider services, LocalRaft raft, ILogg
     /// <inheritdoc cref="ReadComings"/>
     public GroupFigures? ReadGroups() =>
         raft.IsOpen && _census.Read() is var (counts, isCounting) ? new(_rates.Last, counts, isCounting) : null;
+
+    /// <inheritdoc cref="ReadComings"/>
+    public SiloUsage? ReadUsage(Dictionary<string, long> folders) =>
+        raft.IsOpen ? new SiloUsage(_busiest, folders).With(_census.ReadUsage()) : null;
+
+    private void SampleBusiest()
+    {
+        var interval = raft.Time.GetElapsedTime(Interlocked.Exchange(ref _sampledAt, raft.Time.GetTimestamp()));
+        if (services.GetService<BusyStates>() is { } busy)
+        {
+            _busiest = SiloUsage.TakeBusiest(busy, interval + TimeSpan.FromMilliseconds(1));
+        }
+    }
 }

@@ -38,6 +38,9 @@ internal sealed class SiloFigureReader(IServiceProvider services, LocalRaft raft
     private long _dataBytes = -1;
     private int _isMeasuring;
 
+    /// <summary>The bytes in each folder and file at the top of the data directory, as last measured.</summary>
+    public Dictionary<string, long> Folders { get; private set; } = [];
+
     // Without the revision that the build adds after a plus sign.
     private static string Version { get; } =
         typeof(LocalRaft)
@@ -106,7 +109,10 @@ internal sealed class SiloFigureReader(IServiceProvider services, LocalRaft raft
         {
             var directory = new DirectoryInfo(raft.DataDirectory);
             var files = directory.EnumerateFiles("*", new EnumerationOptions { RecurseSubdirectories = true });
-            return files.Sum(file => file.Exists ? file.Length : 0);
+            Folders = files
+                .GroupBy(file => Path.GetRelativePath(directory.FullName, file.FullName).Split(Path.DirectorySeparatorChar)[0])
+                .ToDictionary(folder => folder.Key, folder => folder.Sum(file => file.Exists ? file.Length : 0));
+            return Folders.Values.Sum();
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {

@@ -93,7 +93,10 @@ internal static class RaftGrainStorageFactory
     {
         var options = services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
         var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
-        var router = new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>());
+        var router = new GroupRouter(serviceId, name, services.GetRequiredService<IRaftGroupFactory>())
+        {
+            Busy = services.GetService<BusyStates>(),
+        };
         var logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
         var own = options.GrainStorageSerializer;
         var configured = new ConfiguredSerializers(own, own == options.DefaultSerializer, options.SiloSerializer);

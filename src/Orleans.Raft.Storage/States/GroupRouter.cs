@@ -25,6 +25,9 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
     // Null until the silo is crowded for the first time.
     private FollowedReads? _followed;
 
+    /// <summary>Counts the calls of grains; null if nothing does.</summary>
+    public BusyStates? Busy { get; init; }
+
     /// <summary>Whether all replicas know the parts of a command that concern indexes.</summary>
     public bool TakesTerms => _catalog.FeatureLevel >= FeatureLevels.Indexes;
 
@@ -47,9 +50,10 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         return new StateLocation(slot, family.NamedGroups, key, family.Owners[slot]);
     }
 
-    /// <summary>A failed task if a request for the state would be rejected for overload; else null.</summary>
+    /// <summary>Notes a grain's request. Returns a failed task if it would be rejected for overload; else null.</summary>
     public Task? RejectEarly(GrainId grainId, string stateName, bool isRead)
     {
+        Busy?.Note(new(providerName, grainId, stateName), isRead);
         if (!isRead)
         {
             _followed?.OnWrite(grainId);

@@ -1,0 +1,83 @@
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Provider;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>The states of one grain type under one state name.</summary>
+internal sealed record KindUsage(string Provider, string Type, string Name, long States, long Bytes);
+
+/// <summary>One state that stands out. Its id is a <see cref="StateId"/>.</summary>
+internal sealed record StateUsage(string Id, long Bytes = 0, double Writes = 0, double Reads = 0);
+
+/// <summary>What the rows of a group are used for. <see cref="GroupCensus"/> adds each row.</summary>
+/// <param name="family">The group's family.</param>
+/// <param name="hasStates">Whether the family stores grain states.</param>
+internal sealed class GroupUsage(string family, bool hasStates)
+{
+    /// <summary>How many of the busiest and of the largest states are reported.</summary>
+    public const int Listed = 10;
+
+    private readonly PriorityQueue<byte[], long> _largest = new();
+    private readonly List<KindUsage> _kinds = [];
+    private readonly Dictionary<string, long> _parts = [];
+
+    // The start of the keys of the kind that is being counted. Rows come in the order of their keys.
+    private byte[]? _prefix;
+    private (long States, long Bytes) _open;
+
+    /// <summary>Bytes by purpose: states, indexes, outbox, or rows for any other.</summary>
+    public IReadOnlyDictionary<string, long> Parts => _parts;
+
+    public IEnumerable<KindUsage> Kinds =>
+        _kinds.Count == 0 ? [] : [.. _kinds[..^1], _kinds[^1] with { States = _open.States, Bytes = _open.Bytes }];
+
+    public IEnumerable<StateUsage> Largest =>
+        _largest.UnorderedItems.Select(one => new StateUsage($"{new StateId(family, one.Element[1..])}", one.Priority));
+
+    public void Add(StateRow row)
+    {
+        var bytes = row.Key.Length + row.Value.Length;
+        var part = row.Key[0] switch
+        {
+            _ when !hasStates => "rows",
+            StoredTags.StateRows.Record => "states",
+            StoredTags.StateRows.IndexEntry or StoredTags.StateRows.IndexDefinition => "indexes",
+            StoredTags.StateRows.OutboxHead or StoredTags.StateRows.OutboxEvent => "outbox",
+            _ => "rows",
+        };
+        _parts[part] = _parts.GetValueOrDefault(part) + bytes;
+        if (part is "states" && RecordRow.Decode(row.Value) is { Exists: true } record && TryEnterKind(row.Key))
+        {
+            _open = (_open.States + 1, _open.Bytes + bytes);
+            _largest.Enqueue(row.Key, record.Payload.Length);
+            if (_largest.Count > Listed)
+            {
+                _largest.Dequeue();
+            }
+        }
+    }
+
+    // False for the provider's own notes.
+    private bool TryEnterKind(byte[] rowKey)
+    {
+        var key = RecordRow.RecordKeyOf(rowKey).Span;
+        if (_prefix is not null && key.StartsWith(_prefix))
+        {
+            return true;
+        }
+
+        if (!RecordKey.TryParse(key, out var grain, out var name) || FamilyNotes.IsNote(grain))
+        {
+            return false;
+        }
+
+        if (_kinds.Count > 0)
+        {
+            _kinds[^1] = _kinds[^1] with { States = _open.States, Bytes = _open.Bytes };
+        }
+
+        _kinds.Add(new(family, $"{grain.Type}", name, 0, 0));
+        (_prefix, _open) = (RecordKey.Create(new GrainId(grain.Type, default), name), default);
+        return true;
+    }
+}

@@ -1,0 +1,84 @@
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Provider;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>The bytes of a family's rows that serve one purpose.</summary>
+internal sealed record PartUsage(string Family, string Part, long Bytes);
+
+/// <summary>What one silo knows about busy and large states, and about its disk.</summary>
+/// <param name="Busiest">By its own callers' rates in the last interval of the charts.</param>
+/// <param name="Folders">The bytes in each folder of its data directory.</param>
+internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> Folders)
+{
+    /// <summary>The rest is about the groups that the silo leads, and has counted.</summary>
+    public string[] Counted { get; init; } = [];
+
+    public StateUsage[] Largest { get; init; } = [];
+
+    public KindUsage[] Kinds { get; init; } = [];
+
+    public PartUsage[] Parts { get; init; } = [];
+
+    /// <summary>Ends an interval of the counts.</summary>
+    public static StateUsage[] TakeBusiest(BusyStates busy, TimeSpan interval) =>
+        [
+            .. busy.Take()
+                .OrderByDescending(one => one.Value.Writes + one.Value.Reads)
+                .Take(GroupUsage.Listed)
+                .Where(one => IdOf(one.Key) is not null)
+                .Select(one => new StateUsage(
+                    $"{IdOf(one.Key)}",
+                    Writes: one.Value.Writes / interval.TotalSeconds,
+                    Reads: one.Value.Reads / interval.TotalSeconds
+                )),
+        ];
+
+    public static StateUsage[] SumBusiest(IEnumerable<StateUsage> all) =>
+        [
+            .. all.GroupBy(one => one.Id)
+                .Select(same => new StateUsage(same.Key, 0, same.Sum(one => one.Writes), same.Sum(one => one.Reads)))
+                .OrderByDescending(one => one.Writes + one.Reads)
+                .Take(GroupUsage.Listed),
+        ];
+
+    public static StateUsage[] SumLargest(IEnumerable<StateUsage> all) =>
+        [.. all.OrderByDescending(one => one.Bytes).DistinctBy(one => one.Id).Take(GroupUsage.Listed)];
+
+    public static KindUsage[] Sum(IEnumerable<KindUsage> all) =>
+        [
+            .. all.GroupBy(one => one with { States = 0, Bytes = 0 })
+                .Select(same => same.Key with { States = same.Sum(one => one.States), Bytes = same.Sum(one => one.Bytes) })
+                .OrderByDescending(one => one.Bytes),
+        ];
+
+    public static PartUsage[] Sum(IEnumerable<PartUsage> all) =>
+        [
+            .. all.GroupBy(one => one with { Bytes = 0 })
+                .Select(same => same.Key with { Bytes = same.Sum(one => one.Bytes) })
+                .OrderByDescending(one => one.Bytes),
+        ];
+
+    /// <summary>Adds the counts of groups.</summary>
+    public SiloUsage With(IReadOnlyDictionary<RaftGroupId, GroupUsage> groups) =>
+        this with
+        {
+            Counted = [.. groups.Keys.Select(id => id.ToString())],
+            Largest = SumLargest(groups.Values.SelectMany(one => one.Largest)),
+            Kinds = Sum(groups.Values.SelectMany(one => one.Kinds)),
+            Parts = Sum(groups.SelectMany(one => one.Value.Parts.Select(part => new PartUsage(one.Key.Name, part.Key, part.Value)))),
+        };
+
+    private static StateId? IdOf(ProvidedState state)
+    {
+        try
+        {
+            return new(state.Provider, RecordKey.Create(state.Grain, state.Name));
+        }
+        catch (ArgumentException)
+        {
+            // No state can have this name, and the caller has got the same exception.
+            return null;
+        }
+    }
+}

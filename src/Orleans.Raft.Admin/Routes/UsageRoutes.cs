@@ -1,0 +1,54 @@
+using Orleans.Raft.Hosting;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>The busiest and the largest states, the states by grain type, and what fills the disks.</summary>
+internal sealed class UsageRoutes : IAdminRoutes
+{
+    public IEnumerable<AdminRoute> Routes => [AdminRoute.Get("usage", ReadAsync)];
+
+    private static async Task<object?> ReadAsync(AdminCall call)
+    {
+        // Starts the counts that are due, and waits for those of small groups.
+        await GroupFigures.ReadAsync(call.Silo, call.Aborted);
+        var (answers, silent) = await call.Silo.PollAsync<SiloUsage>(SiloTopic.Usage);
+        var (silos, keys) = (answers.Values, new GrainKeys(call.Silo.Services));
+        var countable = call.Silo.Status.Known.Where(id => call.Silo.Local.HasSlots(id.Name)).Select(id => id.ToString());
+        return new
+        {
+            Busiest = SiloUsage
+                .SumBusiest(silos.SelectMany(one => one.Busiest))
+                .Select(one => new
+                {
+                    State = Describe(one),
+                    WritesPerSecond = Math.Round(one.Writes, 1),
+                    ReadsPerSecond = Math.Round(one.Reads, 1),
+                }),
+            Largest = SiloUsage
+                .SumLargest(silos.SelectMany(one => one.Largest))
+                .Select(one => new { State = Describe(one), one.Bytes }),
+            Types = SiloUsage.Sum(silos.SelectMany(one => one.Kinds)),
+            Parts = SiloUsage.Sum(silos.SelectMany(one => one.Parts)),
+            Disks = answers
+                .OrderBy(one => one.Key, StringComparer.Ordinal)
+                .Select(one => new
+                {
+                    Silo = one.Key,
+                    Log = one.Value.Folders.GetValueOrDefault("log"),
+                    State = one.Value.Folders.GetValueOrDefault("state"),
+                    Evidence = one.Value.Folders.GetValueOrDefault("damaged"),
+                    Other = one.Value.Folders.Where(folder => folder.Key is not ("log" or "state" or "damaged")).Sum(folder => folder.Value),
+                }),
+            Uncounted = countable.Except(silos.SelectMany(one => one.Counted)).Count(),
+            Silent = silent,
+        };
+
+        object Describe(StateUsage usage)
+        {
+            var view = StateView.Of(StateId.Parse(usage.Id), keys);
+            return call.Caller.Rights.HasFlag(AdminRights.States)
+                ? new { view.Provider, view.Type, view.Name, view.Id, view.Key, view.ProgramKey, view.KeyKind }
+                : new { view.Provider, view.Type, view.Name };
+        }
+    }
+}

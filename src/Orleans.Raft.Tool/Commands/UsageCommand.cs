@@ -1,0 +1,61 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+
+namespace Orleans.Raft.Tool;
+
+/// <summary><c>orleans-raft usage</c>: which states cause the load, and what takes the space.</summary>
+internal sealed class UsageCommand : IRemoteCommand
+{
+    private static readonly (string Title, Func<JsonNode, object> Cell)[] StateColumns =
+    [
+        ("provider", row => row["state"]!.Text("provider")),
+        ("type", row => row["state"]!.Text("type")),
+        ("key", row => row["state"]!.Text("key", "(hidden)")),
+        ("name", row => row["state"]!.Text("name")),
+    ];
+
+    public int Order => 32;
+
+    public Command Create(RemoteCommands commands) =>
+        commands.Make(
+            "usage",
+            "Shows the busiest and the largest states, the states by grain type, and what fills the disks.",
+            [],
+            async session => session.Show(await session.Client.GetAsync("usage"), usage => Print(session, usage))
+        );
+
+    private static void Print(Session session, JsonNode usage)
+    {
+        Section("Busiest states", "busiest", [.. StateColumns, Text("writes/s", "writesPerSecond"), Text("reads/s", "readsPerSecond")]);
+        Section("Largest states", "largest", [.. StateColumns, Bytes("size", "bytes")]);
+        Section(
+            "States by grain type",
+            "types",
+            [Text("provider"), Text("type"), Text("name"), ("states", row => Figure.Of(row.Number("states"))), Bytes("size", "bytes")]
+        );
+        Section("One copy of the data, uncompressed", "parts", [Text("family"), Text("part"), Bytes("size", "bytes")]);
+        Section("Data directories", "disks", [Text("silo"), Bytes("log"), Bytes("state"), Bytes("evidence"), Bytes("other")]);
+        if (usage.Number("uncounted") is > 0 and var uncounted)
+        {
+            session.Note($"The figures leave out {uncounted} of the groups, which are not counted yet. Run the command again.");
+        }
+
+        if (usage.Items("silent") is [_, ..] silent)
+        {
+            session.Note($"The figures leave out silos that did not answer: {string.Join(", ", silent.Select(silo => $"{silo}"))}.");
+        }
+
+        void Section(string title, string field, (string, Func<JsonNode, object>)[] columns)
+        {
+            session.Line(usage.Items(field) is [] ? $"{title}: none" : title);
+            Table.Write(session.Terminal.Output, usage.Items(field), columns);
+            session.Line();
+        }
+    }
+
+    private static (string, Func<JsonNode, object>) Text(string title, string? field = null) =>
+        (title, row => row.Text(field ?? title));
+
+    private static (string, Func<JsonNode, object>) Bytes(string title, string? field = null) =>
+        (title, row => Figure.Bytes(row.Number(field ?? title)));
+}

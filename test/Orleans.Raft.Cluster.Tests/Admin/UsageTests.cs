@@ -1,0 +1,65 @@
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Tool;
+using Orleans.Runtime;
+using Xunit;
+
+namespace Orleans.Raft.Cluster.Tests.Admin;
+
+/// <summary>An operator looks for the grain that causes the load, and for what takes the space.</summary>
+[Trait("Pace", "Light")]
+public sealed class UsageTests
+{
+    [Fact]
+    public async Task The_tool_names_the_busiest_and_the_largest_state_but_not_to_a_viewer()
+    {
+        await using var scene = new AdminScene(1, 1);
+        await scene.StartAsync(0);
+        await scene.Grains.GetGrain<IBasketGrain>("heavy").AddAsync(new string('x', 100_000));
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(key => scene.Grains.GetGrain<IBasketGrain>($"{key}").AddAsync("pen")));
+        var usage = await Until.AsyncTrue(
+            async () =>
+            {
+                for (var cents = 0; cents < 50; cents++)
+                {
+                    await scene.Grains.GetGrain<ITillGrain>(7).SetAsync(cents);
+                }
+
+                return (await scene.ExpectAsync("usage --json")).Json;
+            },
+            static found =>
+                found.Items("busiest") is [var first, ..]
+                && first["state"]!.Text("type") == "till"
+                && found.Items("types").Sum(static kind => kind.Number("states")) == 22
+        );
+
+        Assert.Equal("7", usage["busiest"]![0]!["state"]!.Text("programKey"));
+        Assert.Equal("heavy", usage["largest"]![0]!["state"]!.Text("key"));
+        Assert.Equal([("basket", 21L), ("till", 1L)], usage.Items("types").Select(static kind => (kind.Text("type"), kind.Number("states") ?? 0)));
+        Assert.Equal(("shop", "states"), (usage["parts"]![0]!.Text("family"), usage["parts"]![0]!.Text("part")));
+        Assert.InRange(usage["parts"]![0].Number("bytes") ?? 0, 100_000, 110_000);
+        Assert.InRange(usage["disks"]![0].Number("log") ?? 0, 1, long.MaxValue);
+        await scene.ExpectAsync("usage", text: "heavy");
+        foreach (var form in (string[])["usage", "usage --json"])
+        {
+            var viewed = await scene.ExpectAsync($"{form} --token {AdminScene.ViewToken}", text: "basket");
+            Assert.DoesNotContain("heavy", viewed.Output, StringComparison.Ordinal);
+            Assert.DoesNotContain("\"id\"", viewed.Output, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
+    public void A_state_with_one_percent_of_the_calls_is_found_among_a_million()
+    {
+        var (busy, hot) = (new BusyStates(), new ProvidedState("shop", GrainId.Create("till", "hot"), "s"));
+        busy.Take();
+        for (var call = 0; call < 1_000_000; call++)
+        {
+            busy.Note(call % 100 == 99 ? hot : hot with { Grain = GrainId.Create("till", $"{call}") }, isRead: false);
+        }
+
+        var counts = busy.Take();
+        Assert.InRange(counts.Count, 1, BusyStates.Capacity);
+        Assert.Equal(hot, counts.MaxBy(static one => one.Value.Writes).Key);
+        Assert.InRange(counts[hot].Writes, 9_000, 10_000);
+    }
+}
