@@ -162,7 +162,8 @@ internal sealed record CopyFindings(
 
     /// <summary>Why no replica of a silo can write; null if they can, or if that is unknown.</summary>
     public static string? WhyNotWriting(SiloFacts? facts) =>
-        facts is { IsShort: true } ? "is full"
+        facts is { LacksFiles: true } ? $"can't be used, since {Shortages.OfFiles}"
+        : facts is { IsShort: true } ? "is full"
         : facts is { IsHanging: true } ? "hangs"
         : null;
 

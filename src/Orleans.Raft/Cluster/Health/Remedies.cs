@@ -334,6 +334,15 @@ internal static class Remedies
             silo
         );
 
+    /// <summary>A process has no file descriptors left.</summary>
+    public static Remedy OpenFiles(string silo) =>
+        new(
+            "open-files",
+            $"Find what keeps files or connections open in the process of {silo}, or raise its limit of open files. Its "
+                + "stores resume by themselves when they can open files again.",
+            silo
+        );
+
     /// <summary>Writes to a log take too long.</summary>
     public static Remedy DiskHangs(string silo) =>
         new(

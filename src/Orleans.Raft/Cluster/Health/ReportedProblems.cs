@@ -64,14 +64,15 @@ internal static class ReportedProblems
             from one in reports
             let trouble = CopyFindings.WhyNotWriting(one.Value.Facts)
             where trouble is not null && unwritable.Any(placement => placement.IsOn(one.Key))
-            select (Silo: one.Key, one.Value.Facts.IsShort, Text: $"the disk of {one.Key} {trouble}")
+            select (Silo: one.Key, one.Value.Facts, Text: $"the disk of {one.Key} {trouble}")
         ).ToArray();
         if (disks is [var first, ..])
         {
             yield return Finding.Unavailable(
                 $"Writes fail in {Words.Count(unwritable.Length, "group")}: {Words.List(unwritable.Select(static one => one.Group))}. "
                     + $"Too few of their replicas can write: {Words.List(disks.Select(static one => one.Text))}.",
-                first.IsShort ? Remedies.DiskFull(first.Silo) : Remedies.DiskHangs(first.Silo)
+                first.Facts.LacksFiles ? Remedies.OpenFiles(first.Silo)
+: first.Facts.IsShort ? Remedies.DiskFull(first.Silo) : Remedies.DiskHangs(first.Silo)
             );
         }
     }

@@ -94,6 +94,7 @@ internal sealed class SiloGauge(
             DiskBytes = volume?.Size ?? 0,
             FreeBytes = volume?.Free ?? 0,
             IsShort = status.Shortage is not null,
+            LacksFiles = status.Shortage is { } shortage && Shortages.IsOfFiles(shortage),
             IsHanging = status.OldestPendingAge >= DiskWatch.LongestBusy * settings.ElectionTimeout,
             IdleGroups =
             {

@@ -87,6 +87,7 @@ internal sealed record RaftHealth
     /// <summary>The remedy for the worst of this silo's own faults; null if it has none.</summary>
     public Remedy? OwnRemedy =>
         Rejection is not null ? Remedies.CallsRejected(Silo)
+        : Shortage is not null && Shortages.IsOfFiles(Shortage) ? Remedies.OpenFiles(Silo)
         : Shortage is not null ? Remedies.DiskFull(Silo)
         : IsDamaged ? Remedies.DirectoryDamaged(Silo)
         : IsStalled && StoreFailure is null ? Remedies.DiskHangs(Silo)
