@@ -22,6 +22,9 @@ internal sealed class SimDisk(SimMachine machine)
 
     public bool IsFull { get; set; }
 
+    /// <summary>What the state store announces, from 0 to 1.</summary>
+    public double Debt { get; set; }
+
     /// <summary>If set, a scrub takes so long, and then finds damage that nothing else shows.</summary>
     public TimeSpan? ScrubFailsAfter { get; set; }
 

@@ -1,7 +1,7 @@
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>An open state store. Writes are visible before they are durable, and may have to wait for the disk.</summary>
-internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, ISizedStates
+internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, ISizedStates, IStateDebt
 {
     private const long VolumeBytes = 100L << 30;
 
@@ -22,6 +22,8 @@ internal sealed class SimStates(SimMachine machine) : IStateStore, IColdRows, IS
     public IReadOnlyCollection<long> Generations => _rows.Generations;
 
     public bool IsSlow => machine.Mix.HasColdRows;
+
+    public double Debt => machine.Disk.Debt;
 
     public int RowsPerRead => 2;
 

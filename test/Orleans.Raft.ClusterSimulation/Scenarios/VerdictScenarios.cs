@@ -45,6 +45,24 @@ internal static class VerdictScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task The_silo_between_the_ends_of_a_cut_link_keeps_its_leaders_while_it_is_in_debt(World world)
+    {
+        using var silos = await StartAsync(world, 3);
+        var (first, third) = (silos[0].Machine, silos[2].Machine);
+        silos.Cluster.Network.Cuts.Add((from, to) => from == first && to == third);
+        await silos.UntilAsync(() => silos[1].Replicas.All(static replica => replica.IsLeader));
+
+        silos[1].Machine.Disk.Debt = 1;
+        await silos.UntilAsync(() => silos[1].Local.Opened.Load.Own.Debt == SiloLoad.MostDebt);
+        for (var end = world.Now + Seconds(20); world.Now < end; await world.WaitAsync(Millis(100)))
+        {
+            Assert.All(silos[1].Replicas, static replica => Assert.True(replica.IsLeader));
+        }
+
+        await WriteEverywhereAsync(silos);
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task A_worker_that_reaches_only_one_holder_gets_its_storage_back(World world)
     {
         using var silos = await StartAsync(world, 4);

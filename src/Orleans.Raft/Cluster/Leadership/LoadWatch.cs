@@ -40,6 +40,9 @@ internal sealed partial class LoadWatch(
     private TimeSpan? _stalledSince;
     private double _debt;
 
+    /// <inheritdoc cref="PeerClient.IsBridge"/>
+    public Func<bool> IsBridge { get; init; } = static () => false;
+
     /// <summary>The load as of the last tick.</summary>
     public SiloLoad Own { get; private set; }
 
@@ -102,8 +105,14 @@ internal sealed partial class LoadWatch(
     private void HandOver(TimeSpan now)
     {
         // A store that has stopped answering is worse than any that is merely in debt.
-        var most = SiloLoad.MostDebt - (_wait >= 2 * settings.ElectionTimeout ? 1 : SuccessorsLead);
-        var count = successors.HandOverByLoad(groups, load => load.Debt <= most, "its silo's state store stalls");
+        var isStopped = _wait >= 2 * settings.ElectionTimeout;
+        var most = SiloLoad.MostDebt - (isStopped ? 1 : SuccessorsLead);
+
+        // The ends of a cut link would hand the groups back, and a slow leader is better than one that callers can't reach.
+        var count =
+            IsBridge() && !isStopped
+                ? 0
+                : successors.HandOverByLoad(groups, load => load.Debt <= most, "its silo's state store stalls");
         if (count == 0)
         {
             _policy.Postpone(now);

@@ -20,6 +20,14 @@ internal sealed class PeerClient(
     /// <summary>Default timeout of a request.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
+    // Longer than the pause between two probes of a cut link.
+    private static readonly TimeSpan BridgeTime = TimeSpan.FromSeconds(10);
+
+    private long _bridgesUntil = long.MinValue;
+
+    /// <summary>Whether this silo has lately passed on a probe between two silos that don't reach each other.</summary>
+    public bool IsBridge => settings.Clock.Now.Ticks < Volatile.Read(ref _bridgesUntil);
+
     /// <inheritdoc cref="LinkWatch.WitnessesOf"/>
     public Func<string, string[]> WitnessesOf { get; set; } = static _ => [];
 
@@ -47,10 +55,18 @@ internal sealed class PeerClient(
         );
 
     /// <summary>Passes another silo's request on, unless it could change something.</summary>
-    public async Task<PeerAnswer> ForwardAsync(ForwardedRequest forwarded) =>
-        forwarded.Request is { HasReport: true } or { HasClock: true }
+    public async Task<PeerAnswer> ForwardAsync(ForwardedRequest forwarded)
+    {
+        var answer = forwarded.Request is { HasReport: true } or { HasClock: true }
             ? await AskDirectlyAsync(forwarded.Silo, forwarded.Request, null) ?? Failed("it runs without Raft")
             : Failed($"{settings.Silo} does not pass requests of this kind on");
+        if (answer.HasClockTicks)
+        {
+            Volatile.Write(ref _bridgesUntil, (settings.Clock.Now + BridgeTime).Ticks);
+        }
+
+        return answer;
+    }
 
     /// <summary>Sends a request to the silo at an address; null where it runs without Raft.</summary>
     public Task<PeerAnswer?> AskAtAsync(string peerAddress, PeerRequest request, TimeSpan? timeout = null)
