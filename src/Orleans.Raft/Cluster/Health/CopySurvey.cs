@@ -216,7 +216,9 @@ internal sealed class CopySurvey(
         {
             if (await peers.AskAsync(silo, new PeerRequest { Findings = true }) is { Findings: { } findings })
             {
-                (rest.Borrowed, _isUnaided) = (FindingsCodec.Read(findings), false);
+                var borrowed = FindingsCodec.Read(findings);
+                rest.Borrowed = findings.ListsProblems ? borrowed : borrowed with { Problems = rest.Own.Problems };
+                _isUnaided = false;
                 return;
             }
         }

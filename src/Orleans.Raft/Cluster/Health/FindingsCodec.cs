@@ -20,6 +20,7 @@ internal static class FindingsCodec
             || findings.Waiting.Any(one => one.Silo == silo);
         return new()
         {
+            ListsProblems = true,
             UnderReplicated = { Encode(findings.UnderReplicated) },
             WithoutMajority = { Encode(findings.WithoutMajority) },
             Unwritable = { Encode(findings.Unwritable) },
