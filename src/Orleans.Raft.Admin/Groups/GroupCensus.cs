@@ -88,7 +88,9 @@ internal sealed partial class GroupCensus(
     public Dictionary<RaftGroupId, GroupUsage> ReadUsage()
     {
         var current = Read().Counts;
-        return _counts.Where(one => current.ContainsKey(one.Key.ToString())).ToDictionary(one => one.Key, one => one.Value.Usage);
+        return _counts
+            .Where(one => current.ContainsKey(one.Key.ToString()))
+            .ToDictionary(one => one.Key, one => one.Value.Usage);
     }
 
     // Null during a split, when both groups have some of the rows. Other families keep their state in other forms.
@@ -169,5 +171,13 @@ internal sealed partial class GroupCensus(
     )]
     private static partial void LogUncounted(ILogger logger, Exception exception, RaftGroupId group);
 
-    private sealed record Count(GroupContent Content, GroupUsage Usage, int Slots, long Index, long Estimate, long At, TimeSpan Took);
+    private sealed record Count(
+        GroupContent Content,
+        GroupUsage Usage,
+        int Slots,
+        long Index,
+        long Estimate,
+        long At,
+        TimeSpan Took
+    );
 }

@@ -48,7 +48,13 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
     public static KindUsage[] Sum(IEnumerable<KindUsage> all) =>
         [
             .. all.GroupBy(one => one with { States = 0, Bytes = 0 })
-                .Select(same => same.Key with { States = same.Sum(one => one.States), Bytes = same.Sum(one => one.Bytes) })
+                .Select(same =>
+                    same.Key with
+                    {
+                        States = same.Sum(one => one.States),
+                        Bytes = same.Sum(one => one.Bytes),
+                    }
+                )
                 .OrderByDescending(one => one.Bytes),
         ];
 
@@ -66,7 +72,11 @@ internal sealed record SiloUsage(StateUsage[] Busiest, Dictionary<string, long> 
             Counted = [.. groups.Keys.Select(id => id.ToString())],
             Largest = SumLargest(groups.Values.SelectMany(one => one.Largest)),
             Kinds = Sum(groups.Values.SelectMany(one => one.Kinds)),
-            Parts = Sum(groups.SelectMany(one => one.Value.Parts.Select(part => new PartUsage(one.Key.Name, part.Key, part.Value)))),
+            Parts = Sum(
+                groups.SelectMany(one =>
+                    one.Value.Parts.Select(part => new PartUsage(one.Key.Name, part.Key, part.Value))
+                )
+            ),
         };
 
     private static StateId? IdOf(ProvidedState state)

@@ -18,7 +18,9 @@ internal sealed class DropRoutes : IAdminRoutes
         call.Silo.Status.FindFamily(name);
         await call.Silo.Status.RequireCatalogAsync(call.Aborted);
         var plan = await call.Silo.Local.Opened.Drops.PlanAsync(name, call.Aborted);
-        var places = call.Silo.Services.GetService<BackupService>() is { } service ? await service.Peers.ListAsync() : [];
+        var places = call.Silo.Services.GetService<BackupService>() is { } service
+            ? await service.Peers.ListAsync()
+            : [];
         var cluster = call.Silo.Local.Opened.Catalog.Current?.Cluster;
         var last = places
             .SelectMany(place => place.Backups)

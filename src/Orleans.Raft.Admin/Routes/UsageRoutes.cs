@@ -13,7 +13,9 @@ internal sealed class UsageRoutes : IAdminRoutes
         await GroupFigures.ReadAsync(call.Silo, call.Aborted);
         var (answers, silent) = await call.Silo.PollAsync<SiloUsage>(SiloTopic.Usage);
         var (silos, keys) = (answers.Values, new GrainKeys(call.Silo.Services));
-        var countable = call.Silo.Status.Known.Where(id => call.Silo.Local.HasSlots(id.Name)).Select(id => id.ToString());
+        var countable = call
+            .Silo.Status.Known.Where(id => call.Silo.Local.HasSlots(id.Name))
+            .Select(id => id.ToString());
         return new
         {
             Busiest = SiloUsage
@@ -37,7 +39,9 @@ internal sealed class UsageRoutes : IAdminRoutes
                     Log = one.Value.Folders.GetValueOrDefault("log"),
                     State = one.Value.Folders.GetValueOrDefault("state"),
                     Evidence = one.Value.Folders.GetValueOrDefault("damaged"),
-                    Other = one.Value.Folders.Where(folder => folder.Key is not ("log" or "state" or "damaged")).Sum(folder => folder.Value),
+                    Other = one
+                        .Value.Folders.Where(folder => folder.Key is not ("log" or "state" or "damaged"))
+                        .Sum(folder => folder.Value),
                 }),
             Uncounted = countable.Except(silos.SelectMany(one => one.Counted)).Count(),
             Silent = silent,
@@ -47,8 +51,22 @@ internal sealed class UsageRoutes : IAdminRoutes
         {
             var view = StateView.Of(StateId.Parse(usage.Id), keys);
             return call.Caller.Rights.HasFlag(AdminRights.States)
-                ? new { view.Provider, view.Type, view.Name, view.Id, view.Key, view.ProgramKey, view.KeyKind }
-                : new { view.Provider, view.Type, view.Name };
+                ? new
+                {
+                    view.Provider,
+                    view.Type,
+                    view.Name,
+                    view.Id,
+                    view.Key,
+                    view.ProgramKey,
+                    view.KeyKind,
+                }
+                : new
+                {
+                    view.Provider,
+                    view.Type,
+                    view.Name,
+                };
         }
     }
 }

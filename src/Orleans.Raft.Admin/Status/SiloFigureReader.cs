@@ -110,7 +110,9 @@ internal sealed class SiloFigureReader(IServiceProvider services, LocalRaft raft
             var directory = new DirectoryInfo(raft.DataDirectory);
             var files = directory.EnumerateFiles("*", new EnumerationOptions { RecurseSubdirectories = true });
             Folders = files
-                .GroupBy(file => Path.GetRelativePath(directory.FullName, file.FullName).Split(Path.DirectorySeparatorChar)[0])
+                .GroupBy(file =>
+                    Path.GetRelativePath(directory.FullName, file.FullName).Split(Path.DirectorySeparatorChar)[0]
+                )
                 .ToDictionary(folder => folder.Key, folder => folder.Sum(file => file.Exists ? file.Length : 0));
             return Folders.Values.Sum();
         }

@@ -21,6 +21,8 @@ internal sealed class UpgradeCommand : IRemoteCommand
     private static async Task<int> FinishAsync(Session session)
     {
         await session.ConfirmAsync("Afterwards, no silo can go back to an earlier release of Orleans.Raft.");
-        return session.Show(await session.Client.PostAsync("upgrade/finish"), done => session.Line(done.Text("message")));
+        return session.Show(await session.Client.PostAsync("upgrade/finish"), done =>
+            session.Line(done.Text("message"))
+        );
     }
 }

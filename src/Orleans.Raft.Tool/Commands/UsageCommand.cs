@@ -26,23 +26,41 @@ internal sealed class UsageCommand : IRemoteCommand
 
     private static void Print(Session session, JsonNode usage)
     {
-        Section("Busiest states", "busiest", [.. StateColumns, Text("writes/s", "writesPerSecond"), Text("reads/s", "readsPerSecond")]);
+        Section(
+            "Busiest states",
+            "busiest",
+            [.. StateColumns, Text("writes/s", "writesPerSecond"), Text("reads/s", "readsPerSecond")]
+        );
         Section("Largest states", "largest", [.. StateColumns, Bytes("size", "bytes")]);
         Section(
             "States by grain type",
             "types",
-            [Text("provider"), Text("type"), Text("name"), ("states", row => Figure.Of(row.Number("states"))), Bytes("size", "bytes")]
+            [
+                Text("provider"),
+                Text("type"),
+                Text("name"),
+                ("states", row => Figure.Of(row.Number("states"))),
+                Bytes("size", "bytes"),
+            ]
         );
         Section("One copy of the data, uncompressed", "parts", [Text("family"), Text("part"), Bytes("size", "bytes")]);
-        Section("Data directories", "disks", [Text("silo"), Bytes("log"), Bytes("state"), Bytes("evidence"), Bytes("other")]);
+        Section(
+            "Data directories",
+            "disks",
+            [Text("silo"), Bytes("log"), Bytes("state"), Bytes("evidence"), Bytes("other")]
+        );
         if (usage.Number("uncounted") is > 0 and var uncounted)
         {
-            session.Note($"The figures leave out {uncounted} of the groups, which are not counted yet. Run the command again.");
+            session.Note(
+                $"The figures leave out {uncounted} of the groups, which are not counted yet. Run the command again."
+            );
         }
 
         if (usage.Items("silent") is [_, ..] silent)
         {
-            session.Note($"The figures leave out silos that did not answer: {string.Join(", ", silent.Select(silo => $"{silo}"))}.");
+            session.Note(
+                $"The figures leave out silos that did not answer: {string.Join(", ", silent.Select(silo => $"{silo}"))}."
+            );
         }
 
         void Section(string title, string field, (string, Func<JsonNode, object>)[] columns)

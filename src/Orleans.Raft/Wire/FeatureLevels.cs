@@ -94,7 +94,8 @@ internal static class FeatureLevels
     public const int OfVoters = OversizedLanes;
 
     /// <summary>The features that wait for <see cref="Known"/> in a cluster of <see cref="OldestHeld"/>.</summary>
-    public const string Newest = "moving states from or to another provider, long values in indexes, and dropping groups";
+    public const string Newest =
+        "moving states from or to another provider, long values in indexes, and dropping groups";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

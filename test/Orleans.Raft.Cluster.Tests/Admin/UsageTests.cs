@@ -15,7 +15,9 @@ public sealed class UsageTests
         await using var scene = new AdminScene(1, 1);
         await scene.StartAsync(0);
         await scene.Grains.GetGrain<IBasketGrain>("heavy").AddAsync(new string('x', 100_000));
-        await Task.WhenAll(Enumerable.Range(0, 20).Select(key => scene.Grains.GetGrain<IBasketGrain>($"{key}").AddAsync("pen")));
+        await Task.WhenAll(
+            Enumerable.Range(0, 20).Select(key => scene.Grains.GetGrain<IBasketGrain>($"{key}").AddAsync("pen"))
+        );
         var usage = await Until.AsyncTrue(
             async () =>
             {
@@ -34,7 +36,10 @@ public sealed class UsageTests
 
         Assert.Equal("7", usage["busiest"]![0]!["state"]!.Text("programKey"));
         Assert.Equal("heavy", usage["largest"]![0]!["state"]!.Text("key"));
-        Assert.Equal([("basket", 21L), ("till", 1L)], usage.Items("types").Select(static kind => (kind.Text("type"), kind.Number("states") ?? 0)));
+        Assert.Equal(
+            [("basket", 21L), ("till", 1L)],
+            usage.Items("types").Select(static kind => (kind.Text("type"), kind.Number("states") ?? 0))
+        );
         Assert.Equal(("shop", "states"), (usage["parts"]![0]!.Text("family"), usage["parts"]![0]!.Text("part")));
         Assert.InRange(usage["parts"]![0].Number("bytes") ?? 0, 100_000, 110_000);
         Assert.InRange(usage["disks"]![0].Number("log") ?? 0, 1, long.MaxValue);

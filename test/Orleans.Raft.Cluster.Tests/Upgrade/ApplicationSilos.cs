@@ -51,7 +51,11 @@ internal static class ApplicationSilos
                 Path.Combine(directory, name),
                 voters
             ))
-            .Select(arguments => new ProviderSilo(arguments) { Assembly = assembly ?? SiloPrograms.Application, Options = options })
+            .Select(arguments => new ProviderSilo(arguments)
+            {
+                Assembly = assembly ?? SiloPrograms.Application,
+                Options = options,
+            })
             .ToList();
         foreach (var (name, value) in settings ?? [])
         {

@@ -92,7 +92,8 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             await RollAsync(current, 0, 1);
             await Until.AsyncTrue(
                 () => silos[0].DoAsync("finish", "-", null, null),
-                static answer => answer.Text?.Contains("An_earlier_release_still_runs", StringComparison.Ordinal) is true
+                static answer =>
+                    answer.Text?.Contains("An_earlier_release_still_runs", StringComparison.Ordinal) is true
             );
             await RollAsync(current, 2);
             await AnswersAsync(silos[0], "finish", "-", $"{false}");

@@ -48,7 +48,9 @@ internal static class DropScenarios
     }
 
     [Scenario(Seeds = 4)]
-    public static async Task Silos_that_crash_in_a_drop_and_register_the_name_again_never_serve_the_old_data(World world)
+    public static async Task Silos_that_crash_in_a_drop_and_register_the_name_again_never_serve_the_old_data(
+        World world
+    )
     {
         var users = new HashSet<string>(Scene.Names(3));
         using var silos = await StartAsync(world, users);
@@ -87,7 +89,9 @@ internal static class DropScenarios
         var first = machine.Silo!;
         await silos.UntilAsync(() => !first.Process.IsAlive || first.IsActive);
         Assert.False(first.IsActive);
-        Assert.Contains(silos.Warnings, static line => line.StartsWith("Raft on s3: has deleted its 2", StringComparison.Ordinal));
+        Assert.Contains(silos.Warnings, static line =>
+            line.StartsWith("Raft on s3: has deleted its 2", StringComparison.Ordinal)
+        );
 
         users.Clear();
         await silos.UntilAsync(() => machine.Silo!.IsActive);
@@ -119,7 +123,10 @@ internal static class DropScenarios
     private static async Task<DropPlan> DropAsync(Scene silos)
     {
         var (process, drops) = (silos[0].Process, silos[0].Local.Opened.Drops);
-        var plan = await silos.UntilAsync(() => process.CallAsync(() => drops.PlanAsync(Name, default)), static _ => true);
+        var plan = await silos.UntilAsync(
+            () => process.CallAsync(() => drops.PlanAsync(Name, default)),
+            static _ => true
+        );
         return await process.CallAsync(() => drops.DropAsync(Name, plan.Confirmation, default));
     }
 

@@ -18,7 +18,8 @@ internal static class UpgradeScenarios
         }
 
         Assert.Equal(FeatureLevels.OldestHeld, silos.Cluster.Catalog!.FeatureLevel);
-        var state = await silos[0].Process.CallAsync(() => silos[0].Local.Opened.Upgrade.ReadAsync(silos.Cluster.Catalog));
+        var state = await silos[0]
+            .Process.CallAsync(() => silos[0].Local.Opened.Upgrade.ReadAsync(silos.Cluster.Catalog));
         Assert.EndsWith("run 'orleans-raft upgrade finish'.", state!.Message, StringComparison.Ordinal);
 
         // A silo that is down may come back with the previous release.

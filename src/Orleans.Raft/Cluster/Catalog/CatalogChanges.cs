@@ -122,7 +122,10 @@ internal static class CatalogChanges
             case CatalogStep.FinishUpgrade { Known: var level }:
                 catalog = catalog with
                 {
-                    Silos = [.. catalog.Silos.Select(silo => silo.IsRetired ? silo : silo with { FeatureLevel = level })],
+                    Silos =
+                    [
+                        .. catalog.Silos.Select(silo => silo.IsRetired ? silo : silo with { FeatureLevel = level }),
+                    ],
                 };
                 return null;
             default:
@@ -193,7 +196,10 @@ internal static class CatalogChanges
         }
 
         var used = known.Dropped.FirstOrDefault(dropped => dropped.Name == family.Name)?.UsedNumbers ?? 0;
-        catalog = known with { Families = known.Families.Add(family with { Incarnation = known.Version, UsedNumbers = used }) };
+        catalog = known with
+        {
+            Families = known.Families.Add(family with { Incarnation = known.Version, UsedNumbers = used }),
+        };
         return null;
     }
 

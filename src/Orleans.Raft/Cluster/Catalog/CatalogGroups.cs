@@ -23,7 +23,9 @@ internal static class CatalogGroups
     {
         if (family.OriginOf(index) is { } split)
         {
-            var first = split.Silos.Select((silo, i) => new GroupMember(new ReplicaId(family.UsedNumbers + i + 1), silo));
+            var first = split.Silos.Select(
+                (silo, i) => new GroupMember(new ReplicaId(family.UsedNumbers + i + 1), silo)
+            );
             return new GroupDescriptor(new RaftGroupId(family.Name, index), family.Incarnation, [.. first]);
         }
 

@@ -60,8 +60,7 @@ internal sealed class FamilyDrops(
 
     private async Task<DropPlan> PlanAsync(Catalog catalog, string name)
     {
-        var family =
-            catalog.FamilyOf(name)
+        var family = catalog.FamilyOf(name)
             ?? throw Refused(
                 $"There are no groups {name}. The cluster has {Words.List(catalog.Families.Select(static one => one.Name))}"
             );
@@ -75,11 +74,17 @@ internal sealed class FamilyDrops(
     private async Task<Dictionary<string, FamilyAnswer?>> AskAsync(IEnumerable<string> silos, string name)
     {
         var answers = await Task.WhenAll(
-            silos.Select(async silo => (Silo: silo, Answer: await peers.AskAsync(silo, new PeerRequest { Family = name })))
+            silos.Select(async silo =>
+                (Silo: silo, Answer: await peers.AskAsync(silo, new PeerRequest { Family = name }))
+            )
         );
         return answers
             .Where(static one => one.Answer is not null)
-            .ToDictionary(static one => one.Silo, static FamilyAnswer? (one) => one.Answer!.Family, StringComparer.Ordinal);
+            .ToDictionary(
+                static one => one.Silo,
+                static FamilyAnswer? (one) => one.Answer!.Family,
+                StringComparer.Ordinal
+            );
     }
 
     private Exception Refused(string reason) => settings.Errors.Refused($"{reason}. Nothing was changed.");

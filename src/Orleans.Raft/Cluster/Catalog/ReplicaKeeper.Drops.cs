@@ -48,7 +48,8 @@ internal sealed partial class ReplicaKeeper
     // Whether this silo has opened a family that it registers, and that the known catalog has dropped.
     private bool UsesDropped() =>
         finder.Created.Any(family =>
-            settings.Families.ContainsKey(family.Name) && catalog.Current?.Dropped.Any(drop => drop.Covers(family)) is true
+            settings.Families.ContainsKey(family.Name)
+            && catalog.Current?.Dropped.Any(drop => drop.Covers(family)) is true
         );
 
     // Carries out the drops, and returns the rest of the catalog to follow. After a start the catalog may be old, and

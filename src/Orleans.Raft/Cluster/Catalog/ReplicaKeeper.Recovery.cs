@@ -35,7 +35,8 @@ internal sealed partial class ReplicaKeeper
 
         await deadline.UntilAsync(() => !UsesDropped(), settings.TickInterval, cancellationToken);
         return !_outlived.IsEmpty ? $"Raft on {settings.Silo}: {progress.Failure}."
-            : UsesDropped() ? $"Raft on {settings.Silo}: could not delete its copy of dropped groups in time. Start it again."
+            : UsesDropped()
+                ? $"Raft on {settings.Silo}: could not delete its copy of dropped groups in time. Start it again."
             : null;
     }
 

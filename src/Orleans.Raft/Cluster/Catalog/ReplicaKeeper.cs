@@ -216,7 +216,11 @@ internal sealed partial class ReplicaKeeper(
         stored.ForEach(one => finder.Add(one.Note.Family));
         foreach (var (id, log, note) in stored)
         {
-            var descriptor = CatalogGroups.Describe(id, Math.Max(note.Family.Incarnation, note.RecoveredAt), note.Members);
+            var descriptor = CatalogGroups.Describe(
+                id,
+                Math.Max(note.Family.Incarnation, note.RecoveredAt),
+                note.Members
+            );
             var group = factory.NewGroup(descriptor);
             (group.Skipped, group.Damaged) = (note.Skipped, note.Damaged);
             StartReplica(group, log, note.Replica);

@@ -72,7 +72,8 @@ internal static class ReportedProblems
                 $"Writes fail in {Words.Count(unwritable.Length, "group")}: {Words.List(unwritable.Select(static one => one.Group))}. "
                     + $"Too few of their replicas can write: {Words.List(disks.Select(static one => one.Text))}.",
                 first.Facts.LacksFiles ? Remedies.OpenFiles(first.Silo)
-: first.Facts.IsShort ? Remedies.DiskFull(first.Silo) : Remedies.DiskHangs(first.Silo)
+                    : first.Facts.IsShort ? Remedies.DiskFull(first.Silo)
+                    : Remedies.DiskHangs(first.Silo)
             );
         }
     }

@@ -54,7 +54,9 @@ internal sealed class ClusterRecovery
         }
 
         // The silos may have carried out drops that this catalog has not heard of, or the other way round.
-        var catalog = silos.SelectMany(static silo => silo.Record.Dropped).Aggregate(_control.ReadCatalog(), CatalogDrops.With);
+        var catalog = silos
+            .SelectMany(static silo => silo.Record.Dropped)
+            .Aggregate(_control.ReadCatalog(), CatalogDrops.With);
         _restored = [.. silos.Where(silo => IsRestored(silo, catalog)).Select(static silo => silo.Silo)];
         _catalog = Complete(catalog);
         foreach (var group in CatalogGroups.All(_catalog).ToArray())
@@ -196,8 +198,7 @@ internal sealed class ClusterRecovery
             FeatureLevel = Math.Max(
                 catalog.FeatureLevel,
                 !catalog.Dropped.IsEmpty ? FeatureLevels.Drops
-                : records.Any(static record => !record.Family.Splits.IsEmpty)
-                    ? FeatureLevels.Splits
+                    : records.Any(static record => !record.Family.Splits.IsEmpty) ? FeatureLevels.Splits
                     : FeatureLevels.Holders
             ),
 
