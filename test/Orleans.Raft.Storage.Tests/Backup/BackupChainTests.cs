@@ -128,6 +128,24 @@ public sealed class BackupChainTests : IDisposable
     }
 
     [Fact]
+    public async Task A_spoiled_manifest_is_damage_even_where_the_mark_of_an_incomplete_link_was_kept()
+    {
+        var links = await WriteChainAsync();
+        var path = _writer.PathOf(links[3], BackupManifest.Complete);
+        var whole = await File.ReadAllBytesAsync(path);
+        File.Copy(path, _writer.PathOf(links[3], BackupManifest.Incomplete));
+
+        await File.WriteAllBytesAsync(path, whole[..(whole.Length / 2)]);
+        Assert.Equal(links[2].Name, (await Sink.FindBackupAsync(new()))!.Name);
+        whole[whole.Length / 2] ^= 1;
+        foreach (var spoiled in (byte[][])[whole, [.. "garbage"u8]])
+        {
+            await File.WriteAllBytesAsync(path, spoiled);
+            await Assert.ThrowsAsync<RaftException>(() => Sink.FindBackupAsync(new()));
+        }
+    }
+
+    [Fact]
     public async Task An_unreadable_backup_with_a_name_of_its_own_matters_unless_it_was_written_before_the_mark()
     {
         var links = await WriteChainAsync();

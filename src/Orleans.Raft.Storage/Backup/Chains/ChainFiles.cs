@@ -88,9 +88,30 @@ internal sealed class ChainFiles
                     ? Damage(name, $"{BackupManifest.Complete} is missing")
                     : null
             ),
+            { Problem: not null } when await FindSpoiledManifestAsync(name, cancellationToken) is { } damage => new(
+                Manifest: null,
+                damage
+            ),
             { Problem: not null } => new(Manifest: null, Problem: null) { Plan = link },
             _ => new(link, await FindDamageAsync(link, cancellationToken)),
         };
+    }
+
+    // A store that refuses deletions keeps the mark of an incomplete link beside the manifest. So an unreadable manifest
+    // shows an interruption only if it breaks off, and an object store never keeps a part of a file.
+    private async Task<string?> FindSpoiledManifestAsync(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await BackupManifest.ReadAsync(_sink, name, BackupManifest.Complete, cancellationToken);
+            return null;
+        }
+        catch (InvalidDataException exception)
+        {
+            return _sink is not ObjectSink && await BackupManifest.BreaksOffAsync(_sink, name, cancellationToken)
+                ? null
+                : exception.Message;
+        }
     }
 
     // The file that marks a link as incomplete is written before its parts, and deleted after them.

@@ -62,21 +62,14 @@ internal static class BackupManifest
         CancellationToken cancellationToken
     )
     {
-        await using var stream = await sink.OpenReadAsync(BackupNames.Require(name), file, cancellationToken);
-        if (stream is null)
+        if (await ReadBytesAsync(sink, name, file, cancellationToken) is not { } bytes)
         {
             return null;
         }
 
-        var (bytes, buffer) = (new MemoryStream(), new byte[4096]);
-        while (bytes.Length <= MaxBytes && await stream.ReadAsync(buffer, cancellationToken) is > 0 and var read)
-        {
-            bytes.Write(buffer, 0, read);
-        }
-
         try
         {
-            return Parse(name, bytes.ToArray());
+            return Parse(name, bytes);
         }
         catch (Exception exception)
             when (exception is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
@@ -97,6 +90,41 @@ internal static class BackupManifest
 
     /// <summary>The backup or increment in which damage was found, which may be a predecessor of the one that was read.</summary>
     public static string? NameIn(InvalidDataException damage) => damage.Data[nameof(RaftBackup)] as string;
+
+    /// <summary>Whether a manifest that can't be read is the beginning of one, as a crash leaves it.</summary>
+    public static async Task<bool> BreaksOffAsync(
+        IRaftBackupSink sink,
+        string name,
+        CancellationToken cancellationToken
+    )
+    {
+        // After a power cut, the unwritten end of a file may be zeros.
+        var text = (await ReadBytesAsync(sink, name, Complete, cancellationToken)).AsSpan().TrimEnd((byte)0);
+        var start = "{\"format\": "u8;
+        return start.StartsWith(text) || (text.StartsWith(start) && !text.EndsWith("}}\n"u8));
+    }
+
+    private static async Task<byte[]?> ReadBytesAsync(
+        IRaftBackupSink sink,
+        string name,
+        string file,
+        CancellationToken cancellationToken
+    )
+    {
+        await using var stream = await sink.OpenReadAsync(BackupNames.Require(name), file, cancellationToken);
+        if (stream is null)
+        {
+            return null;
+        }
+
+        var (bytes, buffer) = (new MemoryStream(), new byte[4096]);
+        while (bytes.Length <= MaxBytes && await stream.ReadAsync(buffer, cancellationToken) is > 0 and var read)
+        {
+            bytes.Write(buffer, 0, read);
+        }
+
+        return bytes.ToArray();
+    }
 
     private static RaftBackup Parse(string name, byte[] bytes)
     {
