@@ -114,13 +114,16 @@ internal sealed class GroupCommand : IRemoteCommand
                 [_group, _entry, _command, commands.Yes],
                 SkipAsync
             ),
-            commands.Make(
-                "drop",
-                "Deletes all groups of a provider or state machine that no silo registers any more. This can't be undone.",
-                [_dropped, commands.Yes, commands.NoWait],
-                DropAsync
-            ),
+            CreateDrop(commands),
         };
+
+    private Command CreateDrop(RemoteCommands commands) =>
+        commands.Make(
+            "drop",
+            "Deletes all groups of a provider or state machine that no silo registers any more. This can't be undone.",
+            [_dropped, commands.Yes, commands.NoWait],
+            DropAsync
+        );
 
     private async Task<int> DropAsync(Session session)
     {

@@ -28,7 +28,7 @@ public sealed class DropTests
             }
         });
         await scene.StartAsync(0);
-        var old = new GrainState<byte[]>(System.Security.Cryptography.RandomNumberGenerator.GetBytes(8 << 20));
+        var old = new GrainState<byte[]>(System.Security.Cryptography.RandomNumberGenerator.GetBytes(3 << 20));
         await Audit().WriteStateAsync("s", Grain, old);
         await scene.ExpectAsync("backup create --name before");
         await scene.ExpectAsync("group drop audit --yes", 1, "is still registered on s1");
@@ -40,7 +40,7 @@ public sealed class DropTests
         await scene.ExpectAsync("group drop audit", 0, "its data is deleted on s1", input: "yes");
         await scene.ExpectAsync("status --wait 60");
         await scene.ExpectAsync("group drop audit --yes", 1, "There is no family 'audit'");
-        await Until.AsyncTrue(() => Task.FromResult(StateBytes()), bytes => bytes < before - (7 << 20));
+        await Until.AsyncTrue(() => Task.FromResult(StateBytes()), bytes => bytes < before - (2 << 20));
 
         await RestartAsync(registers: true);
         var fresh = new GrainState<byte[]>([]);

@@ -30,7 +30,6 @@ public sealed partial class RemedyTests
         "states.js",
         // Refusals of a request.
         "BackupSilo.cs",
-        "CatalogDrops.cs",
         "ClusterPlanner.Requests.cs",
         "GroupRecoveries.cs",
         "GroupRoutes.cs",

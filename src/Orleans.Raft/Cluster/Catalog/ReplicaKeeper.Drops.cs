@@ -8,19 +8,6 @@ namespace Orleans.Raft.Cluster;
 /// <content>This silo's part in dropping a family (<see cref="FamilyDrops"/>).</content>
 internal sealed partial class ReplicaKeeper
 {
-    // The logs of families that are registered again, and may have been dropped meanwhile. They are not opened yet.
-    private readonly List<StoredGroup> _heldBack = [];
-
-    // The logs of replicas that do not run, because their families are not registered.
-    private volatile ImmutableDictionary<RaftGroupId, GroupLog> _idle = [];
-
-    // The family whose rows are being deleted.
-    private volatile string? _dropping;
-
-    // Registered families that were dropped after this process had opened them. Its features may remember their groups,
-    // so it opens no successor.
-    private volatile ImmutableHashSet<string> _outlived = [];
-
     /// <summary>What this silo has of a family.</summary>
     public async Task<PeerAnswer> DescribeAsync(string name)
     {

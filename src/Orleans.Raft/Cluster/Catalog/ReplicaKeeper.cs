@@ -49,6 +49,19 @@ internal sealed partial class ReplicaKeeper(
     // The catalog whose audits this silo has followed.
     private Catalog? _audited;
 
+    // The logs of families that are registered again, and may have been dropped meanwhile. They are not opened yet.
+    private readonly List<StoredGroup> _heldBack = [];
+
+    // The logs of replicas that do not run, because their families are not registered.
+    private volatile ImmutableDictionary<RaftGroupId, GroupLog> _idle = [];
+
+    // The family whose rows are being deleted.
+    private volatile string? _dropping;
+
+    // Registered families that were dropped after this process had opened them. Its features may remember their groups,
+    // so it opens no successor.
+    private volatile ImmutableHashSet<string> _outlived = [];
+
     /// <summary>Opens the control group, and its replica where the silo holds one.</summary>
     public void OpenControlGroup()
     {
