@@ -35,7 +35,6 @@ public sealed class DropTests
 
         await RestartAsync(registers: false);
         var before = StateBytes();
-        await scene.ExpectAsync("status", 1, "'orleans-raft group drop audit'");
         await scene.ExpectAsync("group drop audit", 1, "The last backup that has it is before", input: "no");
         await scene.ExpectAsync("group drop audit", 0, "its data is deleted on s1", input: "yes");
         await scene.ExpectAsync("status --wait 60");
@@ -61,7 +60,11 @@ public sealed class DropTests
             await scene.Silos.StopTogetherAsync(0);
             isRegistered = registers;
             await scene.Silos.StartAsync(0);
-            await scene.Silos.BecomeWholeAsync("shop");
+            var remark = registers ? "HEALTHY" : "'orleans-raft group drop audit'";
+            await Until.AsyncTrue(
+                () => scene.RunAsync(["status"]),
+                status => status.Output.Contains(remark, StringComparison.Ordinal)
+            );
         }
     }
 }
