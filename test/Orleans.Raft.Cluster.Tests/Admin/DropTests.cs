@@ -24,12 +24,17 @@ public sealed class DropTests
             orleans.Configure<RaftBackupOptions>(options => options.Directory = backups.Path);
             if (isRegistered)
             {
-                orleans.AddRaftGrainStorage("audit", static (RaftGrainStorageOptions options) => options.Groups = 2);
+                orleans.AddRaftGrainStorage("audit", static (RaftGrainStorageOptions options) => options.Groups = 1);
             }
         });
         await scene.StartAsync(0);
         var old = new GrainState<byte[]>(System.Security.Cryptography.RandomNumberGenerator.GetBytes(3 << 20));
         await Audit().WriteStateAsync("s", Grain, old);
+        for (var more = 0; more < 6; more++)
+        {
+            await Audit().WriteStateAsync($"more-{more}", Grain, new GrainState<byte[]>(old.State!));
+        }
+
         await scene.ExpectAsync("backup create --name before");
         await scene.ExpectAsync("group drop audit --yes", 1, "is still registered on s1");
 
@@ -39,13 +44,12 @@ public sealed class DropTests
         await scene.ExpectAsync("group drop audit", 0, "its data is deleted on s1", input: "yes");
         await scene.ExpectAsync("status --wait 60");
         await scene.ExpectAsync("group drop audit --yes", 1, "There is no family 'audit'");
-        await Until.AsyncTrue(() => Task.FromResult(StateBytes()), bytes => bytes < before - (2 << 20));
+        await Until.AsyncTrue(() => Task.FromResult(StateBytes()), bytes => bytes < before - (20 << 20));
 
         await RestartAsync(registers: true);
-        var fresh = new GrainState<byte[]>([]);
-        await Audit().ReadStateAsync("s", Grain, fresh);
-        Assert.False(fresh.RecordExists);
-        await Audit().WriteStateAsync("s", Grain, fresh);
+
+        // A write without an ETag succeeds only where there is no state.
+        await Audit().WriteStateAsync("s", Grain, new GrainState<byte[]>([1]));
         await Assert.ThrowsAnyAsync<InconsistentStateException>(() => Audit().WriteStateAsync("s", Grain, old));
 
         IGrainStorage Audit() => scene.Silos[0].GetRequiredKeyedService<IGrainStorage>("audit");
