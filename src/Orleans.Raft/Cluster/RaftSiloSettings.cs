@@ -58,6 +58,9 @@ internal sealed record RaftSiloSettings
     /// <summary>True when the silo keeps its data in a directory that its configuration names.</summary>
     public bool HasConfiguredDirectory { get; init; }
 
+    /// <summary>Whether the silo has no directory, and loses its replicas when it stops.</summary>
+    public bool IsInMemory { get; init; }
+
     /// <summary>
     /// True among the voters of the membership table, where a planner outside of this class moves the replicas. Such a
     /// cluster has no holders, forgets no silo, and does not survey its copies.

@@ -243,6 +243,44 @@ public sealed class BootstrapTests
     }
 
     [Fact]
+    public async Task Of_silos_in_memory_that_start_together_without_initial_silos_only_the_first_founds_the_cluster()
+    {
+        _silos.Clear();
+        Add("a", []);
+        Add("b", []);
+        (_silos["a"].IsInMemory, _silos["a"].Others) = (true, ["b"]);
+        (_silos["b"].IsInMemory, _silos["b"].Others) = (true, ["a"]);
+        Assert.Null((await _silos["b"].AskAsync()).Genesis);
+        Assert.Equal("a", Assert.Single((await _silos["a"].JoinAsync()).Genesis!.Silos).Silo);
+        Assert.Equal(_silos["a"].Genesis!.Incarnation, (await _silos["b"].AskAsync()).Genesis!.Incarnation);
+    }
+
+    [Fact]
+    public async Task A_silo_in_memory_that_joins_during_the_round_of_another_founds_no_second_cluster()
+    {
+        _silos.Clear();
+        Add("a", []);
+        Add("b", []);
+        var reading = new TaskCompletionSource();
+        (_silos["b"].IsInMemory, _silos["b"].Refreshing) = (true, reading.Task);
+        var round = _silos["b"].JoinAsync();
+        (_silos["a"].IsInMemory, _silos["a"].Others) = (true, ["b"]);
+        Assert.Null((await _silos["a"].AskAsync()).Genesis);
+        reading.SetResult();
+        Assert.True((await round).IsNew);
+    }
+
+    [Fact]
+    public async Task A_silo_in_memory_founds_no_cluster_beside_a_fresh_silo_with_a_directory()
+    {
+        _silos.Clear();
+        Add("a", []);
+        Add("b", []);
+        (_silos["a"].IsInMemory, _silos["a"].Others) = (true, ["b"]);
+        Assert.Contains("InitialSilos", (await _silos["a"].AskAsync()).WaitsFor, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Two_silos_of_a_former_cluster_that_start_together_do_not_vouch_for_each_other()
     {
         await JoinAllAsync();
@@ -326,6 +364,10 @@ public sealed class BootstrapTests
 
         public bool HasRaft { get; set; } = true;
 
+        public bool IsInMemory { get; set; }
+
+        public Task Refreshing { get; set; } = Task.CompletedTask;
+
         public IReadOnlyCollection<string>? Others { get; set; } = [];
 
         public string? Duplicate { get; set; }
@@ -340,7 +382,12 @@ public sealed class BootstrapTests
             {
                 if (_made is not { } made || made.Store != Store)
                 {
-                    var settings = Fakes.Silo(_name) with { InitialSilos = _initial, Voters = _voters };
+                    var settings = Fakes.Silo(_name) with
+                    {
+                        InitialSilos = _initial,
+                        Voters = _voters,
+                        IsInMemory = IsInMemory,
+                    };
                     var peers = new PeerClient(settings, this, this, _ => throw new NotSupportedException());
                     made = (Store, new Bootstrapper(settings, Store, this, peers));
                     _made = made;
@@ -378,6 +425,8 @@ public sealed class BootstrapTests
         public bool IsActive(string silo) => Active.Contains(silo);
 
         public Task<bool> IsInServiceAsync(string address) => Task.FromResult(Active.Contains(address));
+
+        public Task RefreshAsync() => Refreshing;
 
         public bool IsGone(string silo) => false;
 

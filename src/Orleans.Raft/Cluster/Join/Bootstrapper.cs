@@ -27,6 +27,12 @@ internal sealed class Bootstrapper
     private readonly PeerClient _peers;
     private readonly string _directory;
 
+    // In memory and without initial silos, as in a test cluster whose silos start together. The first by name founds it.
+    private readonly bool _choosesFounder;
+
+    // This silo is the first by name that it knows of, and may found the cluster in this round.
+    private volatile bool _isCandidate;
+
     // A genesis was made here and may not be on the disk yet.
     private volatile bool _isBeginning;
 
@@ -41,8 +47,10 @@ internal sealed class Bootstrapper
         _members = members;
         _peers = peers;
         _directory = settings.DataDirectory;
-        var plan = _voters.IsEmpty
-            ? $"{Format}\n{settings.ServiceId}\n{string.Join('\n', _initial)}"
+        _choosesFounder = settings.IsInMemory && _initial.IsEmpty && _voters.IsEmpty;
+        var plan =
+            _choosesFounder ? $"{Format}\n{settings.ServiceId}\n\nmemory"
+            : _voters.IsEmpty ? $"{Format}\n{settings.ServiceId}\n{string.Join('\n', _initial)}"
             : $"{Format}\n{settings.ServiceId}\nvoters\n{string.Join('\n', _voters).ToUpperInvariant()}";
         Plan = Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(plan)).AsSpan(0, 16));
     }
@@ -63,7 +71,7 @@ internal sealed class Bootstrapper
             Silo = _silo,
             Store = _store.StoreId.ToBytes(),
             Plan = Plan,
-            IsBeginning = genesis is null && (_isBeginning || IsRenewing),
+            IsBeginning = genesis is null && (_isBeginning || _isCandidate || IsRenewing),
             IsRenewing = genesis is null && IsRenewing,
             Genesis = genesis is null ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(MetaCodec.Encode(genesis)),
             Families = { families },
@@ -107,7 +115,18 @@ internal sealed class Bootstrapper
     public async Task<BootstrapOutcome> AskRoundAsync()
     {
         var others = _members.Others;
-        var initial = _voters.IsEmpty ? _initial : [.. _voters.Select(voter => Spell(voter, others))];
+        _isCandidate = _choosesFounder && others is not null && FirstOf(others) == _silo;
+        if (_isCandidate)
+        {
+            // A silo that joins from now on finds this one a candidate, and waits. An earlier one is in this read.
+            await _members.RefreshAsync();
+            others = _members.Others;
+        }
+
+        var initial =
+            _choosesFounder ? [FirstOf(others ?? [])]
+            : _voters.IsEmpty ? _initial
+            : [.. _voters.Select(voter => Spell(voter, others))];
         var answers = await AskAllAsync(initial, others);
         var other = DescribeOtherProtocol(answers) is { } reason ? BootstrapOutcome.Wait(reason) : null;
         if ((other ?? FindGenesis(answers) ?? FindRenewal(answers) ?? FindObstacle(others)) is { } found)
@@ -168,6 +187,8 @@ internal sealed class Bootstrapper
             .Where(found => found.Answer is { } answer && answer.Protocol != ChannelCodec.ProtocolVersion)
             .Select(other => ProtocolVersions.Describe(other.Silo, other.Answer!.Protocol))
             .FirstOrDefault();
+
+    private string FirstOf(IEnumerable<string> others) => others.Append(_silo).Min(StringComparer.Ordinal)!;
 
     private BootstrapOutcome? FindRenewal(SiloAnswer[] answers) =>
         IsRenewing
