@@ -32,7 +32,7 @@ internal sealed partial class AdminSilo
     private AdminSilo(IServiceProvider services, LocalRaft raft)
     {
         (Services, Local, Options) = (services, raft, AdminSettings.Read(services));
-        Time = services.GetRequiredService<TimeProvider>();
+        Time = SiloTime.Of(services);
         Logger = services.GetRequiredService<ILogger<AdminSilo>>();
         var lifetime = services.GetRequiredService<IHostApplicationLifetime>();
         var stopping = lifetime.ApplicationStopping;

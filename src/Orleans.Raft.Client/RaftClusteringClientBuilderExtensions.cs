@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Messaging;
+using Orleans.Raft;
 using Orleans.Raft.Storage.Clustering;
 
 namespace Orleans.Hosting;
@@ -66,7 +67,7 @@ public static class RaftClusteringClientBuilderExtensions
                         ownSilo: ""
                     ),
                     opener: null,
-                    services.GetRequiredService<TimeProvider>(),
+                    SiloTime.Of(services),
                     services.GetRequiredService<ILoggerFactory>()
                 ),
                 services.GetRequiredService<IOptions<GatewayOptions>>()

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Journaling;
+using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Journaling;
 using Orleans.Raft.Storage.Rows;
@@ -68,7 +69,7 @@ public static class RaftJournalingHostingExtensions
                     name,
                     services.GetRequiredKeyedService<RowFamily>(family),
                     services.GetRequiredService<IOptions<JournaledStateManagerOptions>>().Value.JournalFormatKey,
-                    services.GetRequiredService<TimeProvider>(),
+                    SiloTime.Of(services),
                     services
                 )
             )
@@ -107,7 +108,7 @@ public static class RaftJournalingHostingExtensions
             0,
             ServiceDescriptor.Singleton<IConfigureOptions<DurableJobsOptions>>(
                 static services => new ConfigureOptions<DurableJobsOptions>(jobs =>
-                    JobShards.SetDefaults(jobs, services.GetRequiredService<TimeProvider>())
+                    JobShards.SetDefaults(jobs, SiloTime.Of(services))
                 )
             )
         );

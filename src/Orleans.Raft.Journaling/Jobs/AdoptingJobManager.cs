@@ -45,7 +45,7 @@ internal sealed class AdoptingJobManager : ILocalDurableJobManager
         var storage = services.GetRequiredService<IOptions<DurableJobsOptions>>().Value.ActiveProviderName;
         _storage = services.GetKeyedService<RaftJournalStorage>(storage);
         _membership = services.GetRequiredService<IClusterMembershipService>();
-        _time = services.GetRequiredService<TimeProvider>();
+        _time = SiloTime.Of(services);
     }
 
     /// <summary>Puts this class in front of Orleans' manager, once.</summary>

@@ -30,7 +30,7 @@ internal sealed class BackupSilo(IServiceProvider services, LocalRaft raft, Silo
 
     public BackupKeys Keys => field ??= new(Options);
 
-    public TimeProvider Time { get; } = services.GetRequiredService<TimeProvider>();
+    public TimeProvider Time { get; } = SiloTime.Of(services);
 
     public ILogger Logger { get; } = services.GetRequiredService<ILogger<BackupService>>();
 

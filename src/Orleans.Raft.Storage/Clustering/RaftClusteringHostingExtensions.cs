@@ -156,7 +156,7 @@ public static class RaftClusteringHostingExtensions
             services.GetRequiredService<IStateStoreFactory>(),
             loggers
         );
-        return new ClusteringNode(settings, opener, services.GetRequiredService<TimeProvider>(), loggers);
+        return new ClusteringNode(settings, opener, SiloTime.Of(services), loggers);
     }
 
     private static X509Certificate2? CertificateOf(RaftClusteringOptions options) =>

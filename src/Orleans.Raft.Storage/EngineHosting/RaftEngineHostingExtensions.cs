@@ -63,7 +63,7 @@ public static class RaftEngineHostingExtensions
 
         services.TryAddSingleton(static provider => new StorageEngine(
             provider.GetRequiredService<IOptions<RaftEngineOptions>>().Value,
-            provider.GetService<TimeProvider>()
+            SiloTime.Of(provider)
         )
         {
             KeepsBallast = true,

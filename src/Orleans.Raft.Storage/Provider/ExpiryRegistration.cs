@@ -30,15 +30,10 @@ internal static class ExpiryRegistration
     private static bool IsOfCluster(IServiceProvider services) =>
         SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
 
-    private static TimeProvider TimeOf(IServiceProvider services) =>
-        IsOfCluster(services)
-            ? services.GetRequiredService<LocalRaft>().Time
-            : services.GetService<TimeProvider>() ?? Platform.Current.Time;
-
     private static ExpiryServices CreateShared(IServiceProvider services) =>
         new(
             ClusterClock.Of(services),
-            TimeOf(services),
+            SiloTime.Of(services),
             new ExpiryMetrics(services.GetRequiredService<IMeterFactory>()),
             IsOfCluster(services) ? services.GetRequiredService<ExpiryPause>() : null
         );
@@ -46,7 +41,7 @@ internal static class ExpiryRegistration
     // Groups that the application supplies belong to no cluster, so there is only this silo's clock.
     private static ClusterClock CreateClock(IServiceProvider services)
     {
-        var time = TimeOf(services);
+        var time = SiloTime.Of(services);
         return IsOfCluster(services)
             ? new ClusterClock(time, services.GetRequiredService<ExpiryPeers>().PollClocks)
             : new ClusterClock(time, () => new ClockPoll([Task.FromResult<DateTimeOffset?>(time.GetUtcNow())], 1));

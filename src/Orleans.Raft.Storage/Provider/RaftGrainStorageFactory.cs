@@ -31,7 +31,7 @@ internal static class RaftGrainStorageFactory
     {
         var (options, router, serializers) = PartsOf(services, name);
         var texts = new GrainIdTexts(services.GetService<IClusterManifestProvider>());
-        var time = services.GetRequiredService<TimeProvider>();
+        var time = SiloTime.Of(services);
         var declared = services.GetRequiredKeyedService<LocalIndexes>(name).Declared;
         var reader = services.GetRequiredKeyedService<IIndexReader>(name);
         var logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
@@ -74,10 +74,7 @@ internal static class RaftGrainStorageFactory
     public static IBackupFamily CreateBackupFamily(IServiceProvider services, string name)
     {
         var (options, router, _) = PartsOf(services, name);
-        var (catalog, time) = (
-            (RaftStorageCatalog)CreateCatalog(services, name),
-            services.GetRequiredService<TimeProvider>()
-        );
+        var (catalog, time) = ((RaftStorageCatalog)CreateCatalog(services, name), SiloTime.Of(services));
         return new StateBackupFamily(name, catalog, router, options.MaxStateSize, time);
     }
 

@@ -54,7 +54,7 @@ public static class RaftReminderHostingExtensions
         services.AddSingleton(static provider => new RaftReminderTable(
             provider.GetRequiredService<IOptions<RaftReminderOptions>>().Value,
             provider.GetRequiredKeyedService<RowFamily>(RaftReminderTable.Family),
-            provider.GetRequiredService<TimeProvider>()
+            SiloTime.Of(provider)
         ));
         services.AddSingleton<IReminderTable>(provider => provider.GetRequiredService<RaftReminderTable>());
         return services.AddSingleton<IRaftReminderCatalog, RaftReminderCatalog>();

@@ -57,7 +57,7 @@ internal static partial class RowFamilyRegistration
                 ?? (
                     provider => new RowBackupFamily(
                         provider.GetRequiredKeyedService<RowFamily>(name),
-                        provider.GetRequiredService<TimeProvider>()
+                        SiloTime.Of(provider)
                     )
                 )
         );

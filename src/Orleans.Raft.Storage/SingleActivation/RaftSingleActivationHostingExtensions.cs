@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.SingleActivation;
 using Orleans.Runtime;
@@ -95,7 +96,7 @@ public static class RaftSingleActivationHostingExtensions
             services.GetRequiredService<Declarations>(),
             services.GetRequiredService<IClusterMembershipService>(),
             services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
-            services.GetRequiredService<TimeProvider>(),
+            SiloTime.Of(services),
             services.GetRequiredService<ILogger<LeaseKeeper>>()
         ));
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static services =>
@@ -114,7 +115,7 @@ public static class RaftSingleActivationHostingExtensions
                     services.GetRequiredService<SiloLease>(),
                     services.GetRequiredService<Declarations>(),
                     services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
-                    services.GetRequiredService<TimeProvider>(),
+                    SiloTime.Of(services),
                     services.GetRequiredService<ILogger<LeasedMembershipTable>>()
                 )
         );

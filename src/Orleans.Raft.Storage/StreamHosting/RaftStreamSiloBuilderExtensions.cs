@@ -75,7 +75,7 @@ public static class RaftStreamSiloBuilderExtensions
             provider => Checked(provider, name),
             provider => new StreamBackupFamily(
                 provider.GetRequiredKeyedService<RowFamily>(family),
-                provider.GetRequiredService<TimeProvider>()
+                SiloTime.Of(provider)
             )
         );
         services.ConfigureNamedOptionForLogging<RaftStreamOptions>(name);
@@ -85,7 +85,7 @@ public static class RaftStreamSiloBuilderExtensions
                 provider.GetRequiredService<IOptionsMonitor<RaftStreamOptions>>().Get(name),
                 provider.GetRequiredKeyedService<RowFamily>(family),
                 provider.GetRequiredService<LocalRaft>(),
-                provider.GetRequiredService<TimeProvider>()
+                SiloTime.Of(provider)
             )
             {
                 NameOf = grain => new GrainKeys(provider).Describe(grain),
@@ -106,7 +106,10 @@ public static class RaftStreamSiloBuilderExtensions
             services.AddSingleton<IConfigurationValidator, OrleansStreaming.Validator>();
             services.TryAddSingleton<OtherTypeEvents>();
             services.AddSingleton<CallWatch>();
-            services.AddSingleton<AgentCallFilter>();
+            services.AddSingleton(static one => new AgentCallFilter(
+                SiloTime.Of(one),
+                one.GetRequiredService<CallWatch>()
+            ));
             services.AddSingleton<IOutgoingGrainCallFilter>(static one => one.GetRequiredService<AgentCallFilter>());
             services.AddSummarizedLog<SiloStreamAdapter>(["Name", "Group"]);
 

@@ -118,5 +118,9 @@ internal static class PortGuardExtensions
 {
     /// <summary>Adds it, once.</summary>
     public static void AddPortGuard(this IServiceCollection services) =>
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, PortGuard>());
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<ILifecycleParticipant<ISiloLifecycle>, PortGuard>(static provider =>
+                ActivatorUtilities.CreateInstance<PortGuard>(provider, SiloTime.Of(provider))
+            )
+        );
 }

@@ -64,12 +64,15 @@ public static class RaftServiceCollectionExtensions
             provider.GetRequiredService<TimeProvider>()
         ));
         services.AddPlacementSource();
-        services.AddSingleton<IConfigureOptions<SiloConnectionOptions>, SilentConnections>();
+        services.AddSingleton<IConfigureOptions<SiloConnectionOptions>>(static provider =>
+            ActivatorUtilities.CreateInstance<SilentConnections>(provider, SiloTime.Of(provider))
+        );
         services.AddSingleton<SiloDirectory>();
         services.AddSingleton<ClientGuard>();
         services.AddSingleton<RaftEndpointClient>();
         services.AddSingleton<CallRejections>();
         services.AddGrainService<RaftEndpoint>();
+        services.TryAddSingleton(Platform.Current);
         services.TryAddSingleton(Platform.Current.Time);
         services.AddPlacementDirector<PinnedPlacement, PinnedPlacementDirector>();
         services.AddGrainDirectory(PinnedGrainDirectory.Name, static (provider, _) =>

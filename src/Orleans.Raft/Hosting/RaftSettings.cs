@@ -45,6 +45,7 @@ internal static class RaftSettings
             Vote = services.GetService<IClusteringVote>(),
             Certificate = services.GetRequiredService<CertificateWatch>().Report,
             HasConfiguredDirectory = options is { InMemory: false, DataDirectory: not null },
+            IsInMemory = options.InMemory,
             InitialSilos = [.. options.InitialSilos],
             Voters = voters?.SeenBy(silo.Name) ?? [],
             FounderCount = voters is not null && options.InitialSilos.Count == 0 ? voters.FounderCount : int.MaxValue,
@@ -84,7 +85,7 @@ internal static class RaftSettings
             LeastCompactionBytes = leastBytes,
             MaxSnapshots = options.MaxConcurrentSnapshots,
             SnapshotBytesPerSecond = options.SnapshotBytesPerSecond,
-            Time = services.GetRequiredService<TimeProvider>(),
+            Time = SiloTime.Of(services),
             Metrics = new RaftMetrics(services.GetRequiredService<IMeterFactory>().Create(RaftMetrics.Name)),
             Logger = logger,
         };

@@ -17,7 +17,7 @@ internal static class SummarizedLogs
         services.TryAddKeyedSingleton(typeof(TCategory), (provider, _) =>
             new SummarizingLogger(
                 provider.GetRequiredService<ILogger<TCategory>>(),
-                provider.GetRequiredService<TimeProvider>(),
+                SiloTime.Of(provider),
                 subjects,
                 mayRepeat
             )

@@ -74,7 +74,7 @@ internal sealed class OrderedGrain : IOutboxState, IGrainStorage
     public static void AddServices(IServiceCollection services)
     {
         ModelGrain.Services(new ModelQueues(count: 1))(services);
-        services.AddSingleton<TimeProvider>(new FakeTimeProvider()).AddMetrics();
+        services.AddKeyedSingleton<TimeProvider>(TimeProviderNames.SystemTimers, new FakeTimeProvider()).AddMetrics();
         foreach (var name in (string[])["OrleansInstruments", "StorageInstruments"])
         {
             services.AddSingleton(

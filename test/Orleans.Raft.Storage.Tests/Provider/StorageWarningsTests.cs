@@ -25,7 +25,9 @@ public sealed class StorageWarningsTests : IDisposable
         _services = _groups.Services(
             options => options.MaxStateSize = 1_000,
             configureServices: services =>
-                services.AddSingleton<ILoggerFactory>(_lines).AddSingleton<TimeProvider>(_time)
+                services
+                    .AddSingleton<ILoggerFactory>(_lines)
+                    .AddKeyedSingleton<TimeProvider>(TimeProviderNames.SystemTimers, _time)
         );
         _storage = _services.GetRequiredKeyedService<IGrainStorage>("raft");
     }

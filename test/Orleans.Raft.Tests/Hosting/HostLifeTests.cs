@@ -732,7 +732,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
                 .Configure<SiloOptions>(options => options.SiloName = "s1")
         );
         builder.Services.Configure<SiloMessagingOptions>(options => options.MaxMessageBodySize = _maxMessageBytes);
-        builder.Services.AddSingleton<TimeProvider>(_time);
+        builder.Services.AddKeyedSingleton<TimeProvider>(TimeProviderNames.SystemTimers, _time);
         builder.Services.AddSingleton<ILogStoreFactory>(this);
         builder.Services.AddSingleton<IStateStoreFactory>(this);
         builder.Services.AddSingleton<ILoggerProvider>(_lines);

@@ -30,8 +30,8 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     private static readonly TimeSpan LevelLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan LevelPause = TimeSpan.FromMilliseconds(50);
 
-    // Each new stream writes such a state, so its changes could feed themselves.
-    private static readonly GrainType Subscriptions = GrainType.Create("pubsubrendezvous");
+    /// <summary>Orleans' grains for subscriptions. Each new stream writes such a state, so its changes could feed themselves.</summary>
+    public static readonly GrainType Subscriptions = GrainType.Create("pubsubrendezvous");
 
     private readonly IFamilyCatalog _catalog = SuppliedGroups.Adapt(services.GetRequiredService<IRaftGroupFactory>());
 
@@ -58,7 +58,7 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
         var all = context.GetComponent<Attached>() ?? [];
         context.SetComponent(all);
         return all.GetValueOrDefault((name, stateName))
-            ?? (all[(name, stateName)] = new(stateName, services.GetService<TimeProvider>() ?? Platform.Current.Time));
+            ?? (all[(name, stateName)] = new(stateName, SiloTime.Of(services)));
     }
 
     /// <summary>Those of the activation that is running; null if it has no outbox for the state.</summary>

@@ -27,7 +27,7 @@ internal static class BackingFactory
 
         var logger = services.GetSummarizedLog<BackedStateMachine>();
         var metrics = services.GetRequiredService<BackingMetrics>();
-        var time = services.GetRequiredService<TimeProvider>();
+        var time = SiloTime.Of(services);
         var rows = new BackingRows(
             backing,
             services.GetRequiredKeyedService<IGrainStorage>(backing),

@@ -19,7 +19,7 @@ internal sealed partial class CallRejections(IServiceProvider services) : IGroup
     // Rejected calls are repeated at least once a second, so a rejection this old has stopped.
     private static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(5);
 
-    private readonly TimeProvider _time = services.GetRequiredService<TimeProvider>();
+    private readonly TimeProvider _time = SiloTime.Of(services);
     private readonly ILogger _logger = services.GetSummarizedLog<RaftHost>();
     private volatile Rejection? _latest;
     private volatile Rejection? _latestBatch;
