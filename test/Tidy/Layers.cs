@@ -105,6 +105,12 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"Abstractions Wire Replication Cluster Hosting Client Backup Rows Reminders Streams States Indexes Expiry "
                 + $"Provider Clustering Engine.Api SingleActivation.Api {Hosts}"
         ),
+        new(
+            "Testing",
+            "Orleans.Raft.Testing",
+            "Orleans.Raft.Testing",
+            $"Abstractions Wire Hosting Client Backup Rows Reminders Streams States Indexes Outbox Provider {Hosts}"
+        ),
         new("S3", "Orleans.Raft.Backup.S3", "Orleans.Raft.Backup.S3", $"Abstractions Backup {Hosts}"),
         new("Azure", "Orleans.Raft.Backup.Azure", "Orleans.Raft.Backup.Azure", $"Abstractions Backup {Hosts}"),
         new(

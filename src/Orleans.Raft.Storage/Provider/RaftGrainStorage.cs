@@ -41,6 +41,9 @@ internal sealed partial class RaftGrainStorage(
     /// <summary>Deletes overdue states; null if the provider declares no expiry.</summary>
     public StateExpiry? Expiry { get; init; }
 
+    /// <summary>Null except in a test cluster.</summary>
+    public IWriteInterceptor? Interceptor { get; init; }
+
     /// <inheritdoc/>
     public ProviderOutbox Outbox => outbox;
 
@@ -345,17 +348,7 @@ internal sealed partial class RaftGrainStorage(
     {
         while (true)
         {
-            var command = new GrainCommand(
-                found is { Exists: true } ? GrainCommandKind.Write : GrainCommandKind.Clear,
-                location,
-                OperationIds.Next(found?.Operation.Serializer ?? default),
-                found is { } present ? Expectation.Exactly(present.Version) : Expectation.Absent,
-                found?.Checksum ?? 0,
-                found?.Payload ?? default
-            )
-            {
-                KeepsTerms = router.TakesTerms,
-            };
+            var command = router.RewriteOf(location, found);
             GrainAnswer answer;
             try
             {
@@ -406,9 +399,10 @@ internal sealed partial class RaftGrainStorage(
         var isAnswered = false;
         try
         {
-            var bytes = await location.Group.ProposeAsync(
-                events?.Encode(command) ?? command.Encode(),
-                cancellationToken
+            var encoded = events?.Encode(command) ?? command.Encode();
+            var bytes = await (
+                Interceptor?.ProposeAsync(new(id.Grain, id.Name, location.Group, encoded), cancellationToken)
+                ?? location.Group.ProposeAsync(encoded, cancellationToken)
             );
             isAnswered = true;
             answer = GrainAnswer.Decode(location.Group.Id, bytes);

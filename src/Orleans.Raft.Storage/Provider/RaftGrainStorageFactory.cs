@@ -20,6 +20,7 @@ internal static class RaftGrainStorageFactory
         var outbox = new ProviderOutbox(name, options, services);
         return new RaftGrainStorage(name, options, router, serializers, activators, outbox, logger)
         {
+            Interceptor = services.GetService<IWriteInterceptor>(),
             Ledger = BackupLedger.Of(services),
             Expiry = ExpiryOf(services, name, options),
             Indexes = services.GetKeyedService<LocalIndexes>(name),

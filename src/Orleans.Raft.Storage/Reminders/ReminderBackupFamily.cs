@@ -22,15 +22,22 @@ internal sealed class ReminderBackupFamily(
     /// Makes Orleans read this silo's reminders now, instead of at its next periodic refresh. It has no call for that, but
     /// does so whenever it is told the silo's range of the ring.
     /// </summary>
-    public override void OnRestored()
+    public Task RefreshAsync()
     {
-        if (services.GetService<IReminderService>() is GrainService service)
+        if (services.GetService<IReminderService>() is not GrainService service)
         {
-            ((IGrainContext)service).Scheduler.QueueAction(() =>
-                service.OnRangeChange(RangeOf(service), RangeOf(service), increased: false).Ignore()
-            );
+            return Task.CompletedTask;
         }
+
+        var refreshing = new TaskCompletionSource<Task>(TaskCreationOptions.RunContinuationsAsynchronously);
+        ((IGrainContext)service).Scheduler.QueueAction(() =>
+            refreshing.SetResult(service.OnRangeChange(RangeOf(service), RangeOf(service), increased: false))
+        );
+        return refreshing.Task.Unwrap();
     }
+
+    /// <inheritdoc/>
+    public override void OnRestored() => RefreshAsync().Ignore();
 
     /// <inheritdoc/>
     protected override IAsyncEnumerable<MarkedPage> ReadAsync(MarkedGroup group, CancellationToken cancellationToken) =>

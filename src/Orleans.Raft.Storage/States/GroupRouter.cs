@@ -107,6 +107,20 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         }
     }
 
+    /// <summary>The command that gives a record a new version and the same content. An absent one becomes a tombstone.</summary>
+    public GrainCommand RewriteOf(StateLocation location, GrainRecord? found) =>
+        new(
+            found is { Exists: true } ? GrainCommandKind.Write : GrainCommandKind.Clear,
+            location,
+            OperationIds.Next(found?.Operation.Serializer ?? default),
+            found is { } present ? Expectation.Exactly(present.Version) : Expectation.Absent,
+            found?.Checksum ?? 0,
+            found?.Payload ?? default
+        )
+        {
+            KeepsTerms = TakesTerms,
+        };
+
     /// <summary>Proposes a command to the group that owns its slot by now.</summary>
     /// <exception cref="OutcomeUnknownException">Whether it was applied is not known.</exception>
     /// <exception cref="RaftException">It was not applied, or its answer can't be read.</exception>

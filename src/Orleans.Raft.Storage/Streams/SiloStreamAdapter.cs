@@ -115,6 +115,7 @@ internal sealed partial class SiloStreamAdapter
         var retries = Math.Clamp(agent.MaxEventDeliveryTime.TotalMinutes, 0, TimeSpan.MinutesPerDay);
         return new QueueReader(queue, _agents[queue.Id.Index].Cache, _agents[queue.Id.Index].Failures, _queues, _logger)
         {
+            CheckpointInterval = _services.GetRequiredKeyedService<AgentSettings>(Name).CheckpointInterval,
             CleanupInterval = agent.StreamInactivityPeriod / 10,
             JoinLimit = TimeSpan.FromMinutes(retries + 10),
         };
@@ -227,7 +228,7 @@ internal sealed partial class SiloStreamAdapter
     private partial void LogNotMarked(Exception exception, string name, StreamId stream);
 }
 
-/// <summary>What the provider takes over from the options of Orleans' pulling agent.</summary>
+/// <summary>The settings of a provider's pulling agents that are not among Orleans' options.</summary>
 internal sealed class AgentSettings
 {
     /// <summary>
@@ -235,4 +236,7 @@ internal sealed class AgentSettings
     /// the agent would move a cursor past entries that it has not delivered yet.
     /// </summary>
     public int EntriesPerBatch { get; set; } = 1;
+
+    /// <summary>How often an agent stores what it has delivered. A test cluster shortens it, because tests wait for that.</summary>
+    public TimeSpan CheckpointInterval { get; set; } = TimeSpan.FromMilliseconds(500);
 }

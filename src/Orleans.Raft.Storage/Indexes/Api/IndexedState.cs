@@ -64,7 +64,8 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
         }
     }
 
-    private static IEnumerable<Shown> StatesOf(Type grainClass)
+    /// <summary>The states that a class shows.</summary>
+    public static IEnumerable<Shown> StatesOf(Type grainClass)
     {
         const string Default = Providers.ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
         foreach (var parent in BasesOf(grainClass))
@@ -102,5 +103,5 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
         }
     }
 
-    private sealed record Shown(string Name, Type Type, string? Provider, bool IsTransactional);
+    public sealed record Shown(string Name, Type Type, string? Provider, bool IsTransactional);
 }

@@ -25,8 +25,6 @@ internal sealed partial class QueueReader(
     // Checkpoints that carry more streams are too large to be taken often.
     private const int MaxSentIfUrgent = 200;
 
-    private static readonly TimeSpan CheckpointInterval = TimeSpan.FromMilliseconds(500);
-
     // While the queue is filling up, since producers may have to wait for a checkpoint.
     private static readonly TimeSpan UrgentInterval = TimeSpan.FromMilliseconds(40);
 
@@ -35,7 +33,7 @@ internal sealed partial class QueueReader(
 
     private Task _keeping = Task.CompletedTask;
     private long _keptAt;
-    private TimeSpan _interval = CheckpointInterval;
+    private TimeSpan? _interval;
     private int _sentStreams;
     private bool _hasRead;
     private bool _hasCaughtUp;
@@ -45,6 +43,9 @@ internal sealed partial class QueueReader(
 
     /// <summary>How often the agent looks for silent streams to forget. It does so only between two reads.</summary>
     public TimeSpan CleanupInterval { get; init; }
+
+    /// <inheritdoc cref="AgentSettings.CheckpointInterval"/>
+    public required TimeSpan CheckpointInterval { get; init; }
 
     private TimeProvider Time => provider.Time;
 
@@ -86,7 +87,7 @@ internal sealed partial class QueueReader(
                 return [];
             }
 
-            await change.WaitAsync(_interval, Time, cancellationToken).ConfigureAwait(Quietly);
+            await change.WaitAsync(_interval ?? CheckpointInterval, Time, cancellationToken).ConfigureAwait(Quietly);
         }
 
         if (cache.Position > 0)

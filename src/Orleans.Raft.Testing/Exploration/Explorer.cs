@@ -1,0 +1,151 @@
+namespace Orleans.Raft.Testing;
+
+/// <summary>The user's code of an exploration.</summary>
+internal sealed record Story(Func<Task> Arrange, Func<Task> Tell, Func<Task> Check);
+
+/// <summary>Runs a story under every plan of a few faults.</summary>
+/// <remarks>
+/// A run without faults shows the story's operations. Each of them, with each fault, makes a plan. A fault changes what
+/// happens after it, so the run of a plan shows in turn which operations can get a further one. Shorter plans run first.
+/// The run without faults is made twice, to find the grain types whose keys the story draws at random.
+/// </remarks>
+internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits waits, Story story)
+{
+    // Concurrent calls may have their writes in another order, or share one.
+    private const int Attempts = 3;
+
+    public async Task<IReadOnlyList<string>> ExploreAsync(int maxFaults, CancellationToken cancellationToken)
+    {
+        var first = (await RunAsync(FaultPlan.None, cancellationToken)).Seen;
+        var second = (await RunAsync(FaultPlan.None, cancellationToken)).Seen;
+        if (first is [])
+        {
+            throw new InvalidOperationException(
+                "The story has no write to a Raft grain storage and no delivery of a Raft stream to a grain, so there "
+                    + "is nothing to explore."
+            );
+        }
+
+        var stable = first
+            .Select(static one => one.Grain)
+            .Intersect(second.Select(static one => one.Grain))
+            .ToHashSet();
+        var varying = first.Where(one => !stable.Contains(one.Grain)).Select(static one => one.Grain.Type).ToHashSet();
+        var (passed, unreached) = (new List<string> { $"{FaultPlan.None}" }, new List<FaultPlan>());
+        var open = new Queue<FaultPlan>(Extend(FaultPlan.None, first));
+        while (open.TryDequeue(out var plan))
+        {
+            if (await TryRunAsync(plan, cancellationToken) is not { } run)
+            {
+                unreached.Add(plan);
+                continue;
+            }
+
+            passed.Add($"{plan}");
+            foreach (var longer in plan.Faults.Count < maxFaults ? Extend(plan, run.Seen) : [])
+            {
+                open.Enqueue(longer);
+            }
+        }
+
+        return unreached is []
+            ? passed
+            : throw new InvalidOperationException(
+                $"{passed.Count} runs have passed, but {unreached.Count} plans could not be tried. {Differs(unreached[0])}"
+            );
+
+        // A grain that only a fault brings into the story may have a random key too.
+        IEnumerable<FaultPlan> Extend(FaultPlan plan, SeenOperation[] seen) =>
+            from next in seen.Skip(Array.FindLastIndex(seen, static one => one.IsFaulted) + 1)
+            let isStable = stable.Contains(next.Grain) && !varying.Contains(next.Grain.Type)
+            from fault in PlannedFault.AllAt(isStable ? next.ByKey : next.ByType)
+            select new FaultPlan([.. plan.Faults, fault]);
+    }
+
+    public async Task ReplayAsync(FaultPlan plan, CancellationToken cancellationToken)
+    {
+        if (await TryRunAsync(plan, cancellationToken) is null)
+        {
+            throw new InvalidOperationException(Differs(plan));
+        }
+    }
+
+    private static string Differs(FaultPlan plan) =>
+        $"In {Attempts} runs, the story did not reach the operations of the plan '{plan}'. They differ from run to run, or "
+        + "the story has changed. Await each call before the next, and reset all that the story depends on in 'arrange'.";
+
+    private static bool IsOfFault(Exception exception) =>
+        exception is OrleansException
+        || (exception is AggregateException all && all.InnerExceptions.All(IsOfFault))
+        || (exception is not AggregateException && exception.InnerException is { } inner && IsOfFault(inner));
+
+    // Null if some fault of the plan has hit nothing.
+    private async Task<StoryRun?> TryRunAsync(FaultPlan plan, CancellationToken cancellationToken)
+    {
+        for (var attempt = 0; attempt < Attempts; attempt++)
+        {
+            if (await RunAsync(plan, cancellationToken) is { IsComplete: true } run)
+            {
+                return run;
+            }
+        }
+
+        return null;
+    }
+
+    private async Task<StoryRun> RunAsync(FaultPlan plan, CancellationToken cancellationToken)
+    {
+        await test.ResetAsync(cancellationToken);
+        await story.Arrange().WaitAsync(cancellationToken);
+        await test.DrainAsync(cancellationToken);
+        var (run, stage, givenUp) = (new StoryRun(plan, silos.IsOfApplication, waits), "The story has failed", "");
+        try
+        {
+            test.Faults.Run = run;
+            try
+            {
+                await story.Tell().WaitAsync(cancellationToken);
+            }
+            catch (Exception exception) when (IsOfFault(exception) && run.Seen.Any(static one => one.IsFaulted))
+            {
+                givenUp = $"The story had ended with {exception.GetType().Name}.\n";
+            }
+
+            await test.DrainAsync(cancellationToken);
+            test.Faults.Run = null;
+
+            // A fault may have hit during the last look at the queues.
+            await run.ReleaseAllAsync();
+            await test.DrainAsync(cancellationToken);
+            stage = "The check has failed";
+            await story.Check().WaitAsync(cancellationToken);
+
+            // A grain may hold in memory what it has never stored.
+            var faulted = run.Seen.Where(static one => one.IsFaulted).Select(static one => one.Grain).ToHashSet();
+            if (await silos.DeactivateAsync(faulted.Contains, cancellationToken))
+            {
+                stage =
+                    $"The check had passed, and has failed after the deactivation of {string.Join(" and ", faulted)}";
+                await test.DrainAsync(cancellationToken);
+                await story.Check().WaitAsync(cancellationToken);
+            }
+
+            return run;
+        }
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
+        {
+            var operations = run.Seen.Select(static one => $"\n  {one.ByKey}{(one.IsFaulted ? "  <- fault" : "")}");
+            throw new RaftExplorationException(
+                $"{plan}",
+                $"{stage}: {exception.Message}\n{givenUp}Plan: {plan}\nOperations of the story:{string.Concat(operations)}\n"
+                    + $"To repeat this run, pass the plan to {nameof(RaftTestCluster.ReplayAsync)}.",
+                exception
+            );
+        }
+        finally
+        {
+            test.Faults.Run = null;
+            await run.ReleaseAllAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+}

@@ -1,0 +1,89 @@
+namespace Orleans.Raft.Testing;
+
+/// <summary>An operation that a run has seen, counted for its grain and for the grain's type.</summary>
+internal sealed record SeenOperation(GrainId Grain, StoryPoint ByKey, StoryPoint ByType, bool IsFaulted);
+
+/// <summary>One run of a story: counts its operations, and gives those that the plan names their faults.</summary>
+/// <remarks>
+/// A late write arrives just before the next write of its state, which is after the grain has had every chance to read
+/// the old one. A held delivery waits for a second. Both end earlier when the story waits for its events.
+/// </remarks>
+internal sealed class StoryRun(FaultPlan plan, Func<GrainId, bool> isOfApplication, Waits waits)
+{
+    private static readonly TimeSpan LongestHold = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<(string Grain, bool IsWrite), int> _counts = [];
+    private readonly List<SeenOperation> _seen = [];
+    private readonly List<(Operation Operation, RaftFault Fault)> _injected = [];
+
+    /// <summary>The operations so far, in their order.</summary>
+    public SeenOperation[] Seen
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return [.. _seen];
+            }
+        }
+    }
+
+    /// <summary>Whether every fault of the plan has hit its operation.</summary>
+    public bool IsComplete => Seen.Count(static one => one.IsFaulted) == plan.Faults.Count;
+
+    /// <inheritdoc cref="RaftFaults.DecideAsync"/>
+    public async Task<Injection?> DecideAsync(Operation operation)
+    {
+        if (!isOfApplication(operation.Grain))
+        {
+            return null;
+        }
+
+        await ReleaseAsync(earlier => earlier.IsWrite && earlier == operation);
+        lock (_gate)
+        {
+            var byKey = Count($"{operation.Grain}", operation.IsWrite);
+            var byType = Count($"{operation.Grain.Type}{StoryPoint.AnyKey}", operation.IsWrite);
+            var planned = plan.Faults.FirstOrDefault(one => one.Point == byKey || one.Point == byType);
+            _seen.Add(new(operation.Grain, byKey, byType, IsFaulted: planned is not null));
+            if (planned is null)
+            {
+                return null;
+            }
+
+            var fault = new RaftFault($"{planned}", planned.Kind, waits);
+            _injected.Add((operation, fault));
+            if (fault.Kind is FaultKind.Held)
+            {
+                ReleaseLaterAsync(fault).Ignore();
+            }
+
+            return new Injection(fault, planned.Deactivates);
+        }
+    }
+
+    /// <summary>Lets everything continue that the plan keeps back.</summary>
+    public Task ReleaseAllAsync() => ReleaseAsync(static _ => true);
+
+    private static async Task ReleaseLaterAsync(RaftFault fault)
+    {
+        await Task.Delay(LongestHold, Waits.Time);
+        await fault.ReleaseAsync();
+    }
+
+    private Task ReleaseAsync(Func<Operation, bool> isChosen)
+    {
+        lock (_gate)
+        {
+            return Task.WhenAll(
+                _injected
+                    .Where(one => one.Fault.Kind is FaultKind.Late or FaultKind.Held && isChosen(one.Operation))
+                    .Select(static one => one.Fault.ReleaseAsync())
+            );
+        }
+    }
+
+    private StoryPoint Count(string grain, bool isWrite) =>
+        new(grain, isWrite, _counts[(grain, isWrite)] = _counts.GetValueOrDefault((grain, isWrite)) + 1);
+}

@@ -1,0 +1,80 @@
+using Orleans.Raft.Storage.Provider;
+
+namespace Orleans.Raft.Testing;
+
+/// <summary>Carries out the faults of one silo's writes, at the place where its providers propose them to a group.</summary>
+/// <remarks>
+/// A fault only decides whether and when a command reaches the group, and what the provider hears. The real state machine
+/// decides what becomes of the command, and the real provider what the grain gets.
+/// </remarks>
+internal sealed class WriteFaults(RaftFaults faults, TestSilos silos) : IWriteInterceptor
+{
+    private static readonly AsyncLocal<bool> Seeding = new();
+
+    private volatile bool _isKilled;
+
+    /// <summary>Exempts the writes of the calling async method from faults.</summary>
+    public static void ExemptCaller() => Seeding.Value = true;
+
+    /// <summary>The silo's code runs on for a moment after a kill, which must not reach the stored states.</summary>
+    public void OnKilled() => _isKilled = true;
+
+    /// <inheritdoc/>
+    public async ValueTask<ReadOnlyMemory<byte>> ProposeAsync(
+        InterceptedWrite write,
+        CancellationToken cancellationToken
+    )
+    {
+        if (_isKilled)
+        {
+            throw new RaftUnavailableException($"{write.Group.Id}: the test has killed this silo. It was not done.");
+        }
+
+        var injection = Seeding.Value ? null : await faults.DecideAsync(new(write.Grain, write.StateName, null));
+        if (injection is not var (fault, deactivates))
+        {
+            return await write.Group.ProposeAsync(write.Command, cancellationToken);
+        }
+
+        if (deactivates)
+        {
+            silos.DeactivateAsync(write.Grain, CancellationToken.None).Ignore();
+        }
+
+        var cause = $"{write.Group.Id}: the test has injected the fault '{fault}'.";
+        fault.OnReached(fault.Kind is FaultKind.Late ? () => SendLateAsync(write) : null);
+        switch (fault.Kind)
+        {
+            case FaultKind.Unavailable:
+                throw new RaftUnavailableException($"{cause} It was not done.");
+            case FaultKind.Busy:
+                throw new RaftBusyException($"{cause} It was not done.");
+            case FaultKind.Conflict:
+                await RewriteAsync(write, cancellationToken);
+                return await write.Group.ProposeAsync(write.Command, cancellationToken);
+            case FaultKind.UnknownApplied:
+                await write.Group.ProposeAsync(write.Command, cancellationToken);
+                break;
+        }
+
+        throw new OutcomeUnknownException($"{cause} It may have been done, or may yet be; read before you repeat it.");
+    }
+
+    // Gives the record a new version, as the write of a second activation would.
+    private async Task RewriteAsync(InterceptedWrite write, CancellationToken cancellationToken)
+    {
+        var router = silos.RouterOf(write.Group.Id.Name);
+        var location = await router.LocateAsync(write.Grain, write.StateName, cancellationToken);
+        var found = await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
+        await router.ProposeAsync(location, router.RewriteOf(location, found), cancellationToken);
+    }
+
+    // Through a silo that runs now, since the writer's may have been killed.
+    private async Task<bool> SendLateAsync(InterceptedWrite write)
+    {
+        var router = silos.RouterOf(write.Group.Id.Name);
+        var location = await router.LocateAsync(write.Grain, write.StateName, CancellationToken.None);
+        var answer = await router.ProposeAsync(location, write.Command, CancellationToken.None);
+        return answer.Verdict is GrainVerdict.Written or GrainVerdict.Cleared;
+    }
+}

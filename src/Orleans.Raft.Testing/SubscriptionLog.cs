@@ -1,0 +1,37 @@
+using System.Collections.Concurrent;
+using Orleans.Raft.Storage.Streams;
+
+namespace Orleans.Raft.Testing;
+
+/// <summary>Notes the explicit subscriptions of streams, which Orleans can list only for a stream that is known.</summary>
+internal sealed class SubscriptionLog : IIncomingGrainCallFilter
+{
+    private readonly ConcurrentDictionary<GuidId, QualifiedStreamId> _made = new();
+
+    /// <inheritdoc/>
+    public Task Invoke(IIncomingGrainCallContext context)
+    {
+        if (
+            context.MethodName == "RegisterConsumer"
+            && context.Request.GetArgumentCount() > 1
+            && context.Request.GetArgument(0) is GuidId subscription
+            && context.Request.GetArgument(1) is QualifiedStreamId stream
+        )
+        {
+            _made[subscription] = stream;
+        }
+
+        return context.Invoke();
+    }
+
+    /// <summary>Ends them all through Orleans, which also tells the pulling agents.</summary>
+    public Task EndAllAsync(IServiceProvider services, CancellationToken cancellationToken) =>
+        Task.WhenAll(
+            _made.Select(async one =>
+            {
+                var subscriptions = OrleansStreaming.PubSubOf(services, one.Value.ProviderName);
+                await subscriptions.UnregisterConsumer(one.Key, one.Value, cancellationToken);
+                _made.TryRemove(one);
+            })
+        );
+}

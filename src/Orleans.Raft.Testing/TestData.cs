@@ -1,0 +1,225 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Reminders;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.Streams;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Testing;
+
+/// <summary>Reads, writes and deletes what a test cluster stores, and waits for its events.</summary>
+internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
+{
+    private const int Concurrency = 256;
+
+    private IServiceProvider Services => silos.Services;
+
+    /// <summary>The storage and the name of a state. What the caller leaves out comes from the grain's class.</summary>
+    public (IGrainStorage Storage, string Name) Locate<T>(GrainId grain, string? stateName, string? provider)
+    {
+        IndexedState.Shown[] all = silos.ClassOf(grain) is { } grainClass
+            ? [.. IndexedState.StatesOf(grainClass).Distinct()]
+            : [];
+        var named = Array.FindAll(all, one =>
+            (stateName ?? one.Name) == one.Name && (provider ?? one.Provider) == one.Provider
+        );
+        (stateName, provider) = Array.FindAll(named, static one => one.Type == typeof(T)) switch
+        {
+            [{ IsTransactional: false } only] => (only.Name, only.Provider!),
+            [var only] => throw new ArgumentException(
+                $"The state '{only.Name}' of {grain} is transactional, so Orleans stores it inside a "
+                    + "record of its own. Call the grain instead."
+            ),
+            [] when named is [] && stateName is not null && provider is not null => (stateName, provider),
+            _ => throw new ArgumentException(
+                $"The grain {grain} does not declare exactly one such state of the type {typeof(T).Name}. It declares "
+                    + $"[{string.Join(", ", all.Select(static one => $"{one.Type.Name} '{one.Name}' in '{one.Provider}'"))}]. "
+                    + "Pass the state's name, and also the provider for a state that is not listed."
+            ),
+        };
+        return Services.GetKeyedService<IGrainStorage>(provider) is { } storage
+            ? (storage, stateName)
+            : throw new ArgumentException($"The silos have no grain storage '{provider}'.", nameof(provider));
+    }
+
+    /// <summary>Waits until no event is in an outbox, in a queue or with a handler.</summary>
+    public Task DrainAsync(CancellationToken cancellationToken) =>
+        waits.UntilAsync(() => FindUndeliveredAsync(cancellationToken), "Events have not drained", cancellationToken);
+
+    /// <summary>Deletes everything. The caller has made the deliveries discard their events.</summary>
+    public async Task DeleteAllAsync(CancellationToken cancellationToken)
+    {
+        // What can call a grain goes first. A grain that deactivates may still call another, or start any of it again.
+        await waits.UntilAsync(QuietenAsync, "The grains have not come to rest", cancellationToken);
+        foreach (var provider in silos.Providers)
+        {
+            await DeleteStatesAsync(provider, cancellationToken);
+        }
+
+        foreach (var provider in Services.GetServices<StreamQueues>())
+        {
+            await DeleteEventsAsync(provider, cancellationToken);
+        }
+
+        foreach (var family in Services.GetServices<IBackupFamily>().OfType<RowBackupFamily>())
+        {
+            if (!await family.IsEmptyAsync(cancellationToken))
+            {
+                throw new NotSupportedException(
+                    $"A reset cannot delete the journals or durable jobs in '{family.Name}'. Start a new cluster instead."
+                );
+            }
+        }
+
+        async Task<string?> QuietenAsync()
+        {
+            await DeleteRemindersAsync(cancellationToken);
+            await DrainAsync(cancellationToken);
+            await silos.Subscriptions.EndAllAsync(Services, cancellationToken);
+            return await silos.DeactivateAsync(silos.IsOfApplication, cancellationToken)
+                ? "Something keeps calling grains. Stop it before the reset."
+                : null;
+        }
+    }
+
+    // Handlers add to outboxes, and outboxes to queues. If the queues are delivered and unchanged around a moment at
+    // which the outboxes are empty, nothing is under way.
+    private async Task<string?> FindUndeliveredAsync(CancellationToken cancellationToken)
+    {
+        await (faults.Run?.ReleaseAllAsync() ?? Task.CompletedTask);
+        if (faults.FindHeld() is { } held)
+        {
+            throw new InvalidOperationException($"Events cannot drain until the fault '{held}' is released.");
+        }
+
+        var queues = new List<(StreamQueues Provider, StreamQueue Queue)>();
+        foreach (var provider in Services.GetServices<StreamQueues>())
+        {
+            queues.AddRange((await provider.FindAsync(cancellationToken)).Select(queue => (provider, queue)));
+        }
+
+        var before = await Task.WhenAll(queues.Select(one => ReadHeadAsync(one.Queue, cancellationToken)));
+        if (Array.FindIndex(before, static head => head.Lag > 0) is >= 0 and var behind)
+        {
+            return await DescribeAsync(queues[behind].Provider, queues[behind].Queue, cancellationToken);
+        }
+
+        var outboxes = await Task.WhenAll(
+            (queues is [] ? [] : silos.Providers).Select(provider => FindInOutboxAsync(provider, cancellationToken))
+        );
+        var after = await Task.WhenAll(queues.Select(one => ReadHeadAsync(one.Queue, cancellationToken)));
+        return outboxes.FirstOrDefault(static found => found is not null)
+            ?? (
+                before.Zip(after).All(static one => one.First.Next == one.Second.Next)
+                    ? null
+                    : "New events keep coming."
+            );
+    }
+
+    private static async Task<QueueHead> ReadHeadAsync(StreamQueue queue, CancellationToken cancellationToken) =>
+        QueueHead.Decode(await queue.ReadRowAsync(queue.Keys.Head, cancellationToken));
+
+    private static async Task<string> DescribeAsync(
+        StreamQueues provider,
+        StreamQueue queue,
+        CancellationToken token
+    ) =>
+        FailureList.Decode(await queue.ReadRowAsync(queue.Keys.Failures, token)).Oldest is [var failure, ..]
+            ? failure.Describe(provider, provider.Time.GetUtcNow())
+            : $"The queue {queue.Id} has events whose handlers have not ended.";
+
+    private async Task<string?> FindInOutboxAsync(string provider, CancellationToken cancellationToken)
+    {
+        var groups = Services.GetRequiredService<IRaftGroupFactory>();
+        var query = new OutboxMessage(OutboxMessageKind.Lanes).Encode();
+        var found = await Task.WhenAll(
+            Enumerable
+                .Range(0, await groups.CountGroupsAsync(provider, cancellationToken))
+                .Select(async index =>
+                {
+                    var group = groups.GetGroup(provider, index);
+                    var answer = await group.ReadAsync(query, RaftReadOptions.Linearizable, cancellationToken);
+                    return OutboxPage.Decode(group.Id, answer).Rows.Count > 0;
+                })
+        );
+        return found.Contains(true) ? $"Events wait in an outbox of '{provider}'." : null;
+    }
+
+    private async Task DeleteRemindersAsync(CancellationToken cancellationToken)
+    {
+        foreach (var family in Services.GetServices<IBackupFamily>().OfType<ReminderBackupFamily>())
+        {
+            if (!await family.IsEmptyAsync(cancellationToken))
+            {
+                await Services.GetRequiredService<RaftReminderTable>().TestOnlyClearTable(cancellationToken);
+                await Task.WhenAll(
+                        silos
+                            .Running.SelectMany(static silo => silo.ServiceProvider.GetServices<IBackupFamily>())
+                            .OfType<ReminderBackupFamily>()
+                            .Select(static one => one.RefreshAsync())
+                    )
+                    .WaitAsync(waits.Limit, Waits.Time, cancellationToken);
+            }
+        }
+    }
+
+    // Directly in the groups, so that the change feed has no events of it.
+    private async Task DeleteStatesAsync(string provider, CancellationToken cancellationToken)
+    {
+        var router = silos.RouterOf(provider);
+        var records = Services
+            .GetRequiredKeyedService<IRaftStorageCatalog>(provider)
+            .ReadAllAsync(RaftReadOptions.Linearizable, cancellationToken)
+            // The pulling agents remain registered for their streams, or they would not hear of new subscribers.
+            .Where(static record => record.GrainId.Type != ProviderOutbox.Subscriptions);
+        await foreach (var some in records.Chunk(Concurrency))
+        {
+            await Task.WhenAll(some.Select(DeleteAsync));
+        }
+
+        async Task DeleteAsync(RaftStateRecord record)
+        {
+            var location = await router.LocateAsync(record.GrainId, record.StateName, cancellationToken);
+            while (await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken) is { } found)
+            {
+                var expected = Expectation.Exactly(found.Version);
+                var command = new GrainCommand(GrainCommandKind.Delete, location, OperationIds.Next(), expected);
+                if (
+                    (await router.ProposeAsync(location, command, cancellationToken)).Verdict
+                    is not GrainVerdict.Conflict
+                )
+                {
+                    return;
+                }
+            }
+        }
+    }
+
+    private async Task DeleteEventsAsync(StreamQueues provider, CancellationToken cancellationToken)
+    {
+        var management = Services.GetRequiredKeyedService<IRaftStreamManagement>(provider.Name);
+        foreach (
+            var letter in await management.ListDeadLettersAsync(null, cancellationToken).ToListAsync(cancellationToken)
+        )
+        {
+            await management.DeleteDeadLetterAsync(letter.Id, cancellationToken);
+        }
+
+        await Task.WhenAll(
+            (await provider.FindAsync(cancellationToken)).Select(async queue =>
+            {
+                var hasMore = (await ReadHeadAsync(queue, cancellationToken)).Entries > 0;
+                while (hasMore)
+                {
+                    hasMore = await queue.ProposeAsync(
+                        QueueCommandKind.Expire,
+                        long.MaxValue,
+                        default,
+                        cancellationToken
+                    );
+                }
+            })
+        );
+    }
+}

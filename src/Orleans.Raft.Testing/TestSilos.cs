@@ -1,0 +1,246 @@
+using System.Collections.Concurrent;
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Metadata;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Provider;
+using Orleans.Raft.Storage.Streams;
+using Orleans.Raft.Wire;
+using Orleans.Runtime.Providers;
+using Orleans.TestingHost;
+
+namespace Orleans.Raft.Testing;
+
+/// <summary>The silos of a test cluster: how they are configured, killed and started, and what is active in them.</summary>
+internal sealed class TestSilos
+{
+    private static readonly TimeSpan StreamPace = TimeSpan.FromMilliseconds(25);
+
+    private readonly string[] _names;
+    private readonly Waits _waits;
+    private readonly ConcurrentQueue<string> _stopped;
+
+    public TestSilos(
+        int count,
+        Waits waits,
+        RaftFaults faults,
+        Action<ISiloBuilder> silo,
+        Action<IClientBuilder>? client
+    )
+    {
+        (_names, _waits) = ([.. Enumerable.Range(1, count).Select(static number => $"s{number}")], waits);
+        _stopped = new(_names);
+        var builder = new InProcessTestClusterBuilder((short)count);
+        builder.Options.ConfigureFileLogging = false;
+        builder.ConfigureSilo(
+            (options, one) =>
+            {
+                options.SiloName = _stopped.TryDequeue(out var name) ? name : options.SiloName;
+                silo(one);
+                Configure(one.Services, faults);
+            }
+        );
+
+        // The client is built when the silos run.
+        builder.ConfigureClient(one =>
+        {
+            client?.Invoke(one);
+            RealTime.Keep(one.Services);
+            foreach (var provider in Services.GetServices<StreamQueues>())
+            {
+                one.AddRaftStreams(provider.Name);
+            }
+        });
+        Cluster = builder.Build();
+    }
+
+    public InProcessTestCluster Cluster { get; }
+
+    /// <summary>The explicit subscriptions that were made since the last reset.</summary>
+    public SubscriptionLog Subscriptions { get; } = new();
+
+    /// <summary>The services of a silo that runs.</summary>
+    public IServiceProvider Services => Running[0].ServiceProvider;
+
+    public InProcessSiloHandle[] Running => [.. Cluster.Silos.Where(silo => !_stopped.Contains(silo.Name))];
+
+    /// <summary>The names of the Raft grain storages.</summary>
+    public IEnumerable<string> Providers =>
+        Services
+            .GetServices<RaftGroupFamily>()
+            .Select(static family => family.Name)
+            .Where(name => Services.GetKeyedService<IRaftStorageCatalog>(name) is not null);
+
+    /// <summary>Whether a grain is the application's, and not one that Orleans or the storage keeps for itself.</summary>
+    public bool IsOfApplication(GrainId grain) =>
+        ClassOf(grain)?.Assembly is { } assembly
+        && assembly != typeof(LocalRaft).Assembly
+        && assembly != typeof(GroupRouter).Assembly
+        && ProductOf(assembly) != ProductOf(typeof(GrainId).Assembly);
+
+    public Type? ClassOf(GrainId grain) =>
+        Services.GetRequiredService<GrainClassMap>().TryGetGrainClass(grain.Type, out var found) ? found : null;
+
+    public GroupRouter RouterOf(string provider) =>
+        new(
+            Services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId,
+            provider,
+            Services.GetRequiredService<IRaftGroupFactory>()
+        );
+
+    /// <summary>Ends a grain's activations. They are told before this method first waits.</summary>
+    public Task DeactivateAsync(GrainId grain, CancellationToken cancellationToken) =>
+        DeactivateAsync(id => id == grain, cancellationToken);
+
+    /// <summary>Ends the activations of some grains, and returns whether there were any.</summary>
+    public async Task<bool> DeactivateAsync(Func<GrainId, bool> isChosen, CancellationToken cancellationToken)
+    {
+        IGrainContext[] chosen = [.. Running.SelectMany(ActivationsOf).Where(one => isChosen(one.GrainId))];
+        foreach (var activation in chosen)
+        {
+            var reason = new DeactivationReason(DeactivationReasonCode.ApplicationRequested, "The test asks for it.");
+            activation.Deactivate(reason, CancellationToken.None);
+        }
+
+        var grains = string.Join(", ", chosen.Take(5).Select(static one => one.GrainId));
+        var ended = Task.WhenAll(chosen.Select(static one => one.Deactivated));
+        await _waits.ForAsync(ended, $"The grains {grains} have not all deactivated", cancellationToken);
+        return chosen.Length > 0;
+    }
+
+    /// <summary>The silo on which a grain is active; null if there is none.</summary>
+    public string? SiloOf(GrainId grain) =>
+        Array.Find(Running, silo => ActivationsOf(silo).Any(one => one.GrainId == grain))?.Name;
+
+    public async Task KillAsync(string name, CancellationToken cancellationToken)
+    {
+        if (_names.Length < 3 || !_stopped.IsEmpty)
+        {
+            throw new InvalidOperationException(
+                "The data is in memory, so it survives a kill only if two other silos run. Start the cluster with three "
+                    + "silos, and call RestartSiloAsync before the next kill."
+            );
+        }
+
+        var silo = Array.Find(Running, one => one.Name == name)
+            ?? throw new ArgumentException($"The silos are {string.Join(", ", _names)}, not '{name}'.", nameof(name));
+        await WaitUntilHealedAsync(cancellationToken);
+        ((WriteFaults)silo.ServiceProvider.GetRequiredService<IWriteInterceptor>()).OnKilled();
+        _stopped.Enqueue(name);
+        await Cluster.KillSiloAsync(silo, CancellationToken.None);
+    }
+
+    public async Task RestartAsync(CancellationToken cancellationToken)
+    {
+        if (!_stopped.TryPeek(out var name))
+        {
+            throw new InvalidOperationException("All silos are running. Kill one first.");
+        }
+
+        try
+        {
+            await Cluster.StartSilosAsync(1, cancellationToken);
+        }
+        catch when (_stopped.IsEmpty)
+        {
+            _stopped.Enqueue(name);
+            throw;
+        }
+    }
+
+    public Task WaitUntilHealedAsync(CancellationToken cancellationToken) =>
+        _waits.UntilAsync(FindUnhealedAsync, "The cluster has not healed", cancellationToken);
+
+    /// <summary>A state that is written before its expiry is ready gets the time of the build, which a test may have moved.</summary>
+    public Task WaitForIndexesAsync(CancellationToken cancellationToken) =>
+        Task.WhenAll(
+            Providers.Select(provider =>
+                _waits.UntilAsync(
+                    async () =>
+                        (
+                            await Services
+                                .GetRequiredKeyedService<IRaftIndexManagement>(provider)
+                                .ListAsync(cancellationToken)
+                        )
+                            .Where(static index => !index.IsReady)
+                            .Select(static index => $"{index.Name}. {index.Reason}")
+                            .FirstOrDefault(),
+                    $"An index of '{provider}' has not become ready",
+                    cancellationToken
+                )
+            )
+        );
+
+    private static string? ProductOf(Assembly assembly) =>
+        assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
+
+    private static IEnumerable<IGrainContext> ActivationsOf(InProcessSiloHandle silo) =>
+        (
+            (IEnumerable<KeyValuePair<GrainId, IGrainContext>>)
+                silo.ServiceProvider.GetRequiredService(typeof(Silo).Assembly.GetType(LocalActivations.TypeName)!)
+        ).Select(static one => one.Value);
+
+    private void Configure(IServiceCollection services, RaftFaults faults)
+    {
+        services.AddRaft();
+        services.PostConfigure<RaftOptions>(raft =>
+            (raft.InMemory, raft.InitialSilos, raft.ReplacementDelay) = (true, [.. _names], TimeSpan.Zero)
+        );
+        RealTime.Keep(services);
+        services.AddSingleton<IWriteInterceptor>(new WriteFaults(faults, this));
+        services.AddSingleton<IOutgoingGrainCallFilter>(new DeliveryFaults(faults, this));
+        services.AddSingleton<IIncomingGrainCallFilter>(Subscriptions);
+        foreach (var agents in services.Where(static one => one.ServiceType == typeof(AgentSettings)).ToArray())
+        {
+            ((AgentSettings)agents.KeyedImplementationInstance!).CheckpointInterval = StreamPace;
+            services.AddKeyedSingleton<IMessageDeliveryBackoffProvider>(agents.ServiceKey, new ShortPauses());
+        }
+    }
+
+    private async Task<string?> FindUnhealedAsync()
+    {
+        var running = Running;
+        var names = running.Select(static silo => silo.Name).ToHashSet();
+        foreach (var silo in running)
+        {
+            var (services, raft) = (silo.ServiceProvider, silo.ServiceProvider.GetRequiredService<LocalRaft>());
+            var members = services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values;
+            if (members.Count(static member => member.Status != SiloStatus.Dead) != running.Length)
+            {
+                return $"{silo.Name} has an outdated view of the members.";
+            }
+
+            if (raft.GetHealth() is { IsReady: false } health)
+            {
+                return health.Describe();
+            }
+
+            if (raft.Groups.FeatureLevel < FeatureLevels.Outbox)
+            {
+                return $"{silo.Name} is at feature level {raft.Groups.FeatureLevel}.";
+            }
+
+            if (
+                services.GetServices<RaftGroupFamily>().FirstOrDefault(one => raft.Groups.Find(one.Name) is null) is
+                { } due
+            )
+            {
+                return $"{silo.Name} does not have the groups of '{due.Name}'.";
+            }
+        }
+
+        var groups = await Services.GetRequiredService<LocalRaft>().Management.GetGroupsAsync();
+        return groups
+            .FirstOrDefault(group =>
+                _stopped.IsEmpty ? !group.IsWhole : group.Leader is null || !names.Contains(group.Leader)
+            )
+            ?.Describe();
+    }
+
+    private sealed class ShortPauses : IMessageDeliveryBackoffProvider
+    {
+        public TimeSpan Next(int attempt) => StreamPace;
+    }
+}

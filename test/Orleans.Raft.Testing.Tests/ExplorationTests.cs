@@ -1,0 +1,120 @@
+using Xunit;
+
+namespace Orleans.Raft.Testing.Tests;
+
+[Collection(nameof(SharedCluster))]
+public sealed class ExplorationTests(SharedCluster shared)
+{
+    private readonly RaftTestCluster _test = shared.Test;
+
+    private IPlainGrain Plain => _test.Client.GetGrain<IPlainGrain>("p; q");
+
+    [Fact]
+    public async Task A_story_with_an_outbox_and_an_idempotent_handler_passes_every_fault()
+    {
+        var plans = await _test.ExploreAsync(() => SellAsync("unique"), CheckTallyAsync);
+        Assert.Equal(1 + 9 + 2 + 9, plans.Distinct().Count());
+        Assert.Contains("basket/b write 1: Late, then deactivated", plans);
+        Assert.Contains("tally/all delivery 1: Held", plans);
+    }
+
+    [Fact]
+    public async Task A_handler_that_counts_twice_is_found_and_its_plan_repeats_the_failure()
+    {
+        var found = await Assert.ThrowsAsync<RaftExplorationException>(() =>
+            _test.ExploreAsync(() => SellAsync("sold"), CheckTallyAsync)
+        );
+        Assert.Equal("tally/all delivery 1: Repeated", found.Plan);
+        await Assert.ThrowsAsync<RaftExplorationException>(() =>
+            _test.ReplayAsync(found.Plan, () => SellAsync("sold"), CheckTallyAsync)
+        );
+        await _test.ReplayAsync(found.Plan, () => SellAsync("unique"), CheckTallyAsync);
+    }
+
+    [Fact]
+    public async Task A_change_that_is_only_in_memory_is_found_by_the_second_check()
+    {
+        var found = await Assert.ThrowsAsync<RaftExplorationException>(() =>
+            _test.ExploreAsync(
+                () => RaftTestCluster.RetryAsync(() => Plain.AddOnceAsync("a")),
+                async () => Assert.Equal(["a"], await Plain.ListAsync())
+            )
+        );
+        Assert.Equal("plain/p; q write 1: Unavailable", found.Plan);
+        Assert.Contains("after the deactivation of plain/p; q", found.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Grains_with_random_keys_are_counted_by_type_and_a_story_may_give_up()
+    {
+        var plans = await _test.ExploreAsync(
+            () => _test.Client.GetGrain<IPlainGrain>($"{Guid.NewGuid()}").AddAsync("a"),
+            () => Task.CompletedTask
+        );
+        Assert.Contains("plain/* write 1: Conflict", plans);
+    }
+
+    [Fact]
+    public async Task A_mistake_that_needs_two_faults_is_found_only_with_two()
+    {
+        Task Story() => Plain.AddAsync("a").ContinueWith(_ => Plain.AddAsync("b"), TaskScheduler.Default).Unwrap();
+        async Task Check() => Assert.NotNull(await _test.ReadStateAsync<Basket>(Plain));
+
+        await _test.ExploreAsync(Story, Check);
+        var found = await Assert.ThrowsAsync<RaftExplorationException>(() =>
+            _test.ExploreAsync(Story, Check, maxFaults: 2)
+        );
+        Assert.Equal("plain/p; q write 1: Unavailable; plain/p; q write 2: Unavailable", found.Plan);
+        await Assert.ThrowsAsync<RaftExplorationException>(() => _test.ReplayAsync(found.Plan, Story, Check));
+    }
+
+    [Fact]
+    public async Task What_cannot_be_explored_or_replayed_is_an_error()
+    {
+        Func<Task> nothing = () => Task.CompletedTask;
+        await Assert.ThrowsAsync<InvalidOperationException>(() => _test.ExploreAsync(nothing, nothing));
+        await Assert.ThrowsAsync<InvalidOperationException>(() =>
+            _test.ReplayAsync("plain/p write 1: Busy", nothing, nothing)
+        );
+        await Assert.ThrowsAsync<FormatException>(() => _test.ReplayAsync("plain/p write 1: Held", nothing, nothing));
+        var failed = await Assert.ThrowsAsync<RaftExplorationException>(() =>
+            _test.ExploreAsync(nothing, () => throw new RaftBusyException("Of the check."))
+        );
+        Assert.Equal("no faults", failed.Plan);
+
+        // Only the first two runs write.
+        var runs = 0;
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(() =>
+            _test.ExploreAsync(() => ++runs <= 2 ? Plain.AddAsync("a") : Task.CompletedTask, nothing)
+        );
+        Assert.Contains("9 plans could not be tried", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_sample_finds_the_double_charge_and_passes_with_the_careful_grain()
+    {
+        var (console, printed) = (Console.Out, new StringWriter());
+        Console.SetOut(printed);
+        try
+        {
+            await Task.Run(() => typeof(Checkout.IOrder).Assembly.EntryPoint!.Invoke(null, [Array.Empty<string>()]));
+        }
+        finally
+        {
+            Console.SetOut(console);
+        }
+
+        Assert.Contains(
+            "charged 2 times.\nPlan: carelessorder/order-7 write 1: Conflict",
+            $"{printed}",
+            StringComparison.Ordinal
+        );
+        Assert.Contains("The careful order has passed 10 runs", $"{printed}", StringComparison.Ordinal);
+    }
+
+    private Task SellAsync(string streamNamespace) =>
+        RaftTestCluster.RetryAsync(() => _test.Client.GetGrain<IBasketGrain>("b").AnnounceAsync("a", streamNamespace));
+
+    private async Task CheckTallyAsync() =>
+        Assert.Equal(["a"], (await _test.ReadStateAsync<Basket>(_test.Client.GetGrain<ITallyGrain>("all")))?.Items);
+}
