@@ -5,9 +5,9 @@ namespace Orleans.Raft;
 /// <summary>The time of this library in a silo or a client: the application's dates, and timers that keep running.</summary>
 /// <remarks>
 /// A test replaces the application's <see cref="TimeProvider"/> with a clock that stands still, and moves it by days at
-/// once. Elections, heartbeats and timeouts can follow neither. So timers and timestamps come from the clock that Orleans
-/// has for its system timers, or from the machine's if that is the application's clock too. Dates, such as the deadlines of
-/// states and the ages of events, come from the application's.
+/// once. Elections, heartbeats and timeouts can follow neither. So timers and timestamps come from the clock that
+/// Orleans has for its system timers, or from the machine's if that is the application's clock too. Dates, such as the
+/// deadlines of states and the ages of events, come from the application's.
 /// </remarks>
 internal sealed class SiloTime(TimeProvider dates, TimeProvider timers) : TimeProvider
 {
