@@ -18,6 +18,7 @@ internal static class RaftGrainStorageFactory
         var activators = services.GetRequiredService<IActivatorProvider>();
         var logger = services.GetSummarizedLog<RaftGrainStorage>();
         var outbox = new ProviderOutbox(name, options, services);
+        services.GetKeyedService<ProviderCheck>(name)?.IsCreated = true;
         return new RaftGrainStorage(name, options, router, serializers, activators, outbox, logger)
         {
             Interceptor = services.GetService<IWriteInterceptor>(),

@@ -109,9 +109,9 @@ public sealed class RaftGrainStorageOptions : IStorageProviderSerializerOptions,
     public IList<RaftIndex> Indexes { get; } = [];
 
     /// <summary>
-    /// Members of state classes that are not meant to be stored, such as caches. A copy from or to another kind of grain
-    /// storage is refused if it loses any other member. Each is its class's full name and its own, as the error shows
-    /// it: <c>Shop.Cart.Total</c>. This does not change what a serializer stores.
+    /// Members of state classes that are not meant to be stored, such as caches. If any other member is lost, the silo
+    /// warns at its start, and a copy from or to another kind of grain storage is refused. Each is its class's full name
+    /// and its own, as those messages show it: <c>Shop.Cart.Total</c>. This does not change what a serializer stores.
     /// </summary>
     /// <value>Empty by default.</value>
     public ISet<string> TransientMembers { get; } = new HashSet<string>(StringComparer.Ordinal);

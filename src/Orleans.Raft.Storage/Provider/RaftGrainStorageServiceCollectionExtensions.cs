@@ -80,6 +80,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.AddKeyedTransient<IOutboxOptions>(name, (provider, _) =>
             provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)
         );
+        ProviderCheck.Add(services, name);
         services.AddOutboxes();
         services.AddExpiry(name);
         services.AddRaftGroups(name);

@@ -16,7 +16,8 @@ namespace Orleans.Raft.Storage.Provider;
 /// </remarks>
 internal sealed class StateComparison
 {
-    private const BindingFlags Own =
+    /// <summary>The instance members that a class declares itself.</summary>
+    public const BindingFlags Own =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     private static readonly ConcurrentDictionary<Type, Shape> Shapes = new();
@@ -57,6 +58,12 @@ internal sealed class StateComparison
         return changed;
     }
 
+    /// <summary>The name under which a field is reported.</summary>
+    public static string FullNameOf(FieldInfo field) => $"{NameOf(field.DeclaringType!)}.{NameOf(field)}";
+
+    /// <summary>Whether a type is neither of .NET nor of Orleans.</summary>
+    public static bool IsOfApplication(Type type) => !IsOfDotNet(type) && !Shape.IsOfOrleans(type);
+
     private static string NameOf(Type type) =>
         (type.IsGenericType ? type.GetGenericTypeDefinition() : type).FullName!.Replace('+', '.');
 
@@ -86,8 +93,8 @@ internal sealed class StateComparison
             _ => original.Equals(copy),
         };
 
-    // Null for the default. Strings are equal by default exactly if they are equal ordinally.
-    private static object? ComparerOf(object collection) =>
+    /// <summary>Null for the default. Strings are equal by default exactly if they are equal ordinally.</summary>
+    public static object? ComparerOf(object collection) =>
         ShapeOf(collection.GetType()).Comparer?.GetValue(collection) is { } comparer
         && comparer != StringComparer.Ordinal
         && (comparer is StringComparer || !IsOfDotNet(comparer.GetType()))
@@ -287,6 +294,8 @@ internal sealed class StateComparison
         /// <summary>The fields to compare. Those of .NET and Orleans have no name, as they count for their holder.</summary>
         public List<(FieldInfo Field, string? Name)> Fields { get; }
 
+        public static bool IsOfOrleans(Type type) => ProductOf(type) == OrleansProduct;
+
         private static string? ProductOf(Type type) =>
             type.Assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
 
@@ -300,7 +309,7 @@ internal sealed class StateComparison
             }
 
             // Orleans' own types, such as the handles of streams, mark their links to the runtime.
-            if (ProductOf(declaring) == OrleansProduct)
+            if (IsOfOrleans(declaring))
             {
                 return declaring
                     .GetFields(Own)
@@ -314,7 +323,7 @@ internal sealed class StateComparison
                 .Where(one =>
                     !IsCollection || one.IsPublic || one.Name.StartsWith('<') || one.IsDefined(typeof(IdAttribute))
                 )
-                .Select(one => (one, (string?)$"{NameOf(declaring)}.{NameOf(one)}"));
+                .Select(static one => (one, (string?)FullNameOf(one)));
         }
     }
 }

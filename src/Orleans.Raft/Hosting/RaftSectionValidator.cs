@@ -128,25 +128,39 @@ internal sealed partial class RaftSectionValidator(
         }
     }
 
-    // Code that binds the section in a delegate can't be seen; then the values are no longer the defaults.
+    // Code that binds the section in a delegate can't be seen; then the options have the keys' values.
     private bool IsBound =>
         services.GetServices<IConfigureOptions<RaftOptions>>().OfType<RaftOptionsSection>().Any()
         || services.GetServices<IOptionsChangeTokenSource<RaftOptions>>().Any();
 
     private void WarnOfUnbound(IConfigurationSection configured, string[] names)
     {
-        var (defaults, present) = (new RaftOptions(), services.GetRequiredService<IOptions<RaftOptions>>().Value);
+        var present = services.GetRequiredService<IOptions<RaftOptions>>().Value;
         foreach (var name in names.Where(name => configured.GetSection(name).Exists()))
         {
-            var option = typeof(RaftOptions).GetProperty(name)!;
-            var (asked, found) = (configured[name] ?? "a list", Text(option.GetValue(present)));
-            if (
-                found == Text(option.GetValue(defaults))
-                && !string.Equals(found, asked, StringComparison.OrdinalIgnoreCase)
-            )
+            var (option, key) = (typeof(RaftOptions).GetProperty(name)!, configured.GetSection(name));
+            var found = Text(option.GetValue(present));
+            if (found != Read(key, option.PropertyType))
             {
-                LogUnbound($"{configured.Path}:{name}", asked, name, found, configured.Path);
+                LogUnbound(key.Path, key.Value ?? "a list", name, found, configured.Path);
             }
+        }
+    }
+
+    // The text of the value that a key would give its option; null if it is invalid.
+    private static string? Read(IConfigurationSection key, Type type)
+    {
+        try
+        {
+            return Text(
+                type == typeof(IList<string>) && key.Value is { } list
+                    ? list.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+                    : key.Get(type)
+            );
+        }
+        catch (InvalidOperationException)
+        {
+            return null;
         }
     }
 
@@ -163,7 +177,7 @@ internal sealed partial class RaftSectionValidator(
     [LoggerMessage(
         EventId = (int)RaftEvent.UnreadSetting,
         Level = LogLevel.Warning,
-        Message = "The configuration key {Key} is {Asked}, and RaftOptions.{Name} has its default, {Found}: this silo "
+        Message = "The configuration key {Key} is {Asked}, and RaftOptions.{Name} is {Found}: this silo "
             + "does not read the section, because its Raft provider is added in code. Call "
             + "silo.Services.Configure<RaftOptions>(configuration.GetSection(\"{Section}\")), or remove the key."
     )]

@@ -97,7 +97,8 @@ internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, strin
                 {
                     // By name, because this package does not depend on Orleans' transactions.
                     var name = attribute.GetType().GetProperty("StateName")?.GetValue(attribute) as string;
-                    yield return new Shown(name ?? parameter.Name!, type, null, true);
+                    var provider = attribute.GetType().GetProperty("StorageName")?.GetValue(attribute) as string;
+                    yield return new Shown(name ?? parameter.Name!, type, provider ?? Default, true);
                 }
             }
         }

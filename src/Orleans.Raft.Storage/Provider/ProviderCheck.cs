@@ -1,0 +1,138 @@
+using System.Reflection;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Raft.Storage.Backup;
+using Orleans.Serialization;
+using Orleans.Serialization.Serializers;
+using Orleans.Storage;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>Warns at the start of mistakes that would otherwise show only when data is missing.</summary>
+/// <remarks>
+/// They are warnings, because a silo of an earlier release starts with them, and a grain class may never be used.
+/// </remarks>
+internal sealed partial class ProviderCheck(string name, IServiceProvider services)
+    : ILifecycleParticipant<ISiloLifecycle>
+{
+    private readonly ILogger _logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
+
+    /// <summary>Whether the provider was created. A storage that wraps it creates it, and one that replaces it does not.</summary>
+    public bool IsCreated { get; set; }
+
+    public static void Add(IServiceCollection services, string name)
+    {
+        services.AddKeyedSingleton(name, (provider, _) => new ProviderCheck(name, provider));
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
+            provider.GetRequiredKeyedService<ProviderCheck>(name)
+        );
+    }
+
+    /// <inheritdoc/>
+    public void Participate(ISiloLifecycle observer) =>
+        observer.Subscribe(nameof(ProviderCheck), ServiceLifecycleStage.ApplicationServices, CheckAsync);
+
+    private Task CheckAsync(CancellationToken cancellationToken)
+    {
+        if (services.GetKeyedService<IGrainStorage>(name) is var storage && !IsCreated)
+        {
+            LogReplaced(name, storage?.GetType());
+            return Task.CompletedTask;
+        }
+
+        var options = services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
+        var classes =
+            from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
+            where !grain.IsAbstract
+            from state in IndexedState.StatesOf(grain)
+            where state.Provider == name && !state.Type.ContainsGenericParameters
+            select (Grain: grain, state.Type);
+        var check = typeof(ProviderCheck).GetMethod(
+            nameof(CheckClass),
+            BindingFlags.Instance | BindingFlags.NonPublic
+        )!;
+        foreach (var (grain, type) in classes.DistinctBy(static one => one.Type))
+        {
+            check.MakeGenericMethod(type).Invoke(this, [grain, options]);
+        }
+
+        return Task.CompletedTask;
+    }
+
+    private void CheckClass<T>(Type grain, RaftGrainStorageOptions options)
+    {
+        var (serializer, sample) = (options.SiloSerializer ?? options.GrainStorageSerializer, new StateSample());
+        try
+        {
+            if (sample.Create(typeof(T)) is not T state)
+            {
+                return;
+            }
+
+            var copy = serializer.Deserialize<T>(serializer.Serialize(state));
+            sample.Ignored.UnionWith(options.TransientMembers);
+            if (StateComparison.FindChanged(state, copy, sample.Ignored) is { Count: > 0 } lost)
+            {
+                LogLosing(name, typeof(T), grain, string.Join(", ", lost.Keys), SerializerMark.NameOf(serializer));
+            }
+        }
+        catch (Exception exception)
+        {
+            // Any other error may come from the made-up values, which the class's own code can reject.
+            var isCertain = exception is CodecNotFoundException || !CanStoreNew<T>(serializer);
+            var level = isCertain ? LogLevel.Warning : LogLevel.Debug;
+            LogUnserializable(level, name, typeof(T), grain, SerializerMark.NameOf(serializer), exception.Message);
+        }
+    }
+
+    private bool CanStoreNew<T>(IGrainStorageSerializer serializer)
+    {
+        try
+        {
+            var state = services.GetRequiredService<IActivatorProvider>().GetActivator<T>().Create();
+            serializer.Deserialize<T>(serializer.Serialize(state));
+            return true;
+        }
+        catch (Exception)
+        {
+            // The caller reports the first error.
+            return false;
+        }
+    }
+
+    [LoggerMessage(
+        EventId = 70,
+        Level = LogLevel.Warning,
+        Message = "Raft grain storage '{Name}' is not used, because a later registration of that name has replaced it with "
+            + "{Storage}. Its grains store their states there. To use Raft, call AddRaftGrainStorage with this name after "
+            + "that registration, and before AddRaftStreams. To use the other storage, register it before AddRaftStreams, "
+            + "and remove any AddRaftGrainStorage with this name."
+    )]
+    private partial void LogReplaced(string name, Type? storage);
+
+    [LoggerMessage(
+        EventId = 71,
+        Message = "Raft grain storage '{Name}' cannot write and read back a {State}, the state of {Grain}, with "
+            + "{Serializer}: {Reason} Orleans' binary serializer needs [GenerateSerializer] on the class and on the types "
+            + "of its members. To keep the class as it is, set RaftGrainStorageOptions.GrainStorageSerializer."
+    )]
+    private partial void LogUnserializable(
+        LogLevel level,
+        string name,
+        Type state,
+        Type grain,
+        string serializer,
+        string reason
+    );
+
+    [LoggerMessage(
+        EventId = 72,
+        Level = LogLevel.Warning,
+        Message = "Raft grain storage '{Name}' would lose members of {State}, the state of {Grain}: {Members}. They "
+            + "differ after a write and a read with {Serializer}. Orleans' binary serializer needs [Id] on each member. If "
+            + "a member is not meant to be stored, add its name to RaftGrainStorageOptions.TransientMembers."
+    )]
+    private partial void LogLosing(string name, Type state, Type grain, string members, string serializer);
+}
