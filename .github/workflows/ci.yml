@@ -92,3 +92,37 @@ jobs:
       - *dotnet
       # No two runs of the workflow have the same number, so each night has seeds of its own.
       - run: bash test/simulate --seeds 1000 --first $((100000 + 1000 * GITHUB_RUN_NUMBER))
+
+  # Never run so far. A failure shows what is broken there, and does not fail the night.
+  platforms:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.os }}
+    continue-on-error: true
+    timeout-minutes: 60
+    steps:
+      - *checkout
+      - *dotnet
+      - run: bash test/run --part quick --part storage
+        shell: bash
+
+  # Shows early whether the next Orleans has changed the internals that the silos rely on.
+  newest-orleans:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - *checkout
+      - *dotnet
+      - name: Use the newest release of Orleans
+        run: |
+          newest=$(dotnet package search Microsoft.Orleans.Server --exact-match --format json |
+            jq -r '.searchResult[].packages[].version' | sort -V | tail -n 1)
+          sed -i "s|<OrleansVersion>.*<|<OrleansVersion>$newest<|; s|<OrleansLimit>.*<|<OrleansLimit>999.0.0<|" Directory.Packages.props
+          # The pins are those of the supported release, and a newer one may need later versions.
+          printf '%s\n' CentralPackageTransitivePinningEnabled=false 'NoWarn=NU1605' >>"$GITHUB_ENV"
+      - run: bash test/run
+      - run: bash test/run --filter OrleansInternals
