@@ -1,14 +1,89 @@
-# Three silos in three zones. docs/deployment.md has the procedures, and the commands that create the two Secrets.
-# "CHANGE" marks what to adapt for your own application.
+# Three silos in three zones, with backups and without TLS. docs/deployment.md has the procedures, and the commands that
+# create the two Secrets. In your copy, CHANGE the image, the memory, and the size and the storageClassName of the volume.
+# For anything else, render the chart with your own values. eng/render-kubernetes.sh renders this file.
+# A process that is let in at the silo port can read and change all states, so only silos may reach it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: shop
+spec:
+  podSelector:
+    matchExpressions:
+      - { key: app.kubernetes.io/name, operator: In, values: [shop, shop-workers] }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchExpressions:
+              - { key: app.kubernetes.io/name, operator: In, values: [shop, shop-workers] }
+      ports:
+        - port: silo
+        - port: clustering
+    # For Prometheus and the chart's guard. kubectl exec and port-forward need no rule.
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: prometheus
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: shop-guard
+      ports:
+        - port: admin
+    - ports:
+        - port: http
+---
+# A node is drained only while all other silos are ready.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: shop
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: shop
+---
+# Gives each pod a DNS name. The pods must find each other before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop-silos
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: shop
+  ports:
+    - { name: clustering, port: 11311, targetPort: clustering }
+    - { name: admin, port: 8081, targetPort: admin }
+---
+# The application, on the pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop
+spec:
+  selector:
+    app.kubernetes.io/name: shop
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: shop
+  # The chart's next upgrade compares its values with these.
+  annotations:
+    orleans-raft/silos: "3"
+    orleans-raft/scheme: http
 spec:
-  # Never autoscale this, and drain a silo before you lower the number.
+  # Never autoscale this, and remove a silo before you lower the number.
   replicas: 3
   serviceName: shop-silos
-  # The cluster's first start needs all three pods, and a full shutdown must stop them together.
+  # The cluster's first start needs all pods, and a full shutdown must stop them together.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -17,22 +92,9 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: shop
+        orleans-raft/cluster: shop
     spec:
-      # 5 s for preStop, and the 30 s that .NET gives a host to stop.
-      terminationGracePeriodSeconds: 45
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        # The user "app" of the .NET images.
-        runAsUser: 1654
-        runAsGroup: 1654
-        fsGroup: 1654
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-      # Both rules are strict, because a volume usually ties its pod to the zone in which it first ran.
-      # CHANGE: remove both to try this on a single node.
+      # Strict, because a volume usually ties its pod to the zone in which it first ran.
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -47,10 +109,22 @@ spec:
               labelSelector:
                 matchLabels:
                   app.kubernetes.io/name: shop
+      # 5 s for preStop, and the 30 s that .NET gives a host to stop.
+      terminationGracePeriodSeconds: 45
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        # The user "app" of the .NET images.
+        runAsUser: 1654
+        runAsGroup: 1654
+        fsGroup: 1654
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: silo
-          # CHANGE: your image.
-          image: shop:1
+          image: "shop:1"
           ports:
             - { name: http, containerPort: 8080 }
             - { name: admin, containerPort: 8081 }
@@ -69,10 +143,10 @@ spec:
                   fieldPath: status.podIP
             - name: Orleans__Endpoints__SiloPort
               value: "11111"
-            # CHANGE: 30000, if Orleans clients connect to the silos. Let them through the NetworkPolicy, too.
+            # 30000 if Orleans clients connect to the silos. The NetworkPolicy must let them through, too.
             - name: Orleans__Endpoints__GatewayPort
               value: "0"
-            # List every pod that you add, up to nine. Those that do not vote are spares, which replace a lost voter.
+            # Every pod with a volume, up to nine. Those that do not vote are spares, which replace a lost voter.
             - name: Orleans__Clustering__Voters
               value: shop-0=shop-0.shop-silos:11311,shop-1=shop-1.shop-silos:11311,shop-2=shop-2.shop-silos:11311
             - name: Orleans__Clustering__VoterCount
@@ -80,6 +154,9 @@ spec:
             - name: Orleans__Clustering__Secret
               valueFrom:
                 secretKeyRef: { name: shop, key: clustering-secret }
+            - name: Orleans__Clustering__AlternateSecret
+              valueFrom:
+                secretKeyRef: { name: shop, key: alternate-clustering-secret, optional: true }
             - name: Orleans__Raft__DataDirectory
               value: /data/raft
             - name: Orleans__Raft__HoldsReplicas
@@ -97,9 +174,7 @@ spec:
             - name: Orleans__Raft__Admin__ViewToken
               valueFrom:
                 secretKeyRef: { name: shop, key: view-token }
-            # A backup every day, and an increment every five minutes. The endpoint is for a server other than Amazon S3, and
-            # a pod with a role needs no keys.
-            # CHANGE: remove these seven variables to try this without a bucket.
+            # The endpoint is for a server other than Amazon S3, and a pod with a role needs no keys.
             - name: Orleans__Raft__Backup__Interval
               value: "1.00:00:00"
             - name: Orleans__Raft__Backup__IncrementInterval
@@ -150,11 +225,13 @@ spec:
             # Lets the Service stop sending requests before the port closes.
             preStop:
               sleep: { seconds: 5 }
-          # CHANGE: at least 512 MiB, plus what your grains keep in memory. The caches follow the limit.
-          # There is no processor limit, because throttling delays Raft's heartbeats.
+          # The caches follow the memory limit. A processor limit would delay Raft's heartbeats.
           resources:
-            requests: { cpu: "1", memory: 1Gi }
-            limits: { memory: 1Gi }
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: "1"
+              memory: 1Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -170,77 +247,7 @@ spec:
     - metadata:
         name: data
       spec:
-        # CHANGE: add the storageClassName of an SSD with volumeBindingMode WaitForFirstConsumer.
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            # CHANGE: this is enough for 5 GiB of states.
             storage: 20Gi
----
-# Gives each pod a DNS name. The pods must find each other before any of them is ready.
-apiVersion: v1
-kind: Service
-metadata:
-  name: shop-silos
-spec:
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector:
-    app.kubernetes.io/name: shop
-  ports:
-    - { name: clustering, port: 11311, targetPort: clustering }
-    - { name: admin, port: 8081, targetPort: admin }
----
-# The application, on the pods that are ready.
-apiVersion: v1
-kind: Service
-metadata:
-  name: shop
-spec:
-  selector:
-    app.kubernetes.io/name: shop
-  ports:
-    - { name: http, port: 80, targetPort: http }
----
-# A node is drained only while all other silos are ready.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: shop
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: shop
----
-# A process that reaches the silo port can read and change all states, so only silos may.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: shop
-spec:
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: shop
-  policyTypes: [Ingress]
-  ingress:
-    - from:
-        - podSelector:
-            matchLabels:
-              app.kubernetes.io/name: shop
-      ports:
-        - port: silo
-        - port: clustering
-    # The console's port has no TLS, so only Prometheus may reach it. kubectl exec and port-forward need no rule.
-    - from:
-        # CHANGE: the namespace and the label of your Prometheus.
-        - namespaceSelector:
-            matchLabels:
-              kubernetes.io/metadata.name: monitoring
-          podSelector:
-            matchLabels:
-              app.kubernetes.io/name: prometheus
-      ports:
-        - port: admin
-    - ports:
-        - port: http

@@ -10,6 +10,7 @@ scrape_configs:
   # The alerts and the dashboard select this name.
   - job_name: orleans-raft
     metrics_path: /api/v1/metrics
+    # With TLS, add "scheme: https" and "tls_config: { ca_file: FILE, server_name: shop-silos }".
     authorization:
       credentials_file: /run/secrets/view-token
     # Every pod, because one that is not ready is the most interesting.

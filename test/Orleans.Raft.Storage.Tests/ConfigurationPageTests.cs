@@ -22,6 +22,7 @@ public sealed class ConfigurationPageTests
             new RaftGrainStorageOptions(),
             new RaftEngineOptions(),
             new RaftClusteringOptions(),
+            new RaftTlsOptions(),
             new RaftReminderOptions(),
             new RaftStreamOptions(),
             new RaftBackupOptions(),

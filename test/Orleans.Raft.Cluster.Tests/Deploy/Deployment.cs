@@ -103,6 +103,33 @@ internal sealed partial record Deployment(Container[] Containers, string Job, st
             $"http://{host}:{silo.Items("ports").Single(one => one.Text("name") == port)["containerPort"]}";
     }
 
+    /// <summary>The container of a silo's pod, as the API server has it.</summary>
+    public static Container ContainerOf(JsonNode pod)
+    {
+        var (name, spec) = (pod["metadata"]!.Text("name"), pod["spec"]!);
+        var silo = spec.Items("containers").Single();
+        var host = spec["subdomain"] is { } service ? $"{name}.{service}" : name;
+        var application =
+            $"http://{host}:{silo.Items("ports").Single(one => one.Text("name") == "http")["containerPort"]}";
+        string[] probes = ["startupProbe", "readinessProbe"];
+        return new(
+            host,
+            VariablesOf(pod),
+            silo.Items("volumeMounts").Single(one => one.Text("name") == "data").Text("mountPath"),
+            application,
+            [.. probes.Select(probe => application + silo[probe]!["httpGet"]!.Text("path"))],
+            []
+        );
+    }
+
+    /// <summary>The environment of a pod's only container.</summary>
+    public static Dictionary<string, string> VariablesOf(JsonNode pod) =>
+        pod["spec"]
+            .Items("containers")
+            .Single()
+            .Items("env")
+            .ToDictionary(one => one.Text("name"), one => ValueOf(one, pod["metadata"]!.Text("name")));
+
     private static string ValueOf(JsonNode variable, string pod) =>
         variable["valueFrom"] is not { } source ? variable.Text("value")
         : source["secretKeyRef"] is { } secret ? Secret(secret.Text("key"))

@@ -16,10 +16,14 @@ internal sealed partial class LocalContainers : IAsyncDisposable
     private readonly TemporaryDirectory _volumes = new();
     private readonly Dictionary<(string Host, string Port), int> _ports = [];
     private readonly Container[] _containers;
+    private readonly string? _tlsFolder;
 
-    public LocalContainers(Container[] containers, S3Server store)
+    /// <param name="containers">What to run.</param>
+    /// <param name="store">Has the bucket, if the containers take backups.</param>
+    /// <param name="tlsFolder">What they have at <c>/tls</c>.</param>
+    public LocalContainers(Container[] containers, S3Server? store, string? tlsFolder = null)
     {
-        _containers = containers;
+        (_containers, _tlsFolder) = (containers, tlsFolder);
         var settings = Array.ConvertAll(containers, container => VariablesOf(container, store));
         Processes = Array.ConvertAll(settings, SiloPrograms.StartWeb);
     }
@@ -58,7 +62,8 @@ internal sealed partial class LocalContainers : IAsyncDisposable
         _volumes.Dispose();
     }
 
-    private Dictionary<string, string> VariablesOf(Container container, S3Server store)
+    /// <summary>The environment of a container, with its addresses and paths mapped.</summary>
+    public Dictionary<string, string> VariablesOf(Container container, S3Server? store = null)
     {
         var variables = container.Variables.ToDictionary(
             pair => pair.Key,
@@ -70,7 +75,7 @@ internal sealed partial class LocalContainers : IAsyncDisposable
                 : Map(pair.Value, container)
         );
 
-        foreach (var (key, value) in store.SettingsFor(prefix: "").Where(setting => setting.Value != ""))
+        foreach (var (key, value) in store?.SettingsFor(prefix: "").Where(setting => setting.Value != "") ?? [])
         {
             var name = key.Replace(":", "__", StringComparison.Ordinal);
             Assert.Contains(name, variables.Keys);
@@ -84,6 +89,11 @@ internal sealed partial class LocalContainers : IAsyncDisposable
 
     private string MapPath(string path, Container container)
     {
+        if (_tlsFolder is not null && Path.GetDirectoryName(path) == "/tls")
+        {
+            return Path.Join(_tlsFolder, Path.GetFileName(path));
+        }
+
         Assert.StartsWith($"{container.Volume}/", path, StringComparison.Ordinal);
         return Path.Join(_volumes.Path, container.Host, path);
     }

@@ -45,11 +45,12 @@ internal abstract class StoreServer : IAsyncDisposable
         _data.Dispose();
     }
 
-    protected static string Installed(string path)
+    /// <summary>A file that a script in <c>test</c> has installed. Skips the test if it is not there.</summary>
+    public static string Installed(string path, string script = "install-stores")
     {
         var home = Environment.GetFolderPath(Environment.SpecialFolder.UserProfile);
         var file = Path.Combine(home, ".cache", "orleans-raft-tests", path);
-        Requires.That(File.Exists(file), $"{file} (bash test/install-stores)");
+        Requires.That(File.Exists(file), $"{file} (bash test/{script})");
         return file;
     }
 

@@ -1,0 +1,65 @@
+{{- $name := .Release.Name -}}
+# Gives each pod a DNS name. The pods must find each other before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-silos
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: {{ $name }}
+  ports:
+    - { name: clustering, port: 11311, targetPort: clustering }
+    - { name: admin, port: 8081, targetPort: admin }
+---
+# The application, on the pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+spec:
+  selector:
+    {{ if .Values.workers.enabled }}orleans-raft/cluster{{ else }}app.kubernetes.io/name{{ end }}: {{ $name }}
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
+# A process that is let in at the silo port can read and change all states, so only silos may reach it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+spec:
+  podSelector:
+    {{- include "raft.allPods" . | nindent 4 }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            {{- include "raft.allPods" . | nindent 12 }}
+      ports:
+        - port: silo
+        - port: clustering
+    {{- with .Values.clients }}
+    - from:
+        - podSelector:
+            matchLabels: {{ toJson . }}
+      ports:
+        - port: gateway
+        - port: clustering
+    {{- end }}
+    # For Prometheus and the chart's guard. kubectl exec and port-forward need no rule.
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: {{ .Values.monitoring.prometheus.namespace }}
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: {{ .Values.monitoring.prometheus.name }}
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: {{ $name }}-guard
+      ports:
+        - port: admin
+    - ports:
+        - port: http

@@ -1,0 +1,89 @@
+# All objects and silos are named after the release. docs/deployment.md has the procedures.
+
+# Your silo's image, built like deploy/Dockerfile: it needs orleans-raft and sh on its PATH.
+image: ""
+imagePullSecrets: []
+
+# The number of silos with a volume. Never autoscale it, and remove a silo before you lower it.
+silos: 3
+# How many of them vote on the membership table: 1, 3 or 5. The others among the first nine are spares.
+# The default is 3, or 1 with fewer silos.
+voters: null
+# True stops all silos and workers together, and keeps the volumes.
+stopped: false
+
+# A Secret with the keys admin-token, view-token, clustering-secret and, while that is being changed,
+# alternate-clustering-secret. By default the chart generates one. Name your own if you use "helm template",
+# which would generate other values each time.
+existingSecret: ""
+
+volume:
+  # This is enough for 5 GiB of states. Kubernetes rejects a later change; see "Enlarging the volumes" in the manual.
+  size: 20Gi
+  # Choose an SSD with volumeBindingMode WaitForFirstConsumer. Empty means the cluster's default class.
+  storageClassName: ""
+
+# Turn both off to try the chart on a single node.
+zones:
+  # Spreads the silos evenly over the zones.
+  spread: true
+  # Gives each silo a node of its own.
+  onePerNode: true
+
+# Set secret or certManager.issuer to secure all ports but the application's.
+tls:
+  # A Secret with the keys tls.crt, tls.key and ca.crt.
+  secret: ""
+  certManager:
+    # An issuer of a private authority, which fills in ca.crt.
+    issuer: ""
+    kind: Issuer
+    duration: 2160h
+  # A ConfigMap whose key ca.crt is trusted in place of the Secret's. It can hold two authorities during a change.
+  authorityConfigMap: ""
+  # A DNS name that the certificate has. The default is RELEASE-silos.
+  dnsName: ""
+
+backups:
+  # A Secret with the keys bucket and region and, where needed, endpoint, access-key and secret-key.
+  # Without it, there are no backups.
+  secret: ""
+  interval: "1.00:00:00"
+  incrementInterval: "00:05:00"
+
+# Silos without a volume, which run grains and hold no replicas.
+workers:
+  enabled: false
+  # Null leaves the number to an autoscaler.
+  replicas: 2
+
+# The labels of the pods in this namespace that are Orleans clients. With any, the silos open their gateway.
+clients: {}
+
+monitoring:
+  # Adds a PodMonitor and a PrometheusRule for the Prometheus operator, with these labels.
+  operator: false
+  labels: {}
+  # The network policy lets these pods reach the metrics.
+  prometheus:
+    namespace: monitoring
+    name: prometheus
+
+# What "helm upgrade" asks the cluster before it changes anything.
+guard:
+  # That each silo can be stopped.
+  canStop: true
+  # That the silos which a lower number of silos takes away have no replicas and no vote.
+  canRemove: true
+
+# At least 512 MiB, plus what your grains keep in memory. The caches follow the limit.
+# There is no processor limit, because throttling delays Raft's heartbeats.
+resources:
+  requests: { cpu: "1", memory: 1Gi }
+  limits: { memory: 1Gi }
+
+# For silos and workers, as in a pod.
+env: []
+serviceAccountName: ""
+nodeSelector: {}
+tolerations: []

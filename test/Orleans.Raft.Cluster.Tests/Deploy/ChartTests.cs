@@ -1,0 +1,257 @@
+using System.Diagnostics;
+using System.Runtime.Versioning;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using Orleans.Raft.Cluster.Tests.Security;
+using Orleans.Raft.Tool;
+using Xunit;
+using Xunit.Abstractions;
+
+namespace Orleans.Raft.Cluster.Tests.Deploy;
+
+/// <summary>The Helm chart, with Helm and a real API server. Processes stand in for the containers.</summary>
+[Trait("Suite", "Nightly")]
+[UnsupportedOSPlatform("windows")]
+public sealed class ChartTests(ITestOutputHelper output) : IAsyncLifetime
+{
+    private const string Chart = "shop deploy/chart --set image=shop:1";
+    private const string Everything =
+        "silos=11,voters=5,workers.enabled=true,workers.replicas=1,tls.certManager.issuer=ours,tls.authorityConfigMap=trusted,"
+        + "backups.secret=backups,monitoring.operator=true,monitoring.labels.release=prometheus,clients.app=web,"
+        + "volume.storageClassName=ssd,zones.spread=false,zones.onePerNode=false,env[0].name=A,env[0].value=b,"
+        + "nodeSelector.disk=ssd,tolerations[0].operator=Exists,imagePullSecrets[0].name=registry";
+
+    private readonly KubernetesServer _server = new();
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public async Task DisposeAsync() => await _server.DisposeAsync();
+
+    [SkippableFact]
+    public async Task The_chart_passes_its_lint_refuses_wrong_values_and_renders_the_manifest()
+    {
+        await _server.RunAsync("helm lint --strict deploy/chart --set image=shop:1");
+        await _server.RunAsync($"helm lint --strict deploy/chart --set image=shop:1,{Everything}");
+        await AssertRefusedAsync("helm template shop deploy/chart", "image");
+        await AssertRefusedAsync($"helm template {Chart},silo=4", "'silo' not allowed");
+        await AssertRefusedAsync($"helm template {Chart},voters=2", "voters");
+        await AssertRefusedAsync($"helm template {Chart},voters=5", "voters is more than silos");
+        await AssertRefusedAsync($"helm template {Chart},backups.interval=1d", "interval");
+        await AssertRefusedAsync($"helm template {Chart},tls.dnsName=silos", "TLS needs");
+        await AssertRefusedAsync($"helm template {Chart},tls.secret=a,tls.certManager.issuer=b", "only one");
+
+        var rendered = await Child.RunAsync(_server.Command("bash eng/render-kubernetes.sh"));
+        Assert.Equal(
+            DeployFiles.Read("kubernetes.yaml").Split('\n'),
+            rendered.Split('\n').Where(line => !line.Contains("found symbolic link", StringComparison.Ordinal))
+        );
+    }
+
+    [SkippableFact]
+    public Task The_alerts_pass_their_tests() =>
+        _server.RunAsync("promtool test rules deploy/monitoring/alerts.test.yaml");
+
+    [SkippableFact]
+    public async Task The_manifest_applies_over_that_of_the_last_release_and_the_chart_takes_it_over_with_a_larger_volume()
+    {
+        await _server.StartAsync();
+        await _server.ApplyAsync(
+            await Child.RunAsync(
+                new ProcessStartInfo("git", ["-C", Programs.Repository, "show", "cc98086f:deploy/kubernetes.yaml"])
+            )
+        );
+        await _server.AwaitPodsAsync(3);
+        await _server.ApplyAsync(DeployFiles.Read("kubernetes.yaml"));
+        await _server.RunAsync("kubectl apply --dry-run=server -f deploy/maintenance.yaml");
+        await AssertRefusedAsync("kubectl run root --image=shop:1", "violates PodSecurity");
+
+        const string Same = $"{Chart},existingSecret=shop,backups.secret=shop-backups";
+        await _server.RunAsync($"helm install {Same} --take-ownership --force-conflicts");
+        await AssertRefusedAsync($"helm upgrade {Same},volume.size=40Gi --no-hooks", "Forbidden");
+        var before = await ReadIdAsync("pod shop-0");
+        await _server.RunAsync("kubectl delete statefulset shop --cascade=orphan");
+        await _server.RunAsync($"helm upgrade {Same},volume.size=40Gi --no-hooks");
+        Assert.Contains("40Gi", $"{(await _server.GetAsync("statefulset shop"))["spec"]}", StringComparison.Ordinal);
+        var owner = await ReadIdAsync("statefulset shop");
+        await Until.AsyncTrue(
+            () => _server.GetAsync("pod shop-0"),
+            pod => pod["metadata"].Items("ownerReferences").Any(one => one.Text("uid") == owner)
+        );
+        Assert.Equal(before, await ReadIdAsync("pod shop-0"));
+
+        async Task<string> ReadIdAsync(string what) => (await _server.GetAsync(what))["metadata"]!.Text("uid");
+    }
+
+    [SkippableFact]
+    public async Task With_all_values_the_pods_are_admitted_and_TLS_changes_only_while_the_cluster_is_stopped()
+    {
+        await _server.StartAsync();
+        await DefineAsync("cert-manager.io", "Certificate");
+        await DefineAsync("monitoring.coreos.com", "PodMonitor");
+        await DefineAsync("monitoring.coreos.com", "PrometheusRule");
+        await _server.RunAsync($"helm install {Chart},{Everything}");
+        var silo = Deployment.ContainerOf((await _server.AwaitPodsAsync(12))[0]).Variables;
+        Assert.Equal(
+            (9, "5"),
+            (silo["Orleans__Clustering__Voters"].Split(',').Length, silo["Orleans__Clustering__VoterCount"])
+        );
+        var rules = (await _server.GetAsync("prometheusrule shop"))["spec"]
+            .Items("groups")
+            .SelectMany(group => group.Items("rules"));
+        Assert.Equal(Queries.Rules.Select(rule => rule.Text("expr")), rules.Select(rule => rule.Text("expr")));
+
+        var secrets = (await _server.GetAsync("secret shop"))["data"]!;
+        const string Plain = $"helm upgrade {Chart},{Everything},tls.certManager.issuer=,tls.authorityConfigMap=";
+        await AssertRefusedAsync(Plain, "Upgrade with stopped=true first");
+        await _server.RunAsync($"helm upgrade {Chart},{Everything},stopped=true");
+        await Until.AsyncTrue(() => _server.GetAsync("statefulset shop"), set => set["status"].Number("replicas") == 0);
+        await _server.AwaitPodsAsync(0);
+        await AssertRefusedAsync($"{Plain},silos=10", "The cluster is stopped");
+        await _server.RunAsync(Plain);
+        await _server.AwaitPodsAsync(12);
+        Assert.True(JsonNode.DeepEquals(secrets, (await _server.GetAsync("secret shop"))["data"]));
+    }
+
+    [SkippableFact]
+    public async Task Silos_run_with_the_settings_of_the_pods_and_an_upgrade_that_would_harm_them_is_refused()
+    {
+        const string Values = $"{Chart},tls.secret=tls,workers.enabled=true,workers.replicas=1";
+        await _server.StartAsync();
+        await _server.RunAsync($"helm install {Values},silos=4");
+        var pods = Array.ConvertAll(await _server.AwaitPodsAsync(5), Deployment.ContainerOf);
+        var authority = Issuer.NewAuthority("shop");
+        authority.Issue("shop-silos").Mount(_server.PathOf("tls"), authority);
+        await using var local = new LocalContainers(pods, store: null, tlsFolder: _server.PathOf("tls"));
+        try
+        {
+            foreach (var probe in pods.SelectMany(pod => pod.Probes.Select(probe => local.Map(probe, pod))))
+            {
+                await Until.TrueAsync(() => AnswersAsync(probe), probe);
+            }
+
+            var status = await ExecAsync(
+                "status --wait 60",
+                "(?s)^HEALTHY.*5 live.*\nTLS .*shop-3 +live +holder .*shop-workers-\\S+ +live +worker "
+            );
+            output.WriteLine(status);
+            await AssertUpgradeAsync(
+                local,
+                pods[0],
+                $"{Values},silos=3",
+                "run 'orleans-raft silo remove shop-3' first"
+            );
+            await ExecAsync("silo remove shop-3 --yes", "");
+            await ExecAsync("silo can-remove shop-3", "");
+            await ExecAsync("status --wait 60", "^HEALTHY");
+            await AssertUpgradeAsync(local, pods[0], $"{Values},silos=3", refusal: null);
+
+            await local.Processes[1].KillAsync();
+            await AssertUpgradeAsync(local, pods[0], $"{Values},image=shop:2", "shop-0 can't be stopped now");
+            await _server.RunAsync($"helm upgrade {Values},image=shop:2,guard.canStop=false");
+            Assert.Contains("shop:2", await ReadSpecAsync(), StringComparison.Ordinal);
+        }
+        finally
+        {
+            Array.ForEach(local.Processes, process => output.WriteLine($"{process}\n"));
+        }
+
+        async Task<string> ExecAsync(string line, string pattern) =>
+            (
+                await Until.AsyncTrue(
+                    () => RunInAsync(local.VariablesOf(pods[0]), ["sh", "-c", $"orleans-raft {line}"]),
+                    run => run.Code == 0 && Regex.IsMatch(run.Text, pattern)
+                )
+            ).Text;
+    }
+
+    private static async Task<bool> AnswersAsync(string address)
+    {
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        try
+        {
+            using var response = await http.GetAsync(address);
+            return response.IsSuccessStatusCode;
+        }
+        catch (HttpRequestException)
+        {
+            return false;
+        }
+    }
+
+    // Does the work of a node for the guard's pod: runs its command, and reports how that has ended.
+    private async Task AssertUpgradeAsync(LocalContainers local, Container silo, string values, string? refusal)
+    {
+        var before = await ReadSpecAsync();
+        var upgrade = _server.TryAsync($"helm upgrade {values}");
+        var waiting = await Until.AsyncTrue(
+            () => _server.GetAsync("pods -l app.kubernetes.io/name=shop-guard --field-selector status.phase=Pending"),
+            pods => pods.Items("items") is [_] || upgrade.IsCompleted
+        );
+        Assert.False(upgrade.IsCompleted, upgrade.IsCompleted ? (await upgrade).Text : "");
+        var guard = waiting.Items("items")[0];
+        var (code, text) = await RunInAsync(
+            local.VariablesOf(silo with { Variables = Deployment.VariablesOf(guard) }),
+            [.. guard["spec"].Items("containers")[0].Items("command").Select(word => $"{word}")]
+        );
+        output.WriteLine(text);
+        await _server.RunAsync(
+            $$$"""kubectl patch pod shop-guard --subresource status -p {"status":{"phase":"{{{(code == 0 ? "Succeeded" : "Failed")}}}"}}"""
+        );
+        output.WriteLine((await upgrade).Text);
+        Assert.Contains(refusal ?? "", text, StringComparison.Ordinal);
+        Assert.Equal(refusal is null, (await upgrade).Code == 0);
+        Assert.Equal(refusal is null, before != await ReadSpecAsync());
+    }
+
+    // As in the image, the tool is on the PATH.
+    private async Task<(int Code, string Text)> RunInAsync(Dictionary<string, string> variables, string[] command)
+    {
+        var tool = _server.PathOf("orleans-raft");
+        if (!File.Exists(tool))
+        {
+            await File.WriteAllTextAsync(tool, $"#!/bin/sh\nexec dotnet '{Programs.Tool}' \"$@\"\n");
+            File.SetUnixFileMode(tool, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        }
+
+        var start = new ProcessStartInfo(command[0], command[1..]);
+        variables.ToList().ForEach(one => start.Environment[one.Key] = one.Value);
+        start.Environment["PATH"] = $"{Path.GetDirectoryName(tool)}:{start.Environment["PATH"]}";
+        await using var child = new Child(start);
+        return (await child.WaitForExitAsync(), child.Output);
+    }
+
+    private async Task<string> ReadSpecAsync() => $"{(await _server.GetAsync("statefulset shop"))["spec"]}";
+
+    private async Task AssertRefusedAsync(string line, string reason)
+    {
+        var (code, text) = await _server.TryAsync(line);
+        Assert.Contains(reason, text, StringComparison.Ordinal);
+        Assert.NotEqual(0, code);
+    }
+
+    // The operators' own definitions are not installed, so these accept any content.
+    private async Task DefineAsync(string group, string kind)
+    {
+        var plural = $"{kind.ToLowerInvariant()}s";
+        await _server.ApplyAsync(
+            $$"""
+            apiVersion: apiextensions.k8s.io/v1
+            kind: CustomResourceDefinition
+            metadata: { name: {{plural}}.{{group}} }
+            spec:
+              group: {{group}}
+              scope: Namespaced
+              names: { kind: {{kind}}, plural: {{plural}} }
+              versions:
+                - name: v1
+                  served: true
+                  storage: true
+                  schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }
+            """
+        );
+        await Until.TrueAsync(
+            async () => (await _server.TryAsync($"kubectl get {plural}.{group}")).Code == 0,
+            $"{kind} is served"
+        );
+    }
+}
